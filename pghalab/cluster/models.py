@@ -361,6 +361,13 @@ class ClusterState:
         """The readings by source."""
         return {source: getattr(self, source) for source in SOURCES}
 
+    def confirms(self, earlier: ClusterState) -> bool:
+        """Return whether every source still answers, and with the values of an earlier state."""
+        pairs = zip(self.readings.values(), earlier.readings.values(), strict=True)
+        return (self.events, self.recorded, self.taught) == (earlier.events, earlier.recorded, earlier.taught) and all(
+            new.error is None and old.error is None and new.value == old.value for new, old in pairs
+        )
+
 
 Change = Source | ClusterEvent | None
 """The source that was polled, or the event that was detected; None if only another moment or a pause is shown."""

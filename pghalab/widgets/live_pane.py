@@ -78,8 +78,12 @@ class LivePane(KeyScroll):
 
     def show(self, cluster: ClusterState) -> None:
         """Show the state of the cluster."""
-        self.cluster = cluster
-        if self.is_mounted:
+        earlier, self.cluster = self.cluster, cluster
+        if not self.is_mounted:
+            return
+        if cluster.confirms(earlier):
+            self.tick()
+        else:
             self._paint()
 
     def pause(self, paused: bool) -> None:

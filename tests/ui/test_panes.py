@@ -94,6 +94,19 @@ async def test_pane_shows_the_age_of_its_data():
         assert "‖ PAUSED 10 s" in str(title.content)
 
 
+async def test_confirmed_data_is_live_again():
+    clock = Clock()
+    pane = NodesPane(clock=clock)
+    async with PaneApp(pane).run_test():
+        _, reading = views.nodes()
+        pane.show(ClusterState(Reading(reading.value, None, clock.now)))
+        clock.now += 10.5
+        pane.tick()
+        assert "! STALE 10 s" in text(pane)
+        pane.show(ClusterState(Reading(reading.value, None, clock.now)))
+        assert "● live, < 6 s" in text(pane) and "● running" in text(pane)
+
+
 async def test_error_keeps_the_last_data():
     pane = NodesPane()
     async with PaneApp(pane).run_test():
