@@ -18,7 +18,7 @@ from textual.worker import Worker
 from pghalab import theme
 from pghalab.cluster.models import ClusterState
 from pghalab.keymap import format_key
-from pghalab.session.events import ClusterSeen, LabCommandProgressed, RunProgressed, SessionEvent
+from pghalab.session.events import ClusterSeen, LabCommandProgressed, RunProgressed, SessionEvent, TaskStarted
 from pghalab.theme import WARN
 from pghalab.widgets.banner import RecordedMark
 from pghalab.widgets.keys import format_keys, sort_bindings
@@ -108,6 +108,10 @@ class ConsoleScreen(Screen[None]):
 
     def on_screen_resume(self) -> None:
         """Show the running command, which was not updated while another screen covered this one."""
+        self._show_activity()
+
+    @on_session_event(TaskStarted)
+    def _show_activity(self) -> None:
         for line in self.query(ActivityLine):
             line.update_activity()
 
@@ -288,16 +292,20 @@ class ActivityLine(Static):
         self._busy = False
 
     def on_mount(self) -> None:
-        """Update every second, first when the screen has all its parts: a running command changes its keys."""
-        self.set_interval(1.0, self.update_activity)
+        """Update first when the screen has all its parts: a running command changes its keys."""
+        self._timer = self.set_interval(1.0, self.update_activity, pause=True)
         self.call_after_refresh(self.update_activity)
 
     def update_activity(self) -> None:
-        """Update the line, unless another screen covers it."""
+        """Update the line now, and every second while a command runs, unless another screen covers it."""
         screen = cast("ConsoleScreen", self.screen)
+        session = screen.console.session
+        if session.task_runner.busy and not screen.is_covered:
+            self._timer.resume()
+        else:
+            self._timer.pause()
         if screen.is_covered:
             return
-        session = screen.console.session
         text = "" if screen.shows_running_command else describe_activity(screen, session.task_runner)
         self.display = bool(text)
         line = plain(text, WARN)

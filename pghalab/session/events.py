@@ -80,6 +80,10 @@ class ClusterSeen(SessionEvent):
     change: Change
 
 
+class TaskStarted(SessionEvent):
+    """A step or a lab command began."""
+
+
 class RunProgressed(SessionEvent):
     """The running step printed output or evaluated its checks."""
 

@@ -22,6 +22,7 @@ from pghalab.session.events import (
     LabCommandProgressed,
     RunFinished,
     RunProgressed,
+    TaskStarted,
 )
 from pghalab.session.live_run import LiveRun, format_progress
 from pghalab.session.output_buffer import OutputBuffer
@@ -199,6 +200,7 @@ class TaskRunner:
         self._state.running_step = step_id
         run = self._run_step(self.active, command=command, again=again, free_subnet=free_subnet, without=without)
         self._task = asyncio.create_task(run, name=f"step {step_id}")
+        self._state.bus.publish(TaskStarted())
         return True
 
     def restore_run(self, step_id: str, recorded: Run | None) -> None:
@@ -309,6 +311,7 @@ class TaskRunner:
         self._lab_started = time.monotonic()
         run = self._run_lab_command(backend, start, changes=changes)
         self._task = asyncio.create_task(run, name=f"lab {title}")
+        self._state.bus.publish(TaskStarted())
         return True
 
     @property
