@@ -247,7 +247,7 @@ class TaskRunner:
         if self.active is None:
             return f"◐ {name} · {self.lab_seconds:.0f} s{format_progress(self.lab_progress)}"
         preparation = f"{self.active.preparation} · " if self.active.preparation else ""
-        return f"◐ {name} · {preparation}{self.active.seconds:.0f} s{format_progress(self.active.progress)}"
+        return f"◐ {name} · {preparation}{self.active.elapsed:.0f} s{format_progress(self.active.progress)}"
 
     async def _run_step(self, run: LiveRun, **options: Any) -> None:
         assert self._state.backend is not None

@@ -21,6 +21,7 @@ from pghalab.session.task_runner import Background
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.course import write_course
 from tests.unit.test_session import READ, START, opened
+from tests.waiting import until
 
 
 async def test_task_cancelled_before_its_start_gives_no_warning():
@@ -88,6 +89,19 @@ async def test_output_and_results_are_published_at_once(bench):
         gate.set()
         await session.task_runner.wait()
         assert list(dict.fromkeys(entry[1:] for entry in seen))[-2:] == [(True, False), (True, True)]
+
+
+async def test_activity_counts_the_seconds_of_a_running_command(bench):
+    async def endless(node, command):
+        yield Output("stdout", "a\n")
+        await asyncio.Event().wait()
+
+    async with opened(bench, START) as (session, events):
+        bench.lab.nodes["pgha1"].script = endless
+        session.task_runner.run_step("start")
+        await events.until(lambda: session.task_runner.active.buffer.total)
+        assert session.task_runner.activity().endswith(" s")
+        await until(lambda: not session.task_runner.activity().endswith(" 0 s"), 10)
 
 
 async def test_task_stopped_before_its_start_publishes_its_end(bench):
