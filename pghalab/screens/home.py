@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import partial
 from typing import ClassVar
 
 from textual import on, work
@@ -57,10 +59,8 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
 
     def __init__(self) -> None:
         super().__init__()
-        self._continue_later = False
-        """Whether the user pressed Continue before the next step was known."""
-        self._open_later = ""
-        """The id of the lesson that the user selected before the course was loaded."""
+        self._postponed: Callable[[], object] | None = None
+        """The last action that the user chose while the console was starting, if it had to wait."""
         self._titles: Course | None = None
         self._alerts: list[str] = []
         """The critical problems of the cluster that were shown last."""
@@ -121,10 +121,9 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
         # Textual's `is_current` is also true for the screen below the current one.
         if not self.is_covered:
             self._show()
-            if self._continue_later and not self._is_finding_place:
-                self.action_go_on()
-            elif self._open_later:
-                self._open_lesson(self._open_later)
+            postponed, self._postponed = self._postponed, None
+            if postponed is not None:
+                postponed()
 
     @on_session_event(ClusterSeen)
     def _seen(self, _: SessionMessage[ClusterSeen]) -> None:
@@ -135,7 +134,7 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
 
     def on_screen_resume(self) -> None:
         """Update everything that changed meanwhile."""
-        self._continue_later, self._open_later = False, ""
+        self._postponed = None
         self._show()
 
     def _show(self) -> None:
@@ -198,19 +197,13 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
         if self._other_courses:
             self.app.call_from_thread(self._show)
 
-    @property
-    def _is_finding_place(self) -> bool:
-        """Whether the place to continue is unknown until the lab is open."""
-        state = self.console.session.state
-        return state.backend is None and state.opening
-
     def _continue_label(self) -> Content:
         session = self.console.session
         if session.state.course is None:
             return Content("Reading the lessons…")
         if not session.state.course.lessons:
             return plain(format_keys(self, "No lesson could be read. Press {home.doctor} for details."))
-        if self._is_finding_place:
+        if session.state.opening:
             return Content("Finding where you left off…")
         next_step = session.state.next_step()
         if next_step is None:
@@ -231,8 +224,8 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
         if session.state.course is not None and not session.state.course.lessons:
             self.call_later(self.run_action, "app.doctor")
             return
-        self._continue_later = self._is_finding_place
-        if session.state.course is None or self._continue_later:
+        if session.state.course is None or session.state.opening:
+            self._postponed = self.action_go_on
             return
         next_step = session.state.next_step()
         self.console.open_step((next_step[1] if next_step else session.state.course.lessons[0].steps[0]).id)
@@ -252,7 +245,10 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
         """Open the lesson in which the user kills a leader, and build its cluster meanwhile."""
         session = self.console.session
         course = session.state.course
-        if course is None or (lesson := course.first_failure) is None:
+        if course is None or session.state.opening:
+            self._postponed = self.action_first_failure
+            return
+        if (lesson := course.first_failure) is None:
             self.notify("This course has no such lesson.", markup=False)
             return
         self.console.open_step(lesson.steps[0].id)
@@ -266,6 +262,7 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
 
         state = self.console.session.state
         if state.course is None:
+            self._postponed = self.action_route
             return
         routes = state.course.definition.routes
         choices = [("", f"Everything: {len(state.course.lessons)} lessons")]
@@ -285,6 +282,9 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
 
         from pghalab.screens.lesson_search import LessonSearch
 
+        if self.console.session.state.course is None:
+            self._postponed = self.action_find
+            return
         self.app.push_screen(CommandPalette(providers=[LessonSearch], placeholder="backup, max_conn, start failed…"))
 
     def action_choose(self) -> None:
@@ -318,9 +318,8 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
     def _open_lesson(self, key: str) -> None:
         state = self.console.session.state
         if state.course is None:
-            self._open_later = key
+            self._postponed = partial(self._open_lesson, key)
             return
-        self._open_later = ""
         lesson = next((lesson for lesson in state.course.lessons if lesson.id == key), None)
         if lesson is not None:
             todo = [step for step in lesson.steps if not state.is_done(step.id)]

@@ -4,6 +4,7 @@ import logging
 import shutil
 import time
 
+import pytest
 from textual.command import CommandPalette
 from textual.widgets import Button, OptionList
 
@@ -69,6 +70,24 @@ async def test_lesson_can_be_selected_before_the_course_is_read(folder):
         read.set()
         await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
         assert console.app.session.state.shown.startswith("second-")
+
+
+@pytest.mark.parametrize(("key", "screen"), [("b", LessonScreen), ("r", Choose), ("slash", CommandPalette)])
+async def test_key_pressed_before_the_course_is_read_works_then(folder, key, screen):
+    console = Console(folder, lessons=LESSONS_FOLDER)
+    session = console.app.session
+    read, session.read_course = held_back(session.read_course)
+    connected, session._connect = held_back(console.connect)
+    async with console.app.run_test(size=(100, 30)) as pilot:
+        await pilot.press(key)
+        assert isinstance(console.app.screen, HomeScreen)
+        read.set()
+        await until(pilot, lambda: session.state.course is not None)
+        await pilot.pause()
+        connected.set()
+        await until(pilot, lambda: isinstance(console.app.screen, screen))
+        assert not notified(console)
+        assert session.task_runner.lab_command == ("Prepare lesson 36" if key == "b" else "")
 
 
 async def test_lessons_are_listed_by_part(folder, tmp_path):
