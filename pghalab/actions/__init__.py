@@ -16,9 +16,9 @@ ACTIONS: dict[str, Action] = {
 """All actions, by id: `lesson.run`."""
 
 
-def overlap(one: str, other: str) -> bool:
+def overlap(place: str, other: str) -> bool:
     """Return whether the keys of two places work at the same time."""
-    return one == other or one in _around(other) or other in _around(one)
+    return place == other or place in _around(other) or other in _around(place)
 
 
 def _around(place: str) -> set[str]:

@@ -20,7 +20,7 @@ _FILE_NAMES: Final = (FILE_NAME, "course.yml")
 BUILTIN: Final = "builtin"
 """The id of the course that comes with pghalab."""
 SEPARATOR: Final = "/"
-"""Between the id of a course and that of its lesson or step. Ids of the built-in course have no course in front."""
+"""Separates a course's id from the id of its lesson or step. Ids of the built-in course have no course in front."""
 LARGEST: Final = 1_000_000
 """The most bytes of a definition."""
 WIDGETS: Final = ("quorum-table", "failover")
@@ -80,7 +80,7 @@ class CourseDefinition:
     data_nodes: int = DATA_NODES
     """The number of nodes with PostgreSQL, which come first."""
     node_prefix: str = ""
-    """The names of the nodes in its lessons are this and a number; empty for those of the built-in lessons."""
+    """The names of the nodes in its lessons are this and a number; empty for the built-in names."""
     packages: tuple[str, ...] = ()
     """Debian packages that are added to the image."""
     path: Path = Path(FILE_NAME)

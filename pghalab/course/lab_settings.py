@@ -11,7 +11,7 @@ _DIFFERS = "Open it on a new lab: pghalab --lab NAME"
 
 
 def fit_settings(settings: LabSettings, course: CourseDefinition) -> LabSettings:
-    """Return the settings of a new lab as the course needs them; those of an existing lab get a notice if they differ.
+    """Return the settings of a new lab as the course needs them; an existing lab with other settings gets a notice.
 
     Raises LabError for invalid values.
     """

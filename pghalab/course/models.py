@@ -55,7 +55,7 @@ class Step:
     prose: str
     """Markdown before the step's card."""
     aliases: tuple[str, ...] = ()
-    """Its ids in earlier releases, and those of steps that were merged into it."""
+    """Its ids in earlier releases, and the ids of steps that were merged into it."""
     after: str = ""
     """Markdown that explains the output, shown when the step is done."""
     optional: bool = False
@@ -125,7 +125,7 @@ class Lesson:
     part: str = ""
     """The id of its part; empty for the first one."""
     begins_with: ClusterCondition | None = None
-    """The cluster that it needs at its start; by default, that of the lessons in `needs`."""
+    """The cluster that it needs at its start; by default, the cluster that the lessons in `needs` build."""
     remember: str = ""
     """The rule to remember, in a sentence."""
     end: str = ""

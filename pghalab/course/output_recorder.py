@@ -1,4 +1,4 @@
-"""Compare the expected outputs of lessons with those of a lab, and rewrite them."""
+"""Compare the expected outputs of lessons with a lab's outputs, and rewrite them."""
 
 from __future__ import annotations
 

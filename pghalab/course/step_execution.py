@@ -96,7 +96,7 @@ class StepExecution:
         free_subnet: bool = False,
         without: Collection[str] = (),
     ) -> None:
-        """The options are those of `Runner.run`."""
+        """`Runner.run` explains the options."""
         self.step = step
         self.run = Run(step.id)
         """All that is known about the run so far."""

@@ -1,4 +1,4 @@
-"""Replace the names and placeholders of lessons by those of a lab, and back."""
+"""Replace the names and placeholders in lessons by a lab's names, and back."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ class LabNames:
     network: str = "pghanet"
 
     def adapt_text(self, text: str) -> str:
-        """Replace the lesson's node names, addresses, network and pghalab commands by those of this lab."""
+        """Adapt the lesson's node names, addresses, network and pghalab commands to this lab."""
         if self.prefix != "pgha":
             text = _NODE.sub(lambda _: self.prefix, text)
         if self.subnet != "192.168.50":
@@ -99,7 +99,7 @@ def replace_node_names(text: str, prefix: str, new: str = LabNames().prefix) -> 
 
 
 def use_lesson_names(text: str, names: LabNames) -> str:
-    """Replace the names and addresses of a lab by those of the lessons."""
+    """Replace a lab's names and addresses by the names and addresses in the lessons."""
     ours = LabNames()
     if names.network != ours.network:
         text = re.sub(rf"(?<![\w-]){re.escape(names.network)}(?![\w-])", ours.network, text)
@@ -117,7 +117,7 @@ def use_lesson_names(text: str, names: LabNames) -> str:
 
 
 def require_width(names: LabNames, node_prefix: str = "") -> None:
-    """Raise LabError unless the lab's names are as long as those of the lessons, so that table columns stay aligned.
+    """Raise LabError unless the lab's names are as long as the lessons' names, so that table columns stay aligned.
 
     A course may have a `node_prefix` of its own.
     """

@@ -330,7 +330,7 @@ class HelpScreen(ModalScreen[None]):
 
 def _keys(screen: Screen[Any]) -> Content:
     by_action: dict[tuple[DOMNode, str], tuple[list[str], str]] = {}
-    # The screen's own keys come first, then those of the focused widget, then the global ones. Textual's own bindings
+    # The screen's own keys come first, then the focused widget's keys, then the global keys. Textual's own bindings
     # have no id and come last.
     order = {screen: 0, screen.app: 2}
     for active in sorted(

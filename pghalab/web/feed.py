@@ -100,7 +100,7 @@ class PageFeed:
         self._status: PageStatus | None = None
         self._built: dict[str, PageEntry] = {}
         self._entries: dict[str, PageEntry] = {}
-        """The same, redacted."""
+        """The built entries, redacted."""
         self._question: QuestionShown | None = None
         self._votes: dict[str, tuple[int, ...]] = {}
         self._estimates: dict[str, tuple[float, ...]] = {}

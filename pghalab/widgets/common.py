@@ -68,7 +68,7 @@ async def _replace_children(widget: Widget, parts: Callable[[], Sequence[Widget]
 
 
 class ScrollKeys(Widget):
-    """Scroll keys, including those of vi, that work without delay while output is streaming.
+    """Scroll keys, including vi's keys, that work without delay while output is streaming.
 
     If there is nothing to scroll, the surrounding widget gets the key. List this class after the scrolling widget:
     Textual takes styles only from the first base class.

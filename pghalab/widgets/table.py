@@ -12,7 +12,7 @@ from pghalab import theme
 from pghalab.cluster.tables import Column, TableView
 
 MIN_COLUMN_SPACE = 10
-"""The least room beside the first column for which a table shows another one."""
+"""A table shows only its first column unless more cells than this are free beside it."""
 
 
 class Table(Static):

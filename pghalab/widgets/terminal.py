@@ -154,7 +154,7 @@ OWN_KEYS = ("shell.page-up", "shell.page-down", "shell.search", "shell.copy")
 
 
 class TerminalView(Widget, can_focus=True):
-    """Draws a terminal. While it has the focus, the program gets every key except those of the place `shell`."""
+    """Draws a terminal. While it has the focus, the program gets every key that the place `shell` does not use."""
 
     DEFAULT_CSS = """
     TerminalView { height: 1fr; background: $background; color: $foreground; }

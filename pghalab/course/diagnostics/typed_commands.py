@@ -42,7 +42,7 @@ def find_in_output(node: str, command: str, output: str) -> tuple[Diagnosis, ...
         corrected = _PATRONICTL.sub(f"{PATRONICTL} ", command)
         return (Diagnosis("patronictl-without-configuration", problem, f"Run: {corrected}", (node,)),)
     if "edit-config" in command and _YAML_ERROR.search(output):
-        # The last position is that of the error, those before it are its context.
+        # The last position marks the error; the earlier positions are its context.
         line = ["", *_YAML_LINE.findall(output)][-1]
         problem = f"The new configuration is not valid YAML{f', {line}' if line else ''}. Nothing was changed."
         todo = "Indent with spaces, and equally within a list or mapping. Then run the command again."

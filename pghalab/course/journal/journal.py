@@ -172,7 +172,7 @@ def record_comparison(journal: Journal, step_id: str, comparison: Comparison) ->
 
 
 async def record_versions(journal: Journal, lab: Lab, course: Course) -> bool:
-    """Add the current versions, and return whether those of the image are known."""
+    """Add the current versions, and return whether the image's versions are known."""
     try:
         image = await lab.image_versions()
     except LabError:

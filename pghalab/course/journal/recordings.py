@@ -164,7 +164,7 @@ def _to_line(export: JournalExport, value: Any) -> bytes:
 
 
 def _use_lesson_names(value: Any, names: LabNames) -> Any:
-    """Replace the lab's names by those of the lessons in all texts of a JSON value."""
+    """Replace the lab's names by the lessons' names in all texts of a JSON value."""
     if isinstance(value, str):
         return use_lesson_names(value, names)
     if isinstance(value, dict):

@@ -208,7 +208,7 @@ class JsonLinesFile:
     def entries(
         self, gaps: list[Gap] | None = None, *, without: re.Pattern[bytes] | None = None
     ) -> Iterator[dict[str, Any]]:
-        """Yield all readable entries of both files, oldest first. The arguments are those of `read_entries`."""
+        """Yield all readable entries of both files, oldest first. `read_entries` has the same arguments."""
         return read_entries((self.before, self.path), [] if gaps is None else gaps, without)
 
     def size(self) -> int:
