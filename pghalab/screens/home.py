@@ -14,7 +14,7 @@ from textual.content import Content
 from textual.widgets import Button, OptionList, Static
 
 from pghalab.course.definition import BUILTIN, CourseDefinition
-from pghalab.course.models import Course
+from pghalab.course.models import Course, Step
 from pghalab.screens.base import FREQUENT, ActivityLine, ConsoleScreen, SessionMessage, on_session_event
 from pghalab.session.events import (
     ClusterSeen,
@@ -228,7 +228,17 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
             self._postponed = self.action_go_on
             return
         next_step = session.state.next_step()
-        self.console.open_step((next_step[1] if next_step else session.state.course.lessons[0].steps[0]).id)
+        self._open_step(next_step[1] if next_step else session.state.course.lessons[0].steps[0])
+
+    def _open_step(self, step: Step) -> None:
+        """Open a step. The first failure builds its cluster while the user reads its first step."""
+        state = self.console.session.state
+        self.console.open_step(step.id)
+        first = state.course.first_failure if state.course is not None else None
+        if first is None or step is not first.steps[0] or state.is_done(first.steps[-1].id):
+            return
+        if state.backend is not None and not state.read_only and self.console.policy.allows("home.first-failure"):
+            self.console.prepare_lesson(first)
 
     @property
     def _is_new(self) -> bool:
@@ -251,9 +261,7 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
         if (lesson := course.first_failure) is None:
             self.notify("This course has no such lesson.", markup=False)
             return
-        self.console.open_step(lesson.steps[0].id)
-        if not session.state.is_done(lesson.steps[-1].id):
-            self.console.prepare_lesson(lesson)
+        self._open_step(lesson.steps[0])
 
     @work(group="route", exclusive=True, exit_on_error=False)
     async def action_route(self) -> None:
@@ -323,4 +331,4 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
         lesson = next((lesson for lesson in state.course.lessons if lesson.id == key), None)
         if lesson is not None:
             todo = [step for step in lesson.steps if not state.is_done(step.id)]
-            self.console.open_step((todo or list(lesson.steps))[0].id)
+            self._open_step((todo or lesson.steps)[0])

@@ -275,6 +275,9 @@ async def test_route_is_followed_and_saved(folder):
         await until(pilot, lambda: isinstance(console.app.screen, Choose))
         await pilot.press("down", "enter")
         await until(pilot, lambda: continue_label(console).startswith("One evening: 36 Your first failure"))
+        await pilot.press("enter")
+        await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
+        assert console.app.session.task_runner.lab_command == "Prepare lesson 36"
     again = Console(folder, lessons=LESSONS_FOLDER)
     async with again.app.run_test(size=(100, 30)) as pilot:
         await opened(again, pilot)
