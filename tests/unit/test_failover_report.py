@@ -1,6 +1,7 @@
 """The program that says why a cluster changed its leader, with the logs of nine failovers from a lab."""
 
 import json
+import re
 import runpy
 import subprocess
 import sys
@@ -65,6 +66,41 @@ def test_no_cause_is_guessed_without_the_old_leader(logs, name):
     if name == "quorum":
         return  # The others do not know that their leader was read-only.
     assert f"Add the Patroni log of {old}" in report or cause in report or "frozen or overloaded" in report
+
+
+def test_failures_of_one_evening_are_told_apart(tmp_path):
+    """The logs of the route "One evening", where a failure follows the last one within minutes."""
+    with tarfile.open(Path(__file__).parent / "data" / "evening.tar.xz") as archive:
+        archive.extractall(tmp_path)
+    report = explain("--all", tmp_path)
+    changes = re.findall(r"(\d\d:\d\d):\d\d UTC Cause (.{60})", report)
+    expected = [
+        ("19:13", "Patroni on shop1 died"),
+        ("19:13", "It was requested"),
+        ("19:23", "It was requested"),
+        ("19:24", "Patroni on shop2 died"),
+        ("19:25", "etcd had no majority, so shop1 went read-only"),
+        ("19:26", "Patroni on shop1 died"),
+        ("19:27", "Patroni on shop3 died"),
+        ("19:28", "Patroni on shop2 died"),
+        ("19:29", "Patroni on shop1 was stopped in the normal way"),
+        ("19:31", "It was requested"),
+        ("19:45", "PostgreSQL on shop1 had stopped while Patroni was paused"),
+        # At 19:48, a replica could not start. The leader stayed.
+    ]
+    for (at, cause), (expected_at, beginning) in zip(changes, expected, strict=True):
+        assert at == expected_at and cause.startswith(beginning), (at, cause)
+    assert "shop1 -> shop1 again, after 8 s without a leader" in report and "etcd has no majority" not in report
+
+
+def test_error_from_which_the_leader_recovered_is_not_the_cause(tmp_path):
+    (tmp_path / "oak.log").write_text("2026-03-01 09:59:50,1 ERROR: Error communicating with DCS\n" + HEALTHY)
+    (tmp_path / "elm.log").write_text(
+        "2026-03-01 10:00:21,1 INFO: no action. I am (elm), a secondary, and following a leader (oak)\n"
+        "2026-03-01 10:00:50,1 WARNING: Request failed to oak: GET http://oak:8008/patroni (ConnectTimeoutError)\n"
+        "2026-03-01 10:00:50,2 INFO: promoted self to leader by acquiring session lock\n"
+    )
+    assert "Cause The machine oak did not answer" in explain(tmp_path)
 
 
 def test_dangers_are_counted(logs):
