@@ -1,6 +1,7 @@
 import json
 import re
 import time
+from itertools import groupby
 from pathlib import Path
 
 import pytest
@@ -42,6 +43,18 @@ def node(name, **state):
 
 
 # Recorded outputs of a lab with other names and another subnet
+
+
+@pytest.mark.parametrize("step", ["switchover-pgha2", "switchover-pgha1", "failover-list"])
+@pytest.mark.parametrize("order", ["132", "213", "231", "312", "321"])
+def test_lessons_accept_any_leader(step, order):
+    """On a route, the first failure has moved the leader before these steps."""
+    expected = STEPS[step].expect
+    lines = re.sub(r"pgha([123])", lambda name: f"pgha{order[int(name[1]) - 1]}", expected).splitlines()
+    # patronictl sorts its members by name.
+    groups = groupby(lines, lambda line: line.startswith("| pgha"))
+    printed = [line for are_members, group in groups for line in (sorted(group) if are_members else group)]
+    assert describe_differences(compare(expected, printed, STEPS[step].match, LabNames())) == []
 
 
 def test_recorded_outputs_are_as_expected():

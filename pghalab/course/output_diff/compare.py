@@ -138,7 +138,9 @@ class _Comparer:
     def _get_key(self, line: Line) -> tuple[str, str]:
         """Return the kind of a line, and a text that is the same for lines that match."""
         if line.cells:
-            return "row", line.section + self._mask(line.name, AUTOMATIC).shape
+            # If a step allows other nodes, Patroni's members are matched by their places.
+            types = self._rules.types(line.text, line.columns[0]) if line.table == "patroni" else AUTOMATIC
+            return "row", line.section + self._mask(line.name, types).shape
         if optional := self._rules.find_free_rule(line.text):
             return "optional", optional
         text = normalize_spacing(line.text)
