@@ -39,7 +39,7 @@ class NodePoller:
         self._names = tuple(names)
         self._poll = poll
         self._done = done
-        self._every = every
+        self._has_runy = every
         self._due = dict.fromkeys(self._names, 0.0)
         self._failures = dict.fromkeys(self._names, 0)
         self._pending: dict[str, asyncio.Task[None]] = {}
@@ -74,7 +74,7 @@ class NodePoller:
                 self._wake.clear()
                 await self._round()
                 waiting = [due for name, due in self._due.items() if name not in self._pending]
-                pause = min(waiting, default=time.monotonic() + self._every) - time.monotonic()
+                pause = min(waiting, default=time.monotonic() + self._has_runy) - time.monotonic()
                 try:
                     async with asyncio.timeout(max(0.05, pause)):
                         await self._wake.wait()
@@ -104,8 +104,8 @@ class NodePoller:
             log.exception("polling %s failed", name)
         finally:
             failures = self._failures[name] = 0 if succeeded else self._failures[name] + 1
-            retry = FIRST_RETRY if failures == 1 else min(LONGEST_RETRY, self._every * (failures - 1))
-            pause = self._every if succeeded else retry
+            retry = FIRST_RETRY if failures == 1 else min(LONGEST_RETRY, self._has_runy * (failures - 1))
+            pause = self._has_runy if succeeded else retry
             self._due[name] = min(self._due[name], began + pause)
             self._pending.pop(name, None)
         if name in self._late:
@@ -120,6 +120,8 @@ SERVICES: Final[tuple[ServiceName, ...]] = get_args(ServiceName)
 
 STARTUP_SECONDS: Final = 10.0
 """Seconds for which a new process that refuses connections counts as starting."""
+FORGET_SECONDS: Final = 60.0
+"""Seconds for which a server beside the data nodes is shown as stopped. Lessons delete such servers at their end."""
 
 
 class ServiceTracker:
@@ -133,7 +135,7 @@ class ServiceTracker:
         self._processes: dict[tuple[ServiceName, str], float] = {}
         self._answered: dict[tuple[ServiceName, str], float] = {}
         """When the service answered last."""
-        self._ever: set[tuple[ServiceName, str]] = set()
+        self._has_run: set[tuple[ServiceName, str]] = set()
 
     def mark_answered(self, service: ServiceName, node: str, state: Service = "running") -> None:
         """Record an answer."""
@@ -141,7 +143,7 @@ class ServiceTracker:
         self._failures[service, node] = 0
         self._answered[service, node] = time.monotonic()
         self._processes.pop((service, node), None)
-        self._ever.add((service, node))
+        self._has_run.add((service, node))
 
     def mark_failed(self, service: ServiceName, node: str, error: LabError) -> bool:
         """Record a failure; return False if the state is kept because this is the first timeout."""
@@ -154,6 +156,8 @@ class ServiceTracker:
         if isinstance(error, ServiceNotRunning):
             starts = time.monotonic() - self._processes.get(key, float("-inf")) < STARTUP_SECONDS
             self._states[key] = "starting" if starts else "stopped"
+            if not starts and time.monotonic() - self._answered.get(key, float("inf")) > FORGET_SECONDS:
+                self._has_run.discard(key)
         elif isinstance(error, NoAnswer):
             if self._failures[key] == 1:
                 return False
@@ -161,7 +165,7 @@ class ServiceTracker:
         else:
             # An error reply proves that the service runs.
             self._states[key] = "running"
-            self._ever.add(key)
+            self._has_run.add(key)
         return True
 
     def report_process(self, service: ServiceName, node: str, *, runs: bool, age: float = 0.0) -> bool:
@@ -170,7 +174,7 @@ class ServiceTracker:
         key = (service, node)
         if runs:
             now = time.monotonic()
-            self._ever.add(key)
+            self._has_run.add(key)
             # A process that has answered before and refuses connections now is stopping.
             starting = now - age > self._answered.get(key, float("-inf"))
             if starting:
@@ -185,13 +189,13 @@ class ServiceTracker:
 
     def is_data_node(self, node: str) -> bool:
         """Whether the node runs PostgreSQL: it is one of the first three, or PostgreSQL or Patroni ran there."""
-        return node in self._data_nodes or ("postgres", node) in self._ever or ("patroni", node) in self._ever
+        return node in self._data_nodes or ("postgres", node) in self._has_run or ("patroni", node) in self._has_run
 
     def state(self, service: ServiceName, node: str) -> Service:
         """Return the state of a service."""
         key = (service, node)
         state = self._states.get(key, "unknown")
-        if service == "etcd" or node in self._data_nodes or key in self._ever:
+        if service == "etcd" or node in self._data_nodes or key in self._has_run:
             return state
         # PostgreSQL can run there alone, such as a restored backup. Then Patroni is not missing.
         if state == "stopped" or (state in ("unknown", "no answer") and not self.is_data_node(node)):

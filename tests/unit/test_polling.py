@@ -182,6 +182,15 @@ def test_service_that_never_ran_is_none(nodes):
     assert [one.state("patroni", name) for name in ("pgha4", "pgha5")] == ["stopped", "none"]
 
 
+def test_stopped_server_beside_the_data_nodes_is_forgotten(nodes, monkeypatch):
+    monkeypatch.setattr(polling, "FORGET_SECONDS", -1.0)
+    services = ServiceTracker(nodes)
+    for name in ("pgha1", "pgha4"):
+        services.mark_answered("postgres", name)
+        services.mark_failed("postgres", name, REFUSED)
+    assert [services.state("postgres", name) for name in ("pgha1", "pgha4")] == ["stopped", "none"]
+
+
 def test_server_without_patroni_does_not_miss_it(nodes):
     one = ServiceTracker(nodes)
     one.mark_answered("postgres", "pgha4")
