@@ -49,7 +49,11 @@ class CourseEndScreen(ConsoleScreen):
 
     def compose(self) -> ComposeResult:
         """Create the parts."""
-        yield Static("The end of the course", classes="head")
+        course, route_id = self.console.session.state.course, self.console.session.state.route
+        route = course.definition.routes.get(route_id) if course is not None else None
+        yield Static(
+            plain(f"The end of the route “{route.title}”" if route else "The end of the course"), classes="head"
+        )
         with KeyScroll(can_focus=True):
             yield Static("", id="answered", classes="part")
             yield Static("", id="learned", classes="part")
@@ -58,7 +62,6 @@ class CourseEndScreen(ConsoleScreen):
             yield Static("", id="measured", classes="part")
             if self.console.policy.own_machine:
                 yield Static(_describe_nights(read_results()), classes="part")
-            course = self.console.session.state.course
             if course is not None and course.definition.at_work:
                 tasks = [*course.definition.at_work.items()]
                 yield Static(_format_list("On Monday, on your own cluster", tasks), classes="part")

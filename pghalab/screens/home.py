@@ -206,12 +206,14 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
         if session.state.opening:
             return Content("Finding where you left off…")
         next_step = session.state.next_step()
+        route = session.state.course.definition.routes.get(session.state.route)
+        if next_step is None and route is not None:
+            return label(self, f"“{route.title}” is done: choose another route", "home.continue")
         if next_step is None:
             return label(self, "All lessons are done: review", "home.continue")
         lesson, step = next_step
         begun = any(state != "todo" for state in session.state.steps.values())
         title = session.state.text(f"{lesson.title} › {step.title}")
-        route = session.state.course.definition.routes.get(session.state.route)
         verb = route.title if route is not None else "Continue" if begun else "Start"
         return plain(f"{verb}: {lesson.number} {title}")
 
@@ -228,7 +230,10 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
             self._postponed = self.action_go_on
             return
         next_step = session.state.next_step()
-        self._open_step(next_step[1] if next_step else session.state.course.lessons[0].steps[0])
+        if next_step is None and session.state.route in session.state.course.definition.routes:
+            self.action_route()
+        else:
+            self._open_step(next_step[1] if next_step else session.state.course.lessons[0].steps[0])
 
     def _open_step(self, step: Step) -> None:
         """Open a step. The first failure builds its cluster while the user reads its first step."""

@@ -284,6 +284,24 @@ async def test_route_is_followed_and_saved(folder):
         await until(pilot, lambda: continue_label(again).startswith("One evening"))
 
 
+async def test_finished_route_leads_to_the_next_one(folder):
+    done = [step.id for lesson in shipped_course().find_route("evening") for step in lesson.steps]
+    console = Console(folder, lessons=LESSONS_FOLDER, done=done)
+    async with console.app.run_test(size=(100, 30)) as pilot:
+        await opened(console, pilot)
+        await pilot.press("r")
+        await until(pilot, lambda: isinstance(console.app.screen, Choose))
+        await pilot.press("down", "enter")
+        await until(pilot, lambda: continue_label(console).startswith("“One evening” is done"))
+        await pilot.press("enter")
+        await until(pilot, lambda: isinstance(console.app.screen, Choose))
+        await pilot.press("escape")
+        console.app.open_step(done[-1])
+        await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
+        await pilot.press("n")
+        await until(pilot, lambda: "The end of the route “One evening”" in shown(console))
+
+
 async def test_question_leads_to_its_step(folder):
     console = Console(folder, lessons=LESSONS_FOLDER)
     async with console.app.run_test(size=(100, 30)) as pilot:
