@@ -5,6 +5,7 @@ from __future__ import annotations
 from pghalab.advice import complete_commands
 from pghalab.course.diagnostics.base import Diagnosis
 from pghalab.course.lesson_progress import has_begun
+from pghalab.course.models import Step
 from pghalab.course.preparation import find_condition
 from pghalab.course.runner import Runner
 
@@ -12,13 +13,23 @@ UNPREPARED = "left-out"
 
 
 async def find_causes(runner: Runner, step_id: str) -> tuple[Diagnosis, ...]:
-    """Return the likely causes of a step's failure: common mistakes, or what its lesson needs and lacks."""
+    """Return the likely causes of a step's failure: common mistakes, what its lesson lacks, or a left-out step."""
     if mistakes := await runner.diagnose(step_id):
         return mistakes
     lesson = runner.course.lesson_of(step_id)
     condition = find_condition(runner.course, lesson)
     # Once a lesson has begun, its own steps change the cluster.
     if condition is None or has_begun(runner.progress, lesson) or not (missing := await runner.find_missing(condition)):
-        return ()
+        return _find_left_out_step(runner, runner.course.step(step_id))
     todo = complete_commands(f"Press `B` in the console, or run `pghalab goto {lesson.id}`, to prepare this lesson.")
     return (Diagnosis(UNPREPARED, f"The lesson cannot begin yet. {missing}.", todo, (), "warning"),)
+
+
+def _find_left_out_step(runner: Runner, step: Step) -> tuple[Diagnosis, ...]:
+    """Name the first earlier command of the lesson that is not done. Drills leave nothing that a later step needs."""
+    steps = runner.course.lesson_of(step.id).steps
+    for number, earlier in enumerate(steps[: steps.index(step)], 1):
+        if earlier.kind.acts and not (earlier.optional or earlier.drill or runner.statuses[earlier.id].done):
+            problem = f"Step {number} of this lesson is not done: “{runner.names.adapt_text(earlier.title)}”."
+            return (Diagnosis(UNPREPARED, problem, "Go back and run it first."),)
+    return ()

@@ -146,6 +146,15 @@ async def test_failed_step_has_a_reason(bench):
         assert (await finished(session, published, "start")).outcome == "done"
 
 
+async def test_left_out_step_is_named_as_a_cause(bench):
+    later = START.replace("id: start", "id: later")
+    async with opened(bench, READ, START, later) as (session, _):
+        (cause,) = await session.diagnose("later")
+        assert cause.problem.startswith("Step 2 of this lesson is not done")
+        session.state.backend.runner.mark_done("start")
+        assert await session.diagnose("later") == ()
+
+
 async def test_error_ends_only_the_step(bench):
     def lost(node, command):
         raise LabError("the connection was lost.", node="pgha1", todo="Start the node.")
