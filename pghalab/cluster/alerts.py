@@ -162,7 +162,7 @@ def _etcd_alerts(cluster: ClusterState, nodes: list[ClusterAlert]) -> list[Clust
     rows, view = cluster.nodes.value or (), cluster.etcd.value
     if has_stopped(rows, view):
         services = "etcd and Patroni are" if _knows_patroni(cluster) else "etcd is"
-        return [ClusterAlert("quorum", "critical", f"{services} not running on any node")]
+        return [ClusterAlert("quorum", "critical", f"{services} not running")]
     if view is None or cluster.etcd.error is not None:
         return []
     alerts = []
