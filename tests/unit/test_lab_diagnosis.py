@@ -265,6 +265,7 @@ async def test_effects_are_not_reported_beside_their_cause(lab, sources, monkeyp
     node.answers["patroni.out"] = "user=,db= FATAL:  could not create any TCP/IP sockets\n"
     monkeypatch.setattr(sources, "query", refuses)
     alerts = [ClusterAlert("replica", "warning", f"{name}: start failed", (name,)) for name in ("pgha2", "pgha3")]
+    alerts.append(ClusterAlert("other-cluster", "warning", "pgha2 accepts writes in a separate cluster", ("pgha2",)))
     found = await seen(lab, sources)
     assert {one.name for one in found.all_diagnoses} >= {"port-taken", "server-not-starting", "superuser-password"}
     port, other = to_findings(found, alerts)

@@ -31,7 +31,7 @@ PORTS = {2379: "etcd", 2380: "etcd", 8008: "patroni", 5432: "postgres"}
 _WITHOUT_PORT = {
     "etcd": NO_ETCD,
     "patroni": NO_PATRONI,
-    "postgres": ("server-not-starting", "superuser-password", *NO_PATRONI),
+    "postgres": ("server-not-starting", "superuser-password", "other-cluster", *NO_PATRONI),
 }
 """What follows if a program does not get its port."""
 _LISTENING = "ss -Hltnp; runuser -u postgres -- ss -Hltnp"
