@@ -168,6 +168,8 @@ class CommandTracker:
         self._recent.append((step, command))
         self._cluster_watcher.refresh()
         state.bus.publish(CommandTyped(replace(command, step=step)))
+        for mistake in _find_mistakes(command) if command.status else ():
+            state.bus.notice(f"{mistake.problem} {mistake.todo}", "warning")
         if state.backend is not None and state.course is not None:
             self._background.spawn(self._evaluate(step, command), "checking a typed command")
 
@@ -290,10 +292,8 @@ class CommandTracker:
 
     def find_mistyped(self, step_id: str) -> tuple[Diagnosis, ...]:
         """Return the mistake in the last command that was typed for a step, if its output shows one."""
-        from pghalab.course.diagnostics.typed_commands import find_in_output
-
         last = next((command for step, command in reversed(self._recent) if step == step_id), None)
-        return () if last is None else find_in_output(last.node, last.command, last.output)
+        return () if last is None else _find_mistakes(last)
 
     def _on_event(self, event: SessionEvent) -> None:
         if isinstance(event, RunFinished):
@@ -344,6 +344,13 @@ class CommandTracker:
                 self._state.backend.runner.save_comparison(step.id, run.comparison)
         self._task_runner.runs[step.id] = run
         return run
+
+
+def _find_mistakes(command: ShellCommand) -> tuple[Diagnosis, ...]:
+    # Imported here because the first screen does not need it.
+    from pghalab.course.diagnostics.typed_commands import find_in_output
+
+    return find_in_output(command.node, command.command, command.output)
 
 
 def _save_typed_command(progress: Progress, step_id: str, command: ShellCommand | None) -> None:

@@ -2,6 +2,7 @@
 
 import pytest
 
+from pghalab.session.events import Noticed
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.sources import cluster_of_three
 from tests.substitution import substitute
@@ -46,9 +47,12 @@ async def test_systemctl_is_reported(bench):
     async with shell_tester(bench, PRINTS) as tester:
         tester.session.progress_actions.open_step("prints")
         _, shell = await tester.open("pgha2", "postgres")
+        published = []
+        tester.session.bus.listen(published.append)
         await tester.type(shell, "systemctl start patroni", "ERROR:systemctl:Unit patroni.service not found.\n", 5)
         (found,) = await tester.session.diagnose("prints")
         assert "run this as postgres on pgha2: nohup patroni" in found.todo.lower()
+        assert Noticed(f"{found.problem} {found.todo}", "warning") in published
 
 
 async def test_wrong_node_does_not_matter_once_the_step_is_done(bench):
