@@ -13,6 +13,7 @@ from hashlib import sha256
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.evaluator import StepEvaluator
 from pghalab.course.models import Course
+from pghalab.course.progress import Progress
 from pghalab.course.steps import ActionStep
 from pghalab.lab.types import LabError
 
@@ -44,10 +45,33 @@ async def recognise_cluster(course: Course, evaluator: StepEvaluator) -> bool:
     if not progress.set_cluster(mark, nodes):
         return False
     _log.info("the lab has another cluster, so no step was run on it yet")
-    # The image is none of the cluster.
+    _forget_runs(course, progress)
+    return True
+
+
+async def forget_removed_cluster(course: Course, evaluator: StepEvaluator) -> bool:
+    """Forget which steps were run if the nodes and their data are gone, and return whether they are.
+
+    Call this only before a new cluster is built: the user may have chosen another engine by mistake.
+    """
+    progress, lab = evaluator.progress, evaluator.lab
+    try:
+        if not progress.cluster or any(container.state != "absent" for container in await lab.containers()):
+            return False
+        if await lab.data_created():
+            return False
+    except LabError:
+        # Without an engine, nothing is known about the cluster.
+        return False
+    progress.set_cluster("", "")
+    _forget_runs(course, progress)
+    return True
+
+
+def _forget_runs(course: Course, progress: Progress) -> None:
+    # The image is no part of the cluster.
     builds = [step.id for step in course.steps if isinstance(step.kind, ActionStep) and step.kind.action == "build"]
     progress.forget_all_runs(keep=builds)
-    return True
 
 
 async def _read_mark(probe: ClusterProbe) -> str:

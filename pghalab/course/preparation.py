@@ -90,6 +90,8 @@ class Preparation:
         needs_lab = self._condition is not None or bool(self._lesson.needs)
         runner, earlier = self._runner, self._list_earlier_steps()
         try:
+            if needs_lab:
+                await runner.forget_removed_cluster()
             started = needs_lab and await runner.start_services(self._report, self._without)
             # What was never built does not appear by waiting.
             restarts = started and all(map(self._is_done, self._building))

@@ -235,6 +235,8 @@ async def run_steps(
     """
     printed_notices = len(runner.progress.notices)
     prepared = ""
+    if any(step.kind.acts for step in steps):
+        await runner.forget_removed_cluster()
     for step in steps:
         lesson = runner.course.lesson_of(step.id).id
         if lesson != prepared and step.kind.acts and not runner.statuses[step.id].done:

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any, cast
 
 from pghalab.course.checks.sources import ProbeSources
-from pghalab.course.cluster_identity import recognise_cluster
+from pghalab.course.cluster_identity import forget_removed_cluster, recognise_cluster
 from pghalab.course.conditions import CONDITIONS
 from pghalab.course.diagnostics import MISTAKES, Diagnosis, diagnose, find_step_nodes
 from pghalab.course.diagnostics.from_course import create_mistakes
@@ -186,6 +186,12 @@ class Runner:
     async def recognise_cluster(self) -> None:
         """Forget what was done on an earlier cluster, if the lab has another one now."""
         if not self.progress.read_only and await recognise_cluster(self.course, self._evaluator):
+            self.progress.save()
+            self.show_progress()
+
+    async def forget_removed_cluster(self) -> None:
+        """Forget what was done on a cluster whose data was deleted, before a new one is built."""
+        if not self.progress.read_only and await forget_removed_cluster(self.course, self._evaluator):
             self.progress.save()
             self.show_progress()
 

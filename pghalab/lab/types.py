@@ -298,10 +298,7 @@ class Lab(Protocol):
         """Call back in the event loop when a link or a container changes; return a function that unsubscribes."""
 
     async def data_created(self) -> str:
-        """Return when the engine created the lab's oldest volume; empty if there is none. Raises LabError.
-
-        Another value means another cluster, also on nodes with the same names.
-        """
+        """Return when the engine created the lab's oldest volume; empty if there is none. Raises LabError."""
 
     async def image_versions(self) -> Mapping[str, str] | None:
         """Return the programs in the image, `{"postgresql": "17.11", "etcd": …}`, or None if it does not exist."""

@@ -35,7 +35,7 @@ def find_building_lessons(course: Course) -> tuple[Lesson, ...]:
 
 
 async def remove_ready_made_cluster(backend: Backend) -> CommandStream:
-    """Remove the lab with its data, and reset the steps that built it."""
+    """Remove the lab with its data, and reset the steps that built it and an unfinished lesson."""
     began = time.monotonic()
     async with aclosing(backend.lab.down(volumes=True)) as pieces:
         async for piece in pieces:
@@ -44,6 +44,7 @@ async def remove_ready_made_cluster(backend: Backend) -> CommandStream:
                 return
             if not isinstance(piece, CommandResult):
                 yield piece
-    for lesson in find_building_lessons(backend.runner.course):
-        backend.runner.reset_runs(lesson)
+    runner = backend.runner
+    for lesson in filter(None, (*find_building_lessons(runner.course), runner.find_unfinished_lesson())):
+        runner.reset_runs(lesson)
     yield CommandResult("exited", 0, time.monotonic() - began)

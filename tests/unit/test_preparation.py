@@ -164,6 +164,17 @@ async def test_unfinished_lesson_is_ended_first(tmp_path, lab, two_lessons):
     assert not runner.statuses["pgha2"].done and runner.find_unfinished_lesson().id == "one"
 
 
+@pytest.mark.parametrize(("data", "steps"), [("", []), ("2026-01-01T00:00:00+00:00", ["pgha2"])])
+async def test_unfinished_lesson_ends_with_the_data_of_its_cluster(tmp_path, lab, two_lessons, data, steps):
+    (two_lessons / "02-two.md").write_text(lesson("two", starts("pgha3"), head="begins_with: image\n"))
+    runner = runner_on(lab, FakeSources(), tmp_path / "state", load_course(two_lessons, strict=False))
+    await run_step(runner, runner.course.step("pgha1"), SilentReporter())
+    runner.progress.set_cluster("key:first", "")
+    lab.states, lab.created = {name: lab.container(name, "absent") for name in lab.nodes}, data
+    _, ran, _ = await prepare(runner, "two")
+    assert ran == steps and runner.statuses["pgha1"].done == bool(data)
+
+
 async def test_interrupted_lesson_continues_on_the_cluster_that_it_changed(tmp_path, lab, two_lessons):
     path = two_lessons / "01-one.md"
     path.write_text(path.read_text().replace("end: pgha2\n", "end: pgha2\nbegins_with: cluster\n"))

@@ -202,10 +202,6 @@ class ClusterProbe:
         """Return the lab's containers; raises LabError without an engine."""
         return await self._cached(("containers",), lambda: _ask_engine(self.lab.containers()))
 
-    async def data_created(self) -> str:
-        """Return when the lab's data was created, as `Lab.data_created` does."""
-        return await self._cached(("data",), lambda: _ask_engine(self.lab.data_created()))
-
     async def image(self) -> Mapping[str, str] | None:
         """Return the versions in the lab's image, or None if it is not built."""
         return await self._cached(("image",), lambda: _ask_engine(self.lab.image_versions()))
