@@ -3,6 +3,7 @@
 import asyncio
 import sys
 
+from pghalab.classroom.board import Board
 from pghalab.classroom.console_process import ConsoleProcess
 from pghalab.classroom.consoles import ParticipantConsoles
 from pghalab.classroom.models import Classroom, Participant
@@ -13,18 +14,19 @@ JOIN, BOARD = "jjjjjjjj", "bbbbbbbb"
 
 
 class RecordedClass:
-    """The hooks of a class with a few places."""
+    """The service of a class with a few places."""
 
     def __init__(self, places=2, command=(sys.executable, "-m", "pghalab.participant", "--recorded")):
         self.consoles = ParticipantConsoles(lambda lab: ConsoleProcess(lab, (*command, lab)))
         participants = tuple(Participant(n, f"class-a{n}", f"pppppp{n}{n}") for n in range(2, 2 + places))
         self.classroom = Classroom(participants, "", 0, "127.0.0.1", JOIN, BOARD)
         self.server = None
+        self.board = Board()
         self.orders = []
 
     async def start(self, port=0, context=None):
         """Serve on this machine, and return the beginning of all addresses."""
-        self.server = ClassServer(lambda: self.classroom, self, self.consoles)
+        self.server = ClassServer(self, self.consoles)
         listening = open_socket("127.0.0.1", port)
         await self.server.start(listening, context)
         return f"http{'s' * (context is not None)}://127.0.0.1:{listening.getsockname()[1]}"
@@ -48,18 +50,18 @@ class RecordedClass:
         self.orders.append((participant.name, needed))
         self.consoles.send(participant.lab, "help", needed)
 
-    async def handout(self, participant):
+    async def build_handout(self, participant):
         return f"<h1>Runbook of {participant.name}</h1>"
 
-    def board_page(self):
-        return "<h1>The board</h1>"
+    def build_board(self):
+        return self.board
 
-    async def board_events(self):
-        yield {"rows": 0}
+    def list_lessons(self):
+        return [("welcome", "1 Welcome"), ("failover", "15 The leader dies")]
 
-    async def board_order(self, order):
-        self.orders.append(order)
-        return "done"
+    async def run_command(self, command):
+        self.orders.append(command)
+        return f"{command.action}: done"
 
 
 async def main():

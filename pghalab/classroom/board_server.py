@@ -9,11 +9,11 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any, Literal, TypeVar
 
 from pghalab.classroom.board import Board
 from pghalab.codec import from_json, to_json
@@ -25,6 +25,9 @@ LONGEST_TEXT = 10_000
 """Characters of a text, and entries of a list, that a terminal accepts."""
 UPDATE_INTERVAL = 0.5
 """Seconds between two checks whether the board has changed."""
+PING_SECONDS = 15.0
+"""Seconds without a change after which the board is sent again, so that the connection stays open."""
+T = TypeVar("T")
 _log = logging.getLogger(__name__)
 
 Action = Literal[
@@ -65,6 +68,19 @@ async def answer_command(run: RunCommand, data: Any) -> str:
         return str(error)
 
 
+async def watch_changes(read: Callable[[], T]) -> AsyncIterator[T]:
+    """Yield a value now, after each change, and now and then without one."""
+    last: T | None = None
+    waited = 0.0
+    while True:
+        value = read()
+        if value != last or waited >= PING_SECONDS:
+            last, waited = value, 0.0
+            yield value
+        await asyncio.sleep(UPDATE_INTERVAL)
+        waited += UPDATE_INTERVAL
+
+
 class BoardServer:
     """Serves the board to terminals of the same user."""
 
@@ -97,12 +113,8 @@ class BoardServer:
             client.send({"board": to_json(self._build())})
 
     async def _keep_updated(self, client: JsonLines) -> None:
-        sent = None
-        while True:
-            if (board := self._build()) != sent:
-                sent = board
-                client.send({"board": to_json(board)})
-            await asyncio.sleep(UPDATE_INTERVAL)
+        async for board in watch_changes(self._build):
+            client.send({"board": to_json(board)})
 
     async def _answer(self, client: JsonLines, data: dict[str, Any], number: int) -> None:
         try:

@@ -11,7 +11,6 @@ from pghalab.classroom.audience import ClassAudience
 from pghalab.classroom.board_server import BoardServer, Command
 from pghalab.classroom.consoles import ParticipantConsoles
 from pghalab.classroom.engine_labs import EngineLabs
-from pghalab.classroom.hooks import ClassHooks
 from pghalab.classroom.models import Classroom
 from pghalab.classroom.service import HANDOUT_SECONDS, ClassService
 from pghalab.classroom.store import class_folder
@@ -43,7 +42,7 @@ async def serve_class(
     consoles = consoles or ParticipantConsoles()
     create = SwarmService if classroom.machines else ClassService
     service = create(classroom, course, labs, consoles, join_address(classroom), board_address(classroom))
-    web = ClassServer(lambda: service.classroom, ClassHooks(service), consoles)
+    web = ClassServer(service, consoles)
     audience = ClassAudience(
         lab_folder(classroom.instructor_lab),
         lambda: service.statuses.values(),

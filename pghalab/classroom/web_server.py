@@ -13,7 +13,7 @@ import re
 import secrets
 import socket
 import ssl
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from functools import cache
 from html import escape
@@ -25,9 +25,10 @@ import textual_serve
 from aiohttp import WSMsgType, web
 
 from pghalab.classroom.address import machine_address
+from pghalab.classroom.board_server import Command, answer_command, watch_changes
 from pghalab.classroom.browser_view import WRITE_TIMEOUT, BrowserView, read_size
 from pghalab.classroom.consoles import ParticipantConsoles
-from pghalab.classroom.models import Classroom, Participant
+from pghalab.classroom.models import Participant
 from pghalab.codec import to_json
 from pghalab.lab.types import LabError
 from pghalab.web.address import is_loopback
@@ -37,14 +38,13 @@ from pghalab.web.code_server import (
     POLICY,
     TYPES,
     CodeServer,
-    GuessLimit,
     is_from_page,
     is_same_code,
     read_code,
 )
 
 if TYPE_CHECKING:
-    from pghalab.classroom.hooks import ClassHooks
+    from pghalab.classroom.service import ClassService
 
 log = logging.getLogger(__name__)
 
@@ -74,18 +74,10 @@ class ClassServer(CodeServer):
     max_connections = 2000
     """A browser opens up to seven while it loads the page."""
 
-    def __init__(
-        self,
-        classroom: Callable[[], Classroom],
-        hooks: ClassHooks,
-        consoles: ParticipantConsoles | None = None,
-        guesses: GuessLimit | None = None,
-    ) -> None:
-        """`classroom` returns the current state of the class."""
-        now = classroom()
-        super().__init__(now.board_code + now.join_code, guesses)
-        self._classroom, self._hooks = classroom, hooks
-        self.consoles = consoles or ParticipantConsoles()
+    def __init__(self, service: ClassService, consoles: ParticipantConsoles) -> None:
+        super().__init__(service.classroom.board_code + service.classroom.join_code)
+        self._service = service
+        self.consoles = consoles
         self._connections: set[asyncio.Task[object]] = set()
         self._views: set[BrowserView] = set()
         self._joined: dict[tuple[str, str], str] = {}
@@ -123,7 +115,7 @@ class ClassServer(CodeServer):
 
     def has_code(self, code: str) -> bool:
         """Return whether the class, a participant or the board has this code."""
-        classroom = self._classroom()
+        classroom = self._service.classroom
         codes = (
             classroom.join_code,
             classroom.board_code,
@@ -138,29 +130,29 @@ class ClassServer(CodeServer):
         source = request.remote or ""
         forwarded = request.headers.get("X-Forwarded-For", "").rpartition(",")[2].strip()
         with suppress(ValueError):
-            if forwarded and self._classroom().public_url and is_loopback(source):
+            if forwarded and self._service.classroom.public_url and is_loopback(source):
                 return forwarded
         return source
 
     def _find_participant(self, request: web.Request) -> Participant:
         """Return whose page this is; raises HTTPNotFound."""
-        participant = self._classroom().find(read_code(request))
+        participant = self._service.classroom.find(read_code(request))
         if participant is None:
             raise web.HTTPNotFound
         return participant
 
     def _is_machine(self, request: web.Request) -> bool:
         """Whether a request comes from the first machine of the class."""
-        code = self._classroom().machine_code
+        code = self._service.classroom.machine_code
         return bool(code) and is_same_code(read_code(request), code)
 
     def _require_board(self, request: web.Request) -> None:
-        if not is_same_code(read_code(request), self._classroom().board_code):
+        if not is_same_code(read_code(request), self._service.classroom.board_code):
             raise web.HTTPNotFound
 
     def _require_page(self, request: web.Request) -> None:
         """Refuse requests that other sites send from a participant's browser."""
-        if not is_from_page(request, self._classroom().public_url):
+        if not is_from_page(request, self._service.classroom.public_url):
             raise web.HTTPForbidden
 
     # Pages
@@ -170,9 +162,9 @@ class ClassServer(CodeServer):
         raise web.HTTPFound(f"{read_code(request)}/")
 
     async def _index(self, request: web.Request) -> web.StreamResponse:
-        code, classroom = read_code(request), self._classroom()
+        code, classroom = read_code(request), self._service.classroom
         if is_same_code(code, classroom.board_code):
-            response = _html(request, self._hooks.board_page().encode())
+            response = _html(request, self._files["board.html"])
         elif machine := classroom.find_machine(code):
             raise web.HTTPFound(machine_address(classroom, machine, code))
         else:
@@ -183,7 +175,7 @@ class ClassServer(CodeServer):
 
     def _fill_title(self, page: str) -> bytes:
         """Return a page with the title of the course."""
-        return self._files[page].replace(b"{title}", escape(self._hooks.title).encode())
+        return self._files[page].replace(b"{title}", escape(self._service.title).encode())
 
     async def _file(self, request: web.Request) -> web.StreamResponse:
         name = request.match_info["name"]
@@ -201,7 +193,7 @@ class ClassServer(CodeServer):
             return await self._join_from_machine(request)
         self._require_page(request)
         viewer = self.find_viewer(request)
-        if viewer is None or not is_same_code(read_code(request), self._classroom().join_code):
+        if viewer is None or not is_same_code(read_code(request), self._service.classroom.join_code):
             raise web.HTTPForbidden
         match await _read_json(request):
             case {"name": str(name)}:
@@ -209,9 +201,9 @@ class ClassServer(CodeServer):
             case _:
                 raise web.HTTPBadRequest
         code = self._joined.get((viewer, name), "")
-        if self._classroom().find(code) is None and self._classroom().find_machine(code) is None:
+        if self._service.classroom.find(code) is None and self._service.classroom.find_machine(code) is None:
             try:
-                participant = await self._hooks.join(name)
+                participant = await self._service.join(name)
             except LabError as error:
                 return web.json_response({"problem": error.what}, status=400)
             if participant is None:
@@ -223,14 +215,14 @@ class ClassServer(CodeServer):
         """Give a participant a place whom the first machine sends here."""
         match await _read_json(request):
             case {"name": str(name)}:
-                return web.json_response({"answer": to_json(await self._hooks.join(name))})
+                return web.json_response({"answer": to_json(await self._service.join(name))})
             case _:
                 raise web.HTTPBadRequest
 
     async def _runbook(self, request: web.Request) -> web.StreamResponse:
         participant = self._find_participant(request)
         try:
-            text = await self._hooks.handout(participant)
+            text = await self._service.build_handout(participant)
         except LabError as error:
             return web.Response(text=str(error), status=503)
         return web.Response(
@@ -257,7 +249,7 @@ class ClassServer(CodeServer):
     async def _watch(self, request: web.Request) -> web.StreamResponse:
         """Return the page that shows a participant's console to the instructor."""
         self._require_board(request)
-        classroom, number = self._classroom(), request.query.get("number", "")
+        classroom, number = self._service.classroom, request.query.get("number", "")
         if number.isdecimal() and (machine := classroom.find_machine(number=int(number))):
             raise web.HTTPFound(f"{machine_address(classroom, machine, classroom.board_code)}watch?number={number}")
         return _html(request, self._fill_title("console.html"))
@@ -265,7 +257,8 @@ class ClassServer(CodeServer):
     def _find_watched(self, request: web.Request) -> Participant:
         number = request.query.get("number", "")
         participant = next(
-            (participant for participant in self._classroom().participants if str(participant.number) == number), None
+            (participant for participant in self._service.classroom.participants if str(participant.number) == number),
+            None,
         )
         if participant is None:
             raise web.HTTPNotFound
@@ -274,7 +267,7 @@ class ClassServer(CodeServer):
     async def _terminal(self, request: web.Request) -> web.StreamResponse:
         """Connect a browser's terminal to a console."""
         self._require_page(request)
-        watches = is_same_code(read_code(request), self._classroom().board_code)
+        watches = is_same_code(read_code(request), self._service.classroom.board_code)
         participant = self._find_watched(request) if watches else self._find_participant(request)
         size = read_size(request.query.get("width"), request.query.get("height"))
         if size is None:
@@ -285,7 +278,7 @@ class ClassServer(CodeServer):
 
         def set_help(needed: bool) -> None:
             if not watches:
-                self._hooks.set_help(participant, needed=needed)
+                self._service.set_help(participant, needed=needed)
 
         view = BrowserView(browser, size, console, request.query.get("tab", ""), set_help)
         if not watches and request.query.get("returns") and view.is_replaced:
@@ -327,19 +320,19 @@ class ClassServer(CodeServer):
         connection = asyncio.current_task()
         assert connection is not None
         self._connections.add(connection)
-        read = self._hooks.machine_events if is_machine else self._hooks.board_events
+        read = self._read_machine if is_machine else self._read_board
 
         async def send(event: object) -> None:
             async with asyncio.timeout(WRITE_TIMEOUT):
                 await response.write(f"data: {json.dumps(event)}\n\n".encode())
 
         try:
-            async for event in read():
+            async for event in watch_changes(read):
                 await send(event)
         except asyncio.CancelledError:
             # The server stops. The last event says whether the class has ended.
             with suppress(OSError, TimeoutError):
-                await send(await anext(aiter(read())))
+                await send(read())
                 await response.write_eof()
             raise
         except (OSError, TimeoutError) as error:
@@ -348,17 +341,27 @@ class ClassServer(CodeServer):
             self._connections.discard(connection)
         return response
 
+    def _read_board(self) -> object:
+        return {**to_json(self._service.build_board()), "course": self._service.list_lessons()}
+
+    def _read_machine(self) -> object:
+        """Return the state of this machine's labs, for the first machine of the class."""
+        return to_json(self._service.read_state())
+
     async def _order(self, request: web.Request) -> web.StreamResponse:
-        if self._is_machine(request):
-            run = self._hooks.machine_order
-        else:
+        is_machine = self._is_machine(request)
+        if not is_machine:
             self._require_board(request)
             self._require_page(request)
-            run = self._hooks.board_order
+
+        async def run(command: Command) -> str:
+            # `pghalab class` checks first whether more labs fit, and removes the labs at the end.
+            if not is_machine and command.action in ("add", "end"):
+                raise ValueError(f"the page cannot use {command.action!r}")
+            return await self._service.run_command(command)
+
         try:
-            return web.json_response({"answer": await run(await _read_json(request))})
-        except LabError as error:
-            return web.json_response({"answer": str(error)})
+            return web.json_response({"answer": await answer_command(run, await _read_json(request))})
         except ValueError as error:
             raise web.HTTPBadRequest from error
 

@@ -1,48 +1,21 @@
 """The instructor's board in a real browser."""
 
-import asyncio
 from dataclasses import replace
 
 import pytest
 from playwright.async_api import async_playwright, expect
 
 from pghalab.classroom.board import Board, BoardRow
-from pghalab.classroom.hooks import ClassHooks
-from pghalab.codec import to_json
 from tests.browser import chromium
 from tests.recorded_class import BOARD, RecordedClass
 
 pytestmark = pytest.mark.xdist_group("browser")
 
 
-class BoardOnly(RecordedClass):
-    """A class whose board the test changes."""
-
-    board = Board(rows=(BoardRow(2, "Ada", "class-a2"),), forecast="At this pace, the group will be in lesson 15.")
-    board_page = ClassHooks.board_page
-
-    def __init__(self):
-        super().__init__()
-        self.changed = asyncio.Event()
-
-    def show(self, **changes):
-        self.board = replace(self.board, **changes)
-        self.changed.set()
-
-    async def board_events(self):
-        while True:
-            self.changed.clear()
-            yield {**to_json(self.board), "course": [["welcome", "1 Welcome"], ["failover", "15 The leader dies"]]}
-            await self.changed.wait()
-
-    async def board_order(self, order):
-        self.orders.append(order)
-        return f"{order['action']}: done"
-
-
 async def test_board_removes_old_messages_and_reports_the_end():
     expect.set_options(timeout=20_000)
-    made = BoardOnly()
+    made = RecordedClass()
+    made.board = Board(rows=(BoardRow(2, "Ada", "class-a2"),), forecast="At this pace, the group will be in lesson 15.")
     base = await made.start()
     async with async_playwright() as playwright:
         browser = await playwright.chromium.launch(executable_path=chromium(), args=["--no-sandbox"])
@@ -64,7 +37,7 @@ async def test_board_removes_old_messages_and_reports_the_end():
         await page.get_by_role("button", name="Ada").click()
         await page.get_by_role("button", name="Diagnose").click()
         await expect(page.locator("#diagnosis")).to_contain_text("diagnose: done")
-        made.show(rows=(replace(made.board.rows[0], activity="moving to lesson 15"),))
+        made.board = replace(made.board, rows=(replace(made.board.rows[0], activity="moving to lesson 15"),))
         await expect(page.locator("#diagnosis")).to_be_hidden()
 
         made.board = replace(made.board, ended=True)

@@ -1,11 +1,13 @@
 """The web server of a class, without browsers and consoles."""
 
-import asyncio
+import json
 from dataclasses import replace
 
 import aiohttp
 import pytest
 
+from pghalab.classroom.board import Board
+from pghalab.classroom.board_server import Command
 from pghalab.web.address import new_code
 from pghalab.web.code_server import MAX_WRONG
 from tests.recorded_class import BOARD, JOIN, RecordedClass
@@ -62,27 +64,21 @@ async def test_each_code_opens_its_own_pages_only(served, client):
         assert await status(client, f"{base}/{JOIN}/{path}") == 404
     assert await status(client, f"{base}/{BOARD}/watch?number=2") == 200
     assert await status(client, f"{base}/{BOARD}/order", "POST", json={"action": "notice"}) == 200
-    assert made.orders == [{"action": "notice"}]
+    assert await status(client, f"{base}/{BOARD}/order", "POST", json={"action": "end"}) == 400
+    assert made.orders == [Command("notice")]
     async with client.get(f"{base}/{BOARD}/events") as events:
-        assert await events.content.readline() == b'data: {"rows": 0}\n'
+        assert json.loads((await events.content.readline()).removeprefix(b"data: "))["rows"] == []
     for name in ("textual.js", "xterm.css", "mono.ttf", "class.css", "console.js", "icon.svg"):
         assert await status(client, f"{base}/{code}/{name}") == 200
 
 
 async def test_last_event_of_a_board_reports_the_end(served, client):
     made, base = served
-    made.board = {"ended": False}
-
-    async def events():
-        yield made.board
-        await asyncio.Event().wait()
-
-    made.board_events = events
     async with client.get(f"{base}/{BOARD}/events") as received:
-        assert await received.content.readline() == b'data: {"ended": false}\n'
-        made.board = {"ended": True}
+        assert b'"ended": false' in await received.content.readline()
+        made.board = Board(ended=True)
         await made.server.stop()
-        assert b'data: {"ended": true}' in await received.content.read()
+        assert b'"ended": true' in await received.content.read()
 
 
 async def test_terminal_is_refused_to_other_sites(served, client):

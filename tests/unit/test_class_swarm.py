@@ -15,7 +15,6 @@ from pghalab import cli
 from pghalab.classroom import machine_client, swarm, swarm_service
 from pghalab.classroom.board_server import Command
 from pghalab.classroom.consoles import ParticipantConsoles
-from pghalab.classroom.hooks import ClassHooks
 from pghalab.classroom.models import Classroom, Machine, create_participant
 from pghalab.classroom.service import ClassService
 from pghalab.classroom.state import ClassState
@@ -42,7 +41,7 @@ async def serving(classroom, create):
     """Serve a class on one machine, with labs in memory."""
     consoles = ParticipantConsoles()
     service = create(classroom, shipped_course(), FakeLabs(), consoles)
-    web = ClassServer(lambda: service.classroom, ClassHooks(service), consoles)
+    web = ClassServer(service, consoles)
     await service.open()
     await web.start(open_socket(classroom.listen, classroom.port))
     task = asyncio.create_task(service.run())
