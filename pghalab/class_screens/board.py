@@ -66,7 +66,6 @@ Before a lab moves to another lesson, its state is saved. **{class.restore}** br
         self._course, self._watch_lab = course, watch
         self._client = BoardClient(folder, self._receive)
         self._board: Board | None = None
-        self._was_connected = False
 
     def compose(self) -> ComposeResult:
         """Create the parts, from the address at the top to the selected participant at the bottom."""

@@ -3,24 +3,35 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 import shutil
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from string import ascii_lowercase
 
-from pghalab.classroom import labs
 from pghalab.classroom.disk_guard import pause_large_labs
+from pghalab.classroom.labs import ATTEMPTS, create_labs, finish_command, open_lab, restore_lab
 from pghalab.classroom.lesson_snapshots import prepare_lesson
 from pghalab.classroom.models import FIRST_GROUP, Classroom, find_group
+from pghalab.course.loader import load_course
+from pghalab.course.runner import Runner
+from pghalab.lab.deploy import lifecycle
 from pghalab.lab.deploy.planning import survey_engine
 from pghalab.lab.docker.client import Engine
-from pghalab.lab.host.paths import lab_folder, state_root
-from pghalab.lab.snapshots.store import SnapshotInfo
+from pghalab.lab.host.paths import lab_folder, state_dir, state_root
+from pghalab.lab.snapshots.store import SnapshotInfo, list_finished, restoring, unused_name
 from pghalab.lab.types import LabError, Report
+from pghalab.session.snapshots import read_position
+
+log = logging.getLogger(__name__)
+
+BEFORE_MOVE, BEFORE_RETURN = "before-move", "before-return"
+"""The state that a lab had before a move, or before the return to such a state, is saved under these names. A number
+follows if the name is taken."""
 
 
 class EngineLabs:
-    """Creates, changes and removes the labs; every method raises LabError."""
+    """Creates, changes and removes the labs; every method raises LabError, and continues after an interruption."""
 
     def __init__(self, group: str = FIRST_GROUP) -> None:
         """`group` is the letter of the class."""
@@ -34,23 +45,58 @@ class EngineLabs:
         self, names: Sequence[str], snapshot: SnapshotInfo, report: Report, on_ready: Callable[[str], object]
     ) -> None:
         """Create the missing labs, and call `on_ready` with the name of each that is ready."""
-        await labs.create_labs(names, snapshot, report, on_ready)
+        await create_labs(names, snapshot, report, on_ready)
 
-    async def move(self, lab: str, snapshot: SnapshotInfo, report: Report) -> None:
-        """Restore a snapshot in a lab. Its present state is kept as a snapshot of its own."""
-        await labs.move_lab(lab, snapshot, report)
+    async def move(self, lab: str, to: SnapshotInfo, report: Report, *, save_as: str = BEFORE_MOVE) -> None:
+        """Restore a snapshot, also of another lab; the present state is saved first.
+
+        The copies of other snapshots are removed, and of the saved states all but the newest.
+        """
+        async with open_lab(lab) as opened:
+            volumes = await (await opened.engine()).volumes()
+            states = {container.state for container in await opened.containers()}
+            # An interrupted restore left nothing to save: its lab was saved before.
+            if not restoring(volumes, lab) and states != {"absent"}:
+                if "paused" in states:
+                    await finish_command(opened.start(), report)
+                name = unused_name(save_as, list_finished(volumes, lab))
+                await finish_command(opened.snapshot(name, place=read_position(opened), automatic=True), report)
+            restored = await restore_lab(opened, to, report)
+            for snapshot in await opened.snapshots():
+                if snapshot.origin and snapshot.name != restored:
+                    await finish_command(opened.snapshot(snapshot.name, remove=True), report)
 
     async def move_back(self, lab: str, moved: float, report: Report) -> None:
-        """Restore the state from before the last move, which began at this time."""
-        await labs.return_lab(lab, moved, report)
+        """Restore the state from before the last move; the present state is saved first.
+
+        `moved` is the time when that move began. If it was interrupted, the lab has several states from then.
+        """
+        async with open_lab(lab) as opened:
+            saved = [snapshot for snapshot in await opened.snapshots() if _is_from_before_move(snapshot)]
+        if not saved:
+            raise LabError(f"The lab {lab} was not moved yet, so it has no earlier state.", kind="not-found")
+        first = next((snapshot for snapshot in saved if snapshot.made >= moved), saved[-1])
+        await self.move(lab, first, report, save_as=BEFORE_RETURN)
 
     async def pause(self, lab: str) -> None:
-        """Pause the nodes."""
-        await labs.pause_lab(lab)
+        """Pause the nodes of a lab: its programs stop at once and continue with `resume`."""
+        async with open_lab(lab) as opened, opened.changing("is pausing the nodes"):
+            engine = await opened.engine()
+            nodes = await lifecycle.fetch_nodes(engine, opened.settings)
+            await lifecycle.run_all(
+                engine.call(f"Pausing {name}", engine.pause_container, container.id)
+                for name, container in nodes.items()
+                if container.state == "running"
+            )
 
     async def resume(self, lab: str, report: Report) -> None:
-        """Resume the nodes, or start them with etcd and Patroni."""
-        await labs.resume_lab(lab, report)
+        """Resume the nodes of a lab. If some had stopped, start them with etcd and Patroni."""
+        async with open_lab(lab) as opened:
+            # What a lesson has stopped on purpose must not start after a mere pause.
+            had_stopped = any(container.state not in ("running", "paused") for container in await opened.containers())
+            await finish_command(opened.start(), report)
+        if had_stopped:
+            await _start_services(lab, report)
 
     async def find_stopped(self, names: Sequence[str]) -> set[str]:
         """Return the labs in which no node runs or a node is paused."""
@@ -66,8 +112,29 @@ class EngineLabs:
 
     async def remove(self, lab: str, report: Report) -> None:
         """Remove the lab with its snapshots, progress and journal."""
-        await labs.remove_lab(lab, report)
+        async with open_lab(lab) as opened:
+            await finish_command(opened.down(volumes=True), report)
         await asyncio.to_thread(shutil.rmtree, lab_folder(lab), ignore_errors=True)
+
+
+def _is_from_before_move(snapshot: SnapshotInfo) -> bool:
+    # A participant can use the name, too, and a lesson can have the id `move`.
+    return snapshot.name.startswith(BEFORE_MOVE) and snapshot.automatic and not snapshot.before
+
+
+async def _start_services(lab: str, report: Report) -> None:
+    """Start etcd and Patroni in a lab whose nodes had stopped; raises LabError."""
+    course = await asyncio.to_thread(load_course)
+    async with open_lab(lab, link=True) as opened:
+        runner = Runner.open(opened, state_dir(lab), course=course)
+        for attempt in range(1, ATTEMPTS + 1):
+            try:
+                await runner.start_services(report)
+                return
+            except LabError as error:
+                log.warning("%s, attempt %d of %d: %s", lab, attempt, ATTEMPTS, error)
+                if attempt == ATTEMPTS:
+                    raise
 
 
 async def list_class_labs(classroom: Classroom | None) -> list[str]:

@@ -122,13 +122,6 @@ class ProgressActions:
 
         self._save(step_id, save, done=True)
 
-    def reset_step(self, step_id: str) -> None:
-        """Reset a step, so that it has to be run again."""
-        assert self._state.backend is not None
-        self._state.backend.runner.reset([step_id])
-        self._state.backend.runner.set_last_step(step_id)
-        self.forget_results([step_id])
-
     def reset_progress(self, lesson: Lesson | None = None) -> bool:
         """Reset the progress of a lesson, by default of all, without changing the lab.
 

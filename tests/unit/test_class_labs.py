@@ -13,6 +13,7 @@ import pytest
 
 from pghalab.classroom import disk_guard, labs
 from pghalab.classroom.capacity import NODE_LIMITS
+from pghalab.classroom.engine_labs import EngineLabs
 from pghalab.course.progress import Progress
 from pghalab.course.runner import Runner
 from pghalab.course.selection import use_course
@@ -167,14 +168,14 @@ async def test_moved_lab_keeps_its_state_as_a_snapshot(docker, disk, snapshot):
     later = replace(
         later, settings={**later.settings, "pghalab.password": ""} | {"pghalab.password": fingerprint("other")}
     )
-    await labs.move_lab(NAMES[0], later, lambda _: None)
+    await EngineLabs().move(NAMES[0], later, lambda _: None)
     assert load_settings(NAMES[0]).password == "other"
     assert "switchover-replicas" in read_progress(NAMES[0])
     assert (await read_snapshots(NAMES[0])).keys() == {"before-move", "lesson-15"}
 
     disk.password = "secret"
     for _ in range(2):
-        await labs.return_lab(NAMES[0], 0.0, lambda _: None)
+        await EngineLabs().move_back(NAMES[0], 0.0, lambda _: None)
         assert load_settings(NAMES[0]).password == "secret"
         assert set(read_progress(NAMES[0])) == set(DONE)
 
@@ -188,10 +189,10 @@ async def test_moved_participant_keeps_finished_steps_of_other_lessons(docker, s
     saved.save()
     later = await take_snapshot(SOURCE, "lesson-15")
     later = replace(later, place=replace(later.place, before="failover"))
-    await labs.move_lab(NAMES[0], later, lambda _: None)
+    await EngineLabs().move(NAMES[0], later, lambda _: None)
     # The lesson of the move begins again, and so does the unfinished one.
     assert set(read_progress(NAMES[0])) == {*DONE, "switchover-replicas"}
-    await labs.return_lab(NAMES[0], 0.0, lambda _: None)
+    await EngineLabs().move_back(NAMES[0], 0.0, lambda _: None)
     assert set(read_progress(NAMES[0])) == {*DONE, "switchover-replicas", "failover-kill", "lost-crash"}
 
 
@@ -199,18 +200,18 @@ async def test_moves_keep_the_newest_states_and_the_participants_snapshots(docke
     await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
     await take_snapshot(load_settings(NAMES[0]), "before-move")
     for _ in range(12):
-        await labs.move_lab(NAMES[0], snapshot, lambda _: None)
+        await EngineLabs().move(NAMES[0], snapshot, lambda _: None)
     kept = await read_snapshots(NAMES[0])
     assert len(kept) == AUTOMATIC + 2 and kept.keys() >= {"before-move", "lesson-12"}
 
 
 async def test_interrupted_move_does_not_hide_the_earlier_state(docker, snapshot):
     await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
-    await labs.move_lab(NAMES[0], snapshot, lambda _: None)
+    await EngineLabs().move(NAMES[0], snapshot, lambda _: None)
     moved = time.time()
     for _ in range(2):
-        await labs.move_lab(NAMES[0], snapshot, lambda _: None)
-    await labs.return_lab(NAMES[0], moved, lambda _: None)
+        await EngineLabs().move(NAMES[0], snapshot, lambda _: None)
+    await EngineLabs().move_back(NAMES[0], moved, lambda _: None)
     journal = "".join(file.read_text() for file in (lab_folder(NAMES[0]) / "journal").glob("*.jsonl"))
     assert [name for name in ("before-move", "before-move-2", "before-move-3") if f'Restore {name}"' in journal] == [
         "before-move-2"
@@ -245,15 +246,15 @@ async def test_removed_lab_leaves_nothing(docker, snapshot):
     before = set(docker.held), set(docker.vols), set(docker.nets)
     await labs.create_labs(NAMES, snapshot, lambda _: None)
     for name in NAMES:
-        await labs.remove_lab(name, lambda _: None)
+        await EngineLabs().remove(name, lambda _: None)
     assert (set(docker.held), set(docker.vols), set(docker.nets)) == before
 
 
 async def test_paused_lab_is_resumed(docker, snapshot):
     await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
-    await labs.pause_lab(NAMES[0])
+    await EngineLabs().pause(NAMES[0])
     assert {docker.held[each].state for each in nodes(docker, NAMES[0]).values()} == {"paused"}
-    await labs.resume_lab(NAMES[0], lambda _: None)
+    await EngineLabs().resume(NAMES[0], lambda _: None)
     assert {docker.held[each].state for each in nodes(docker, NAMES[0]).values()} == {"running"}
 
 
@@ -273,12 +274,12 @@ async def test_services_start_only_in_a_lab_that_had_stopped(docker, snapshot, m
     monkeypatch.setattr(NodePool, "start", lambda pool: None)
     monkeypatch.setattr(LocalLab, "wait_for_connections", connected)
     await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
-    await labs.pause_lab(NAMES[0])
-    await labs.resume_lab(NAMES[0], lambda _: None)
+    await EngineLabs().pause(NAMES[0])
+    await EngineLabs().resume(NAMES[0], lambda _: None)
     assert started == []
     for each in nodes(docker, NAMES[0]).values():
         docker.held[each].state = "exited"
-    await labs.resume_lab(NAMES[0], lambda _: None)
+    await EngineLabs().resume(NAMES[0], lambda _: None)
     assert started == [NAMES[0]] * labs.ATTEMPTS
     assert {docker.held[each].state for each in nodes(docker, NAMES[0]).values()} == {"running"}
 
@@ -286,13 +287,13 @@ async def test_services_start_only_in_a_lab_that_had_stopped(docker, snapshot, m
 async def test_change_waits_for_the_console_of_a_killed_server(docker, snapshot, monkeypatch):
     await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
     with LabLock(NAMES[0]):
-        resuming = asyncio.ensure_future(labs.resume_lab(NAMES[0], lambda _: None))
+        resuming = asyncio.ensure_future(EngineLabs().resume(NAMES[0], lambda _: None))
         done, _ = await asyncio.wait({resuming}, timeout=0.05)
         assert not done
     await resuming
     monkeypatch.setattr(labs, "CONSOLE_SECONDS", 0)
     with LabLock(NAMES[0]), pytest.raises(LabError, match="Another console controls the lab"):
-        await labs.resume_lab(NAMES[0], lambda _: None)
+        await EngineLabs().resume(NAMES[0], lambda _: None)
 
 
 async def test_large_lab_is_paused_when_the_disk_is_full(docker, disk, monkeypatch):
