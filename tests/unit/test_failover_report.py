@@ -219,6 +219,23 @@ def test_network_is_blamed_only_for_failed_requests(tmp_path):
     assert "Cause oak could not renew its leader key in the key store" in explain(tmp_path)
 
 
+@pytest.mark.parametrize(
+    ("error", "cause"),
+    [
+        ("", "oak was frozen or overloaded, and recovered later."),
+        ("2026-03-01 10:01:40,1 ERROR: Request to server http://etcd:2379 failed\n", "These logs do not show it."),
+    ],
+)
+def test_leader_that_goes_on_after_a_long_loop_was_frozen(tmp_path, error, cause):
+    overdue = "2026-03-01 10:01:40,2 WARNING: Loop time exceeded, rescheduling immediately.\n"
+    (tmp_path / "oak.log").write_text(HEALTHY + error + overdue)
+    (tmp_path / "elm.log").write_text(
+        "2026-03-01 10:00:20,1 INFO: no action. I am (elm), a secondary, and following a leader (oak)\n"
+        "2026-03-01 10:00:51,1 INFO: promoted self to leader by acquiring session lock\n"
+    )
+    assert f"Cause {cause}" in explain(tmp_path)
+
+
 def test_extract_shows_a_lost_machine(tmp_path):
     (tmp_path / "oak.log").write_text(HEALTHY.splitlines()[0])
     (tmp_path / "elm.log").write_text(
