@@ -32,16 +32,16 @@ BUILDING = {"test_recovery", "test_faults_console", "test_image"}
 # The longest groups begin first, or the last of them would run on alone. Each process gets two groups at the start:
 # with three processes, the first and the fourth, and so on.
 ORDER = (
-    "test_lessons_run[etcd-loss]",
+    "test_lessons_run[hba-trap]",
     "test_lessons_run[lost-rows]",
     "test_course",
-    "test_terminal",
-    "test_exercises",
-    "images",
-    "test_lessons_run[clients]",
-    "test_lessons_run[all-servers-lost]",
     "test_diagnoses",
+    "test_lessons_run[backup]",
+    "images",
+    "test_exercises",
     "test_cluster",
+    "test_clone",
+    "test_terminal",
 )
 
 

@@ -10,14 +10,13 @@ from tests.live.course_lab import CourseLab
 from tests.live.lost_files import find_lost_files
 
 LABS = (
-    ("etcd-loss", "hba-trap", "existing-server", "major-upgrade", "inherited-cluster"),
-    ("clients", "backup"),
-    ("lost-rows", "two-servers", "secure", "own-machines"),
-    ("all-servers-lost", "why-it-failed-over"),
+    ("hba-trap", "existing-server", "major-upgrade", "inherited-cluster"),
+    ("lost-rows", "two-servers", "own-machines"),
+    ("backup", "all-servers-lost", "why-it-failed-over"),
 )
-"""The lessons that share a lab; the first one needs the most. Most of their time is the outages that they measure."""
-LONG = ("data-centres", "short-answers", "maintenance", "subscribers")
-"""Run only by `make soak`, because `make test` must stay short."""
+"""The lessons that share a lab. Most of their time is the outages that they measure."""
+LONG_LABS = (("etcd-loss", "clients", "secure"), ("data-centres", "short-answers", "maintenance", "subscribers"))
+"""Lessons of about two minutes or more. Only `make soak` runs them, because `make test` must stay short."""
 EXERCISES = ("faults",)
 """Run in test_exercises."""
 
@@ -42,7 +41,7 @@ async def test_lessons_run(lab, lessons, engine):
 
 
 @pytest.mark.soak
-@on_each_lab(*LABS, LONG, EXERCISES)
+@on_each_lab(*LABS, *LONG_LABS, EXERCISES)
 def test_checks_fail_before_their_step(lab, lessons):
     lab.pghalab("goto", lessons[0])
     for lesson in lessons:
@@ -51,4 +50,4 @@ def test_checks_fail_before_their_step(lab, lessons):
 
 def test_every_lesson_is_run():
     beyond = {lesson.id for lesson in load_course().lessons if lesson.part != "build"}
-    assert beyond == {lesson for lessons in (*LABS, LONG, EXERCISES) for lesson in lessons}
+    assert beyond == {lesson for lessons in (*LABS, *LONG_LABS, EXERCISES) for lesson in lessons}
