@@ -68,7 +68,8 @@ async def _show(arguments: argparse.Namespace) -> int:
         if arguments.json:
             say_json({**_as_json(lab.name, cluster, status), "why": diagnosis.to_json()})
         else:
-            say("\n".join([format_tables(cluster), *_describe_unfinished_lesson(lab), *format_diagnosis(diagnosis)]))
+            unfinished = await _describe_unfinished_lesson(lab)
+            say("\n".join([format_tables(cluster), *unfinished, *format_diagnosis(diagnosis)]))
         return status
 
 
@@ -143,7 +144,7 @@ def format_diagnosis(diagnosis: LabDiagnosis) -> list[str]:
     ]
 
 
-def _describe_unfinished_lesson(lab: LocalLab) -> list[str]:
+async def _describe_unfinished_lesson(lab: LocalLab) -> list[str]:
     """Return a line if a lesson has changed the lab and has not put everything back yet."""
     from pghalab.course.lesson_progress import describe_unfinished_lesson
     from pghalab.course.runner import Runner
@@ -154,6 +155,7 @@ def _describe_unfinished_lesson(lab: LocalLab) -> list[str]:
     if not (folder / "progress.json").exists():
         return []
     runner = Runner.open(lab, folder, read_only=True)
+    await runner.check_cluster_removed()
     lesson = runner.find_unfinished_lesson()
     return [] if lesson is None else [describe_unfinished_lesson(lesson, runner.course, runner.names.adapt_text)]
 

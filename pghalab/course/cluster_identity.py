@@ -49,23 +49,25 @@ async def recognise_cluster(course: Course, evaluator: StepEvaluator) -> bool:
     return True
 
 
-async def forget_removed_cluster(course: Course, evaluator: StepEvaluator) -> bool:
-    """Forget which steps were run if the nodes and their data are gone, and return whether they are.
-
-    Call this only before a new cluster is built: the user may have chosen another engine by mistake.
-    """
-    progress, lab = evaluator.progress, evaluator.lab
+async def is_cluster_removed(evaluator: StepEvaluator) -> bool:
+    """Return whether the saved progress belongs to a cluster whose nodes and data are gone."""
+    lab = evaluator.lab
     try:
-        if not progress.cluster or any(container.state != "absent" for container in await lab.containers()):
+        if not evaluator.progress.cluster or any(container.state != "absent" for container in await lab.containers()):
             return False
-        if await lab.data_created():
-            return False
+        return not await lab.data_created()
     except LabError:
         # Without an engine, nothing is known about the cluster.
         return False
+
+
+def forget_cluster(course: Course, progress: Progress) -> None:
+    """Forget a removed cluster, and which steps were run on it.
+
+    Call this only before a new cluster is built: the user may have chosen another engine by mistake.
+    """
     progress.set_cluster("", "")
     _forget_runs(course, progress)
-    return True
 
 
 def _forget_runs(course: Course, progress: Progress) -> None:

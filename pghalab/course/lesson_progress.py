@@ -22,6 +22,8 @@ def has_ended(progress: Progress, lesson: Lesson) -> bool:
 
 def find_unfinished_lesson(progress: Progress, course: Course) -> Lesson | None:
     """Return the lesson that was begun, and whose last step has not put everything back yet."""
+    if progress.cluster_removed:
+        return None
     return next(
         (
             lesson

@@ -76,6 +76,8 @@ class Progress:
         """The containers that were last recognised as the containers of `cluster`."""
         self.cluster = ""
         """The cluster to which the records belong, see `cluster_identity.py`; empty if unknown."""
+        self.cluster_removed = False
+        """Whether that cluster was gone at the last check. Not saved: it may exist on another engine."""
         self.resets = 0
         """Counts resets, so that checks that started before one can be discarded."""
         self._records: dict[str, Record] = {}
@@ -183,6 +185,7 @@ class Progress:
     def set_cluster(self, cluster: str, nodes: str) -> bool:
         """Set the current cluster and its containers, and return whether it replaces another cluster."""
         before, self.cluster, self.nodes = self.cluster, cluster, nodes
+        self.cluster_removed = False
         return before not in ("", cluster)
 
     def done(self) -> tuple[str, ...]:
@@ -199,7 +202,7 @@ class Progress:
         for step in done:
             self.mark_done(step)
         self.last = last or self.last
-        self.nodes = self.cluster = ""
+        self.set_cluster("", "")
         self.resets += 1
         return [step for step, was_done in later.items() if was_done]
 

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any, cast
 
 from pghalab.course.checks.sources import ProbeSources
-from pghalab.course.cluster_identity import forget_removed_cluster, recognise_cluster
+from pghalab.course.cluster_identity import forget_cluster, is_cluster_removed, recognise_cluster
 from pghalab.course.conditions import CONDITIONS
 from pghalab.course.diagnostics import MISTAKES, Diagnosis, diagnose, find_step_nodes
 from pghalab.course.diagnostics.from_course import create_mistakes
@@ -185,13 +185,20 @@ class Runner:
 
     async def recognise_cluster(self) -> None:
         """Forget what was done on an earlier cluster, if the lab has another one now."""
+        await self.check_cluster_removed()
         if not self.progress.read_only and await recognise_cluster(self.course, self._evaluator):
             self.progress.save()
             self.show_progress()
 
+    async def check_cluster_removed(self) -> bool:
+        """Return whether the cluster was deleted with its data. Until there is a new one, no lesson is unfinished."""
+        self.progress.cluster_removed = await is_cluster_removed(self._evaluator)
+        return self.progress.cluster_removed
+
     async def forget_removed_cluster(self) -> None:
         """Forget what was done on a cluster whose data was deleted, before a new one is built."""
-        if not self.progress.read_only and await forget_removed_cluster(self.course, self._evaluator):
+        if not self.progress.read_only and await self.check_cluster_removed():
+            forget_cluster(self.course, self.progress)
             self.progress.save()
             self.show_progress()
 

@@ -175,6 +175,20 @@ async def test_unfinished_lesson_ends_with_the_data_of_its_cluster(tmp_path, lab
     assert ran == steps and runner.statuses["pgha1"].done == bool(data)
 
 
+async def test_no_lesson_is_unfinished_while_its_cluster_is_gone(tmp_path, lab, two_lessons):
+    runner = runner_on(lab, FakeSources(), tmp_path / "state", load_course(two_lessons, strict=False))
+    await run_step(runner, runner.course.step("pgha1"), SilentReporter())
+    runner.progress.set_cluster("key:first", "")
+    before = lab.states, lab.created
+    lab.states, lab.created = {name: lab.container(name, "absent") for name in lab.nodes}, ""
+    await runner.recognise_cluster()
+    assert runner.find_unfinished_lesson() is None and await runner.find_refusal("pgha3") == ""
+    # It was only another engine.
+    lab.states, lab.created = before
+    await runner.recognise_cluster()
+    assert runner.find_unfinished_lesson().id == "one" and runner.statuses["pgha1"].done
+
+
 async def test_interrupted_lesson_continues_on_the_cluster_that_it_changed(tmp_path, lab, two_lessons):
     path = two_lessons / "01-one.md"
     path.write_text(path.read_text().replace("end: pgha2\n", "end: pgha2\nbegins_with: cluster\n"))
