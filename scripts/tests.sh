@@ -19,7 +19,7 @@ start_in_background() {
 [ -n "${PGHALAB_TEST_IMAGE-}" ] ||
   start_in_background env PGHALAB_STATE_DIR="$folder/state" .venv/bin/python -m pghalab build
 
-$PYTEST tests --ignore tests/live --ignore tests/unit --ignore tests/programs
+$PYTEST tests --ignore tests/live --ignore tests/unit --ignore tests/programs --ignore tests/pages
 ui=$?
 
 [ -z "$background_pid" ] || wait "$background_pid"
@@ -32,4 +32,8 @@ unit=$?
 background_pid=
 echo "Unit and program tests:"
 cat "$output"
-[ "$ui" = 0 ] && [ "$live" = 0 ] && [ "$unit" = 0 ]
+
+# Alone, because Chromium drops its requests whenever the network of a lab appears or disappears.
+$PYTEST --maxprocesses 2 tests/pages
+pages=$?
+[ "$ui" = 0 ] && [ "$live" = 0 ] && [ "$unit" = 0 ] && [ "$pages" = 0 ]

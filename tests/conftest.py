@@ -9,7 +9,7 @@ import pytest
 
 from pghalab.lab.host.environment import prepare_grpc
 
-QUICK = {("tests", name) for name in ("unit", "ui", "ssh", "programs")}
+QUICK = {("tests", name) for name in ("unit", "ui", "ssh", "programs", "pages")}
 """Folders whose tests start no lab."""
 LONGEST_NAME = 200
 

@@ -9,7 +9,7 @@ import pytest
 from pghalab.classroom.console_process import ConsoleProcess, build_environment
 from tests.console_view import ConsoleView
 
-APP = (sys.executable, str(Path(__file__).parent / "browser_app.py"))
+APP = (sys.executable, str(Path(__file__).parents[1] / "fake_lab" / "browser_app.py"))
 
 
 @pytest.fixture

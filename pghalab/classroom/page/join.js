@@ -1,13 +1,16 @@
 // Takes a place in the class, and remembers it for this browser.
 const byId = (id) => document.getElementById(id);
 const place = `place in ${location.pathname.split("/")[1].toLowerCase()}`;
+const button = byId("join").querySelector("button");
 
+// Without this script, which can be late or lost, the form does nothing.
+byId("loading").hidden = true;
+button.disabled = false;
 byId("open").hidden = isSecureContext;
 offerOwnPlace();
 
 byId("join").addEventListener("submit", async (event) => {
   event.preventDefault();
-  const button = event.submitter ?? byId("join").querySelector("button");
   const name = byId("name").value.trim();
   if (!name) return;
   button.disabled = true;

@@ -21,8 +21,6 @@ from pghalab.web.server import PageServer
 from tests.browser import chromium
 from tests.terminal import Terminal
 
-pytestmark = pytest.mark.xdist_group("browser")
-
 ROOT = Path(__file__).parents[2]
 CONSOLE = [sys.executable, "-m", "tests.fake_lab.console"]
 PHONE, LAPTOP = {"width": 390, "height": 844}, {"width": 1280, "height": 800}

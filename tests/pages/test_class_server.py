@@ -24,8 +24,6 @@ from pghalab.classroom.store import class_folder, load_classroom, save_classroom
 from pghalab.commands import classroom as verb
 from tests.browser import chromium
 
-pytestmark = pytest.mark.xdist_group("browser")
-
 
 @pytest.fixture(autouse=True)
 def fake_server(monkeypatch):

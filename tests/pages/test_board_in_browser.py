@@ -2,14 +2,11 @@
 
 from dataclasses import replace
 
-import pytest
 from playwright.async_api import async_playwright, expect
 
 from pghalab.classroom.board import Board, BoardRow
 from tests.browser import chromium
 from tests.recorded_class import BOARD, RecordedClass
-
-pytestmark = pytest.mark.xdist_group("browser")
 
 
 async def test_board_removes_old_messages_and_reports_the_end():

@@ -19,9 +19,9 @@ from playwright.async_api import async_playwright, expect
 from tests.browser import Browser, chromium
 from tests.recorded_class import BOARD, JOIN, RecordedClass
 
-pytestmark = [pytest.mark.xdist_group("browser"), pytest.mark.asyncio(loop_scope="module")]
+pytestmark = pytest.mark.asyncio(loop_scope="module")
 
-APP = (sys.executable, str(Path(__file__).parent / "browser_app.py"))
+APP = (sys.executable, str(Path(__file__).parents[1] / "fake_lab" / "browser_app.py"))
 LAPTOP, TABLET = {"width": 1280, "height": 800}, {"width": 820, "height": 1180}
 
 
@@ -220,6 +220,20 @@ async def test_browser_without_cookies_is_named(small, browsers):
     await page.get_by_label("Your name").fill("Ada")
     await page.get_by_role("button", name="Join").click()
     await expect(page.locator("#problem")).to_have_text("Allow cookies for this page, then reload it.")
+
+
+async def test_join_page_without_its_script_asks_for_a_reload(small, browsers):
+    _, base = small
+    browser = await browsers()
+    page = await browser.context.new_page()
+    await page.route("**/join.js", lambda route: route.abort(), times=1)
+    await page.goto(f"{base}/{JOIN}/")
+    advice, button = page.get_by_text("reload the page"), page.get_by_role("button", name="Join")
+    await expect(advice).to_be_visible()
+    await expect(button).to_be_disabled()
+    await page.reload()
+    await expect(advice).to_be_hidden()
+    await expect(button).to_be_enabled()
 
 
 async def test_page_shows_why_a_console_is_closed(small, browsers):
