@@ -10,7 +10,9 @@ from pghalab.course.progress import Progress
 
 
 def has_begun(progress: Progress, lesson: Lesson) -> bool:
-    """Return whether a step of a lesson was run on this cluster."""
+    """Return whether a step of a lesson was run on this cluster, and the cluster still exists."""
+    if progress.cluster_removed:
+        return False
     records = [progress.record(step.id) for step in lesson.steps if step.kind.acts and step.id != lesson.end]
     return any(record.done or record.ran or record.exit_status is not None for record in records)
 
@@ -22,8 +24,6 @@ def has_ended(progress: Progress, lesson: Lesson) -> bool:
 
 def find_unfinished_lesson(progress: Progress, course: Course) -> Lesson | None:
     """Return the lesson that was begun, and whose last step has not put everything back yet."""
-    if progress.cluster_removed:
-        return None
     return next(
         (
             lesson

@@ -191,7 +191,7 @@ class Runner:
             self.show_progress()
 
     async def check_cluster_removed(self) -> bool:
-        """Return whether the cluster was deleted with its data. Until there is a new one, no lesson is unfinished."""
+        """Return whether the cluster was deleted with its data. Until there is a new one, no lesson has begun."""
         self.progress.cluster_removed = await is_cluster_removed(self._evaluator)
         return self.progress.cluster_removed
 

@@ -7,7 +7,7 @@ import pytest
 
 from pghalab import cli
 from pghalab.course import preparation
-from pghalab.course.lesson_progress import find_unfinished_lesson
+from pghalab.course.lesson_progress import find_unfinished_lesson, has_begun
 from pghalab.course.loader import load_course
 from pghalab.course.preparation import Preparation, find_building_steps, find_condition
 from pghalab.course.reporting import SilentReporter, run_step
@@ -183,6 +183,7 @@ async def test_no_lesson_is_unfinished_while_its_cluster_is_gone(tmp_path, lab, 
     lab.states, lab.created = {name: lab.container(name, "absent") for name in lab.nodes}, ""
     await runner.recognise_cluster()
     assert runner.find_unfinished_lesson() is None and await runner.find_refusal("pgha3") == ""
+    assert not has_begun(runner.progress, runner.course.lesson_of("pgha1")), "so the console offers to prepare it"
     # It was only another engine.
     lab.states, lab.created = before
     await runner.recognise_cluster()
