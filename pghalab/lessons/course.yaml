@@ -26,6 +26,7 @@ questions:
   In which order do I change Patroni's passwords?: answers-password
   Why are queries on a replica cancelled?: answers-cancelled
   How do I delay a replica?: answers-delayed
+  How do I chain replicas, or cascade them?: answers-chain
   What does a new operating system do to text indexes?: answers-collation
   Why does a full disk cause no failover?: answers-full-disk
   What changes if a server gets a new address?: member
