@@ -392,6 +392,6 @@ def _words(text: str) -> list[str]:
 
 
 def _is_part(command: ShellCommand, whole: str) -> bool:
-    """Return whether a command is contained in another, ignoring white space."""
-    words = " ".join(command.command.split())
-    return bool(words) and words in " ".join(whole.split())
+    """Return whether a command is contained in another."""
+    words = " ".join(_words(command.command))
+    return bool(words) and words in " ".join(_words(whole))

@@ -112,3 +112,15 @@ async def test_crash_by_hand_completes_only_the_step_on_the_screen(bench):
         await tester.type(terminal, "ls")
         await tester.session.step_watcher.check_now("again")
         assert not tester.session.state.is_done("again") and steps["again"] == "todo"
+
+
+async def test_output_of_all_lines_is_kept_if_one_is_a_loop(bench):
+    """bash stores a loop of several lines as one line."""
+    lines = "|\n  etcdctl version\n  for n in 1 2; do\n    sleep $n\n  done\n  etcdctl member list"
+    async with shell_tester(bench, substitute(PRINTS, {"etcdctl member list": lines})) as tester:
+        tester.session.progress_actions.open_step("prints")
+        _, terminal = await tester.open("pgha2", "postgres")
+        await tester.type(terminal, "etcdctl version", "3.5\n")
+        await tester.type(terminal, "for n in 1 2; do   sleep $n; done", "")
+        await tester.type(terminal, "etcdctl member list", "pgha1 started\n")
+        assert tester.session.state.backend.runner.get_output("prints").split() == ["3.5", "pgha1", "started"]
