@@ -50,12 +50,12 @@ class CourseLab:
     def name(self):
         return self.settings.name
 
-    def pghalab(self, *words):
+    def pghalab(self, *words, timeout=600):
         """Run a command, which has to succeed, and return its output."""
         began = time.monotonic()
         done = subprocess.run(
             [*PGHALAB, "--lab", self.name, *words], cwd=ROOT, capture_output=True, text=True, stdin=subprocess.DEVNULL,
-            timeout=600,
+            timeout=timeout,
         )  # fmt: skip
         print(f"{time.monotonic() - began:5.1f} s  pghalab {' '.join(words)}", flush=True)
         assert done.returncode == 0, f"{' '.join(words)}:\n{done.stdout}{done.stderr}\n{log_file().read_text()[-4000:]}"

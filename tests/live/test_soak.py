@@ -93,7 +93,8 @@ def _kill_runs(course, chance, kills):
             leader, f"create table if not exists soak (n int); insert into soak values ({kill})"
         ) is not None:
             written.append(kill)
-    course.pghalab("run", "--all")
+    # Most of the course may be left.
+    course.pghalab("run", "--all", timeout=3600)
     assert " 0 failed" in course.pghalab("run", "--all")
     assert written
     check_rows(course, shell, written)
