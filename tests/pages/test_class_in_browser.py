@@ -69,10 +69,14 @@ async def browsers(launched):
     assert errors == []
 
 
-async def join(browser, base, name, expected="typed <"):
-    page, shown = await browser.open(f"{base}/{JOIN}/")
+async def submit_name(page, name):
     await page.get_by_label("Your name").fill(name)
     await page.get_by_role("button", name="Join").click()
+
+
+async def join(browser, base, name, expected="typed <"):
+    page, shown = await browser.open(f"{base}/{JOIN}/")
+    await submit_name(page, name)
     await shown.until_shown(expected)
     return page, shown
 
@@ -205,8 +209,7 @@ async def test_proxy_without_websockets_is_named(small, browsers):
     async with plain_proxy(base) as address:
         page, _ = await browser.open(f"{address}/{JOIN}/")
         page.remove_listener("console", page.report)
-        await page.get_by_label("Your name").fill("Ada")
-        await page.get_by_role("button", name="Join").click()
+        await submit_name(page, "Ada")
         await expect(page.locator("#notice")).to_contain_text("Does a proxy block WebSockets?")
 
 
@@ -217,8 +220,7 @@ async def test_browser_without_cookies_is_named(small, browsers):
     page, _ = await browser.open(f"{base}/{JOIN}/")
     page.remove_listener("console", page.report)
     await browser.context.clear_cookies()
-    await page.get_by_label("Your name").fill("Ada")
-    await page.get_by_role("button", name="Join").click()
+    await submit_name(page, "Ada")
     await expect(page.locator("#problem")).to_have_text("Allow cookies for this page, then reload it.")
 
 
