@@ -1,6 +1,7 @@
 #!/bin/sh
 # Runs every test. UI and ssh tests run first, because they are sensitive to load. Unit and program tests run beside the
-# live tests, which often wait, and print their output at the end. PYTEST is the command that runs pytest.
+# live tests, which often wait, and print their output afterwards. Browser tests run last.
+# PYTEST is the command that runs pytest.
 set -u
 folder=$(mktemp -d)
 build_pid=
