@@ -22,6 +22,10 @@ class ClassState:
         self.classroom = classroom
         self.statuses = store.load_statuses()
         """The last status of each participant, by lab. Their next console continues with it."""
+        # Statuses are saved at intervals, so after a kill the class has the newer requests for help.
+        for participant in classroom.participants:
+            if (status := self.statuses.get(participant.lab)) is not None:
+                self.statuses[participant.lab] = replace(status, help_since=participant.help_since)
         self.problem = ""
         """Why the last command failed, or why the class cannot be saved."""
         self._course, self._clock = course, clock

@@ -380,3 +380,9 @@ async def test_statuses_and_answers_are_saved(monkeypatch):
         assert started.rows["A"].minutes == 8
     store.delete_classroom()
     assert store.load_statuses() == {} and store.load_answers() is not None
+
+
+async def test_answered_request_for_help_does_not_return_after_a_kill():
+    store.save_statuses({"class-a1": ParticipantStatus("etcd-start", 8, help_since=4500.0)})
+    async with running(joined()) as started:
+        assert started.service.statuses["class-a1"] == ParticipantStatus("etcd-start", 8)
