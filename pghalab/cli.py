@@ -120,7 +120,7 @@ def _use_course(name: str | None) -> contextlib.AbstractContextManager[None]:
     """Return a context with the course that the user named; its module is not needed without one."""
     if name is None:
         return contextlib.nullcontext()
-    from pghalab.course.selection import use_course
+    from pghalab.course.reading.selection import use_course
 
     return use_course(name)
 
@@ -147,7 +147,7 @@ def console(
     # Garbage collection would take a tenth of the start. The app turns it on again.
     gc.disable()
     from pghalab.app import PghalabApp
-    from pghalab.course.selection import find_chosen_course
+    from pghalab.course.reading.selection import find_chosen_course
 
     # A missing course is reported here, where the message stays visible.
     find_chosen_course()
@@ -158,7 +158,7 @@ def console(
 
         return open_recording()
     if app.next_course:
-        from pghalab.course.selection import use_course
+        from pghalab.course.reading.selection import use_course
 
         with use_course(app.next_course), advice.use_lab(lab, advice.find_program(), app.next_course):
             return console(lab)

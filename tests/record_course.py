@@ -18,9 +18,9 @@ import zlib
 from dataclasses import replace
 from pathlib import Path
 
-from pghalab.course.loader import load_course
 from pghalab.course.models import hash_course
 from pghalab.course.output_diff.compare import compare_step
+from pghalab.course.reading.loader import load_course
 from pghalab.course.recording import (
     SHIPPED,
     find_outdated_steps,

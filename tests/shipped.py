@@ -2,7 +2,7 @@
 
 from functools import cache
 
-from pghalab.course.loader import load_course
+from pghalab.course.reading.loader import load_course
 
 
 @cache

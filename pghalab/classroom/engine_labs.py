@@ -13,8 +13,8 @@ from pghalab.classroom.disk_guard import pause_large_labs
 from pghalab.classroom.labs import ATTEMPTS, create_labs, finish_command, open_lab, restore_lab
 from pghalab.classroom.lesson_snapshots import prepare_lesson
 from pghalab.classroom.models import FIRST_GROUP, Classroom, find_group
-from pghalab.course.loader import load_course
-from pghalab.course.runner import Runner
+from pghalab.course.reading.loader import load_course
+from pghalab.course.running.runner import Runner
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.deploy.planning import survey_engine
 from pghalab.lab.docker.client import Engine

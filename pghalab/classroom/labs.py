@@ -15,8 +15,8 @@ from dataclasses import replace
 from pghalab.advice import DEFAULT_LAB
 from pghalab.classroom.capacity import PARALLEL, choose_limits, measure_capacity
 from pghalab.course.definition import CourseDefinition
-from pghalab.course.lab_settings import fit_settings
-from pghalab.course.selection import read_chosen_definition
+from pghalab.course.reading.lab_settings import fit_settings
+from pghalab.course.reading.selection import read_chosen_definition
 from pghalab.lab.deploy import lifecycle, planning, subnets
 from pghalab.lab.deploy.planning import EngineSurvey
 from pghalab.lab.docker.client import Engine

@@ -19,9 +19,9 @@ from hashlib import sha256
 from pghalab.classroom.labs import ATTEMPTS, create_labs, open_lab
 from pghalab.classroom.models import FIRST_GROUP
 from pghalab.classroom.store import class_folder
-from pghalab.course.loader import load_course
 from pghalab.course.models import Course
-from pghalab.course.runner import Runner
+from pghalab.course.reading.loader import load_course
+from pghalab.course.running.runner import Runner
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host.paths import create_folder, state_dir
 from pghalab.lab.lab_lock import COURSE

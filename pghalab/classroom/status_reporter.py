@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any
 from pghalab.classroom.status import LONGEST_TEXT, Answer, LabProblem, ParticipantStatus
 from pghalab.cluster.alerts import Health, find_alerts, judge_health
 from pghalab.codec import from_json, to_json
+from pghalab.course.reading.timing import plan_times
 from pghalab.course.steps import EstimateStep, QuestionStep
-from pghalab.course.timing import plan_times
 from pghalab.lab.host.json_lines import JsonLines
 from pghalab.lab.types import LabError
 from pghalab.presenter.status import cluster_line

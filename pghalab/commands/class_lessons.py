@@ -11,7 +11,7 @@ from pghalab.classroom.store import load_classroom
 from pghalab.classroom.timetable import build_timetable, format_time
 from pghalab.commands.course_access import open_course
 from pghalab.course.places import find_lesson
-from pghalab.course.selection import use_course
+from pghalab.course.reading.selection import use_course
 from pghalab.lab.types import LabError
 from pghalab.out import ProgressBar, is_terminal, say, say_table
 

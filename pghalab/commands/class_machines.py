@@ -23,8 +23,8 @@ from pghalab.classroom.store import delete_classroom, load_classroom, save_class
 from pghalab.classroom.swarm_image import COURSE_FOLDER, build_class_image
 from pghalab.commands.classroom import remove_labs
 from pghalab.course.definition import BUILTIN
-from pghalab.course.loader import load_course
-from pghalab.course.selection import use_course
+from pghalab.course.reading.loader import load_course
+from pghalab.course.reading.selection import use_course
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.types import LabError
 from pghalab.out import say, say_error

@@ -187,7 +187,7 @@ def _plan_classroom(arguments: argparse.Namespace) -> Classroom:
     from pghalab.classroom.models import MOST_PARTICIPANTS, Classroom, create_participant
     from pghalab.course.definition import BUILTIN
     from pghalab.course.places import find_lesson
-    from pghalab.course.selection import find_chosen_course
+    from pghalab.course.reading.selection import find_chosen_course
     from pghalab.web.address import new_code, open_socket
 
     if not 1 <= arguments.number <= MOST_PARTICIPANTS:
@@ -313,8 +313,8 @@ async def _serve() -> int:
     from pghalab.classroom.server import serve_class
     from pghalab.classroom.server_process import lock_server
     from pghalab.classroom.store import load_classroom
-    from pghalab.course.loader import load_course
-    from pghalab.course.selection import use_course
+    from pghalab.course.reading.loader import load_course
+    from pghalab.course.reading.selection import use_course
 
     with lock_server():
         if (classroom := load_classroom()) is None:
@@ -335,8 +335,8 @@ def _show(arguments: argparse.Namespace) -> int:
     from pghalab.classroom.server_process import ensure_server
     from pghalab.classroom.store import class_folder, load_classroom
     from pghalab.codec import to_json
-    from pghalab.course.loader import load_course
-    from pghalab.course.selection import use_course
+    from pghalab.course.reading.loader import load_course
+    from pghalab.course.reading.selection import use_course
 
     if (classroom := load_classroom()) is None:
         raise LabError("There is no class.", todo="Start one: pghalab class start 15", kind="not-found")
@@ -391,7 +391,7 @@ def _watch(number: int) -> int:
     from pghalab.classroom.address import machine_address
     from pghalab.classroom.store import load_classroom
     from pghalab.cli import console
-    from pghalab.course.selection import use_course
+    from pghalab.course.reading.selection import use_course
     from pghalab.session.backend import connect
 
     classroom = load_classroom()

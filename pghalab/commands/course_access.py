@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 def open_course() -> Course:
     """Return the chosen course, and print which lessons have errors; raises LabError if none can be used."""
-    from pghalab.course.loader import load_course
+    from pghalab.course.reading.loader import load_course
 
     course = load_course()
     if not course.lessons:

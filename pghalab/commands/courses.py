@@ -64,7 +64,7 @@ def course(arguments: argparse.Namespace) -> int:
 def _list() -> int:
     from pghalab import __version__
     from pghalab.course.definition import BUILTIN
-    from pghalab.course.selection import (
+    from pghalab.course.reading.selection import (
         LESSONS_FOLDER,
         find_chosen_course,
         list_installed_courses,
@@ -94,8 +94,8 @@ def _try(arguments: argparse.Namespace) -> int:
     from pghalab.advice import DEFAULT_LAB, use_lab
     from pghalab.commands.lab_access import run_until_signal
     from pghalab.commands.try_lesson import TRY_LAB, try_lesson
-    from pghalab.course.loader import load_course
-    from pghalab.course.selection import find_authored_course, use_course
+    from pghalab.course.reading.loader import load_course
+    from pghalab.course.reading.selection import find_authored_course, use_course
 
     if not arguments.folder:
         raise LabError(
@@ -125,9 +125,9 @@ def _test(arguments: argparse.Namespace) -> int:
     """Check and prove a course; a signal first cancels the current step, and removes the lab."""
     from pghalab.advice import DEFAULT_LAB, use_lab
     from pghalab.commands.lab_access import run_until_signal
-    from pghalab.course.lint import lint
-    from pghalab.course.loader import load_course
-    from pghalab.course.selection import find_authored_course, find_chosen_course, use_course
+    from pghalab.course.reading.lint import lint
+    from pghalab.course.reading.loader import load_course
+    from pghalab.course.reading.selection import find_authored_course, find_chosen_course, use_course
 
     folder = arguments.folder or find_authored_course()
     if folder is None and find_chosen_course() is None:
@@ -150,10 +150,10 @@ async def _test_on_lab(arguments: argparse.Namespace, tested: Course, name: str)
     from pghalab.commands.lab_access import open_lab_for_course, run_quietly
     from pghalab.commands.night import prove_night
     from pghalab.commands.run import write_report
-    from pghalab.course.night import list_nights
-    from pghalab.course.reporting import StepReport, to_junit
-    from pghalab.course.runner import Runner
-    from pghalab.course.self_test import prove_course, to_tap
+    from pghalab.course.authoring.self_test import prove_course, to_tap
+    from pghalab.course.nights.night import list_nights
+    from pghalab.course.running.reporting import StepReport, to_junit
+    from pghalab.course.running.runner import Runner
     from pghalab.lab.host.paths import state_dir
 
     requested = [_find_own_lesson(tested, lesson) for lesson in arguments.lesson]
@@ -218,7 +218,7 @@ async def _remove_last_lab() -> None:
 
 def _create(folder: Path) -> int:
     """Write the files of a new course into a folder that does not exist or has only hidden files, such as `.git`."""
-    from pghalab.course.new_course import write_course
+    from pghalab.course.authoring.new_course import write_course
 
     if folder.exists() and (not folder.is_dir() or any(not path.name.startswith(".") for path in folder.iterdir())):
         raise LabError(f"{folder} exists and is not empty.", todo="Name another folder.", kind="bad-value")

@@ -77,7 +77,7 @@ def _show_info(lab: str) -> int:
 def _export(arguments: argparse.Namespace) -> int:
     from pghalab.course.journal import Journal
     from pghalab.course.journal.export import select_entries
-    from pghalab.course.loader import load_course
+    from pghalab.course.reading.loader import load_course
     from pghalab.course.templating import LabNames
     from pghalab.lab.host import files
     from pghalab.lab.host.paths import lab_folder

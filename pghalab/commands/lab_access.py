@@ -68,8 +68,8 @@ async def open_lab(
     With `link`, its running nodes are connected. With `creates`, the lab may be new, and then needs the settings of the
     chosen course. `read_only` and `force` are as in `LocalLab`.
     """
-    from pghalab.course.lab_settings import fit_settings
-    from pghalab.course.selection import read_chosen_definition
+    from pghalab.course.reading.lab_settings import fit_settings
+    from pghalab.course.reading.selection import read_chosen_definition
     from pghalab.lab.local_lab import LocalLab
     from pghalab.lab.settings import load_settings
 

@@ -13,8 +13,8 @@ from pghalab.out import say
 
 if TYPE_CHECKING:
     from pghalab.commands.parser import CommandParser
+    from pghalab.course.authoring.output_recorder import RecordedOutput
     from pghalab.course.models import Course, Problem
-    from pghalab.course.output_recorder import RecordedOutput
 
 
 def define_lint(parser: CommandParser) -> None:
@@ -33,9 +33,9 @@ def define_lint(parser: CommandParser) -> None:
 
 def lint(arguments: argparse.Namespace) -> int:
     """Print the problems of lesson files."""
-    from pghalab.course.lint import lint as find_problems
-    from pghalab.course.loader import load_course
-    from pghalab.course.selection import find_authored_course
+    from pghalab.course.reading.lint import lint as find_problems
+    from pghalab.course.reading.loader import load_course
+    from pghalab.course.reading.selection import find_authored_course
 
     name = arguments.folder or find_authored_course()
     folder = _find_folder(name) if name else None
@@ -63,7 +63,7 @@ def lint(arguments: argparse.Namespace) -> int:
 
 def _find_folder(name: str) -> Path | None:
     """Return the folder of lessons that the user named: with or without course.yaml, one of its files, or a course."""
-    from pghalab.course.selection import find_course
+    from pghalab.course.reading.selection import find_course
 
     path = Path(name)
     if path.is_file():
@@ -73,8 +73,8 @@ def _find_folder(name: str) -> Path | None:
 
 def _watch(folder: Path | None) -> int:
     """Print the problems whenever a file is saved, until Ctrl+C."""
-    from pghalab.course.file_watch import INTERVAL, FileWatch
-    from pghalab.course.selection import LESSONS_FOLDER, find_chosen_course
+    from pghalab.course.reading.file_watch import INTERVAL, FileWatch
+    from pghalab.course.reading.selection import LESSONS_FOLDER, find_chosen_course
 
     folder = folder or find_chosen_course() or LESSONS_FOLDER
     watch = FileWatch(folder)
@@ -86,8 +86,8 @@ def _watch(folder: Path | None) -> int:
 
 def print_problems(folder: Path) -> None:
     """Print the problems of a course with the current time."""
-    from pghalab.course.lint import lint as find_problems
-    from pghalab.course.loader import load_course
+    from pghalab.course.reading.lint import lint as find_problems
+    from pghalab.course.reading.loader import load_course
 
     problems = find_problems(load_course(folder, strict=False))
     for problem in problems:
@@ -97,7 +97,7 @@ def print_problems(folder: Path) -> None:
 
 def _compare(arguments: argparse.Namespace, course: Course) -> tuple[list[Problem], str]:
     """Return the differences between the expected outputs and the lab's last ones, and a summary."""
-    from pghalab.course.output_recorder import find_outdated_outputs
+    from pghalab.course.authoring.output_recorder import find_outdated_outputs
 
     recordings = _recordings(arguments.lab, course)
     return find_outdated_outputs(recordings), f"; {len(recordings)} outputs match"
@@ -105,7 +105,7 @@ def _compare(arguments: argparse.Namespace, course: Course) -> tuple[list[Proble
 
 def record_outputs(lab: str, course: Course) -> str:
     """Update the expected outputs that differ from the lab, print the differences, and return a summary."""
-    from pghalab.course.output_recorder import describe_changes, update_lessons
+    from pghalab.course.authoring.output_recorder import describe_changes, update_lessons
 
     recordings = _recordings(lab, course, to_write=True)
     updated = update_lessons(recordings, course.definition.node_prefix)
@@ -121,7 +121,7 @@ def _recordings(lab: str, course: Course, *, to_write: bool = False) -> list[Rec
 
     Outputs `to_write` into lessons need a lab whose names are as long as theirs.
     """
-    from pghalab.course import output_recorder
+    from pghalab.course.authoring import output_recorder
     from pghalab.course.journal import Journal
     from pghalab.course.templating import LabNames, require_width
     from pghalab.lab.host.paths import lab_folder

@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from pghalab.advice import NIGHT_LAB
-from pghalab.course.night_results import has_results_file, read_results, save_results
+from pghalab.course.nights.results import has_results_file, read_results, save_results
 from pghalab.lab.types import CommandResult, LabError
 from pghalab.out import confirm, is_terminal, say, say_json, say_markdown, say_table
 
@@ -19,8 +19,8 @@ if TYPE_CHECKING:
     from collections.abc import AsyncGenerator
 
     from pghalab.commands.parser import CommandParser
-    from pghalab.course.night import Act, Night, NightResult
-    from pghalab.course.runner import Runner
+    from pghalab.course.nights.night import Act, Night, NightResult
+    from pghalab.course.running.runner import Runner
     from pghalab.lab.local_lab import LocalLab
     from pghalab.presenter_screens.app import PresentingApp
 
@@ -50,9 +50,9 @@ def night(arguments: argparse.Namespace) -> int:
     """List the nights, or play one."""
     from pghalab.advice import use_lab
     from pghalab.commands.lab_access import run_until_signal
-    from pghalab.course.loader import load_course
-    from pghalab.course.night import list_nights
-    from pghalab.course.selection import NIGHTS_FOLDER, find_chosen_course, use_course
+    from pghalab.course.nights.night import list_nights
+    from pghalab.course.reading.loader import load_course
+    from pghalab.course.reading.selection import NIGHTS_FOLDER, find_chosen_course, use_course
 
     with use_course(None if find_chosen_course() else str(NIGHTS_FOLDER)):
         nights = {night.name: night for night in list_nights(load_course())}
@@ -89,8 +89,8 @@ def _list(nights: dict[str, Night], *, as_json: bool) -> int:
 async def _open_lab() -> AsyncGenerator[tuple[LocalLab, Runner]]:
     """Open the lab of the nights; raises LabError."""
     from pghalab.commands.lab_access import open_lab_for_course
-    from pghalab.course.loader import load_course
-    from pghalab.course.runner import Runner
+    from pghalab.course.reading.loader import load_course
+    from pghalab.course.running.runner import Runner
     from pghalab.lab.host.paths import state_dir
     from pghalab.lab.lab_lock import NIGHT
 
@@ -117,7 +117,7 @@ async def _stop_lab() -> int:
 
 async def _play(night: Night, arguments: argparse.Namespace) -> int:
     from pghalab.commands.lab_access import run_quietly
-    from pghalab.course.night import play
+    from pghalab.course.nights.night import play
 
     async with _open_lab() as (lab, runner):
         if arguments.prove:
@@ -178,7 +178,7 @@ async def _prove(lab: LocalLab, runner: Runner, night: Night) -> int:
 
 async def prove_night(lab: LocalLab, runner: Runner, night: Night) -> AsyncGenerator[tuple[bool, str], None]:
     """Test a night on a lab of its own: who does nothing loses orders, and the written solution loses none."""
-    from pghalab.course.night import play, run_night_step
+    from pghalab.course.nights.night import play, run_night_step
 
     async def do_nothing(result: NightResult) -> None:
         return
@@ -198,8 +198,8 @@ async def prove_night(lab: LocalLab, runner: Runner, night: Night) -> AsyncGener
 async def _return_to_evening(lab: LocalLab, runner: Runner, night: Night) -> bool:
     """Restore the snapshot of the evening, or build the cluster and save one; return whether it is ready."""
     from pghalab.commands.lab_access import print_streams, run_quietly
-    from pghalab.course.night import run_night_step
-    from pghalab.course.reporting import SilentReporter, StepReport, prepare
+    from pghalab.course.nights.night import run_night_step
+    from pghalab.course.running.reporting import SilentReporter, StepReport, prepare
     from pghalab.session.snapshots import restore_without_console, save_without_console
 
     snapshots = [snapshot.name for snapshot in await lab.snapshots()]
@@ -302,7 +302,7 @@ async def _ring_late(runner: Runner, night: Night, result: NightResult) -> None:
     """Let the leader's machine die when the night's time is over, although the player still works."""
     import asyncio
 
-    from pghalab.course.night import run_night_step
+    from pghalab.course.nights.night import run_night_step
 
     await asyncio.sleep(max(0.0, result.began + 60 * night.lesson.minutes - time.time()))
     say(f"\r\n** Another alert: {runner.names.adapt_text(night.proof.title)}. **", end="\r\n")
@@ -310,7 +310,7 @@ async def _ring_late(runner: Runner, night: Night, result: NightResult) -> None:
 
 
 def _print_debrief(runner: Runner, night: Night, result: NightResult) -> None:
-    from pghalab.course.night import format_timeline
+    from pghalab.course.nights.night import format_timeline
 
     say()
     say(result.report)

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from pghalab.commands.parser import CommandParser
     from pghalab.course.models import Course, Lesson
-    from pghalab.course.reporting import Reporter, StepReport
+    from pghalab.course.running.reporting import Reporter, StepReport
     from pghalab.presenter.rehearsal import RehearsalResult
     from pghalab.presenter.typing_simulator import TypingSpeed
     from pghalab.presenter_screens.app import PresentingApp
@@ -149,7 +149,7 @@ def rehearse(arguments: argparse.Namespace) -> int:
 
 async def _rehearse(arguments: argparse.Namespace) -> int:
     from pghalab.commands.doctor import print_findings
-    from pghalab.course import reporting
+    from pghalab.course.running import reporting
     from pghalab.lab.doctor import all_ok
     from pghalab.lab.host.paths import lab_folder
     from pghalab.lab.settings import load_settings
@@ -192,7 +192,7 @@ async def _run(
     from contextlib import AsyncExitStack
 
     from pghalab.commands.lab_access import open_lab_for_course
-    from pghalab.course.runner import Runner
+    from pghalab.course.running.runner import Runner
     from pghalab.lab.host.paths import state_dir
     from pghalab.presenter.rehearsal import RehearsalResult, changes_lab, rehearse_all, restored_lab, restored_progress
     from pghalab.presenter.settings import load
@@ -275,8 +275,8 @@ def replay(arguments: argparse.Namespace) -> int:
 def open_recording(path: Path | None = None) -> int:
     """Open a recording in the console, by default the recording of the whole course; raises LabError."""
     from pghalab.cli import console
+    from pghalab.course.reading.selection import use_recorded_course
     from pghalab.course.recording import SHIPPED, read_recording
-    from pghalab.course.selection import use_recorded_course
     from pghalab.replay.lab import NAME, PlaybackPosition
     from pghalab.replay.runner import recorded_backend
 

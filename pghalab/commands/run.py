@@ -20,8 +20,8 @@ if TYPE_CHECKING:
 
     from pghalab.commands.parser import CommandParser
     from pghalab.course.models import Course, Lesson, Step
-    from pghalab.course.reporting import StepReport
-    from pghalab.course.runner import Runner
+    from pghalab.course.running.reporting import StepReport
+    from pghalab.course.running.runner import Runner
 
 
 def define_run(parser: CommandParser) -> None:
@@ -51,10 +51,10 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 async def _run_steps(arguments: argparse.Namespace) -> int:
-    from pghalab.course import reporting
     from pghalab.course.journal.journal import record_cluster
     from pghalab.course.places import find_lesson
-    from pghalab.course.runner import Runner
+    from pghalab.course.running import reporting
+    from pghalab.course.running.runner import Runner
     from pghalab.lab.host.paths import state_dir
 
     course = open_course()
@@ -103,8 +103,8 @@ async def _run_steps(arguments: argparse.Namespace) -> int:
 
 async def _prove(runner: Runner, steps: list[Step], reports: list[StepReport], started: float) -> int:
     """Test the steps and print a line of TAP for each."""
-    from pghalab.course.reporting import SilentReporter
-    from pghalab.course.self_test import Proof, prove_steps, to_tap
+    from pghalab.course.authoring.self_test import Proof, prove_steps, to_tap
+    from pghalab.course.running.reporting import SilentReporter
 
     proofs: list[Proof] = []
     say("TAP version 14")
@@ -162,11 +162,11 @@ def goto(arguments: argparse.Namespace) -> int:
 
 
 async def _goto(arguments: argparse.Namespace) -> int:
-    from pghalab.course import reporting
     from pghalab.course.journal.journal import record_cluster
     from pghalab.course.places import find_place
-    from pghalab.course.preparation import find_goal, is_passive
-    from pghalab.course.runner import Runner
+    from pghalab.course.running import reporting
+    from pghalab.course.running.preparation import find_goal, is_passive
+    from pghalab.course.running.runner import Runner
     from pghalab.lab.host.paths import state_dir
 
     course = open_course()
@@ -231,7 +231,7 @@ def reset(arguments: argparse.Namespace) -> int:
 
 def _reset_progress(arguments: argparse.Namespace, course: Course, lessons: Sequence[Lesson]) -> int:
     """Reset the progress of these lessons, or of the whole course if there are none."""
-    from pghalab.course.progress import Progress
+    from pghalab.course.progress.progress import Progress
     from pghalab.lab.host.paths import state_dir
     from pghalab.lab.lab_lock import LabLock
 
@@ -255,7 +255,7 @@ def _restart_lesson(arguments: argparse.Namespace, course: Course, lesson: Lesso
     import asyncio
 
     from pghalab.commands.snapshots import read_snapshots, restore
-    from pghalab.course.progress import Progress
+    from pghalab.course.progress.progress import Progress
     from pghalab.course.templating import LabNames
     from pghalab.lab.host.paths import lab_folder
     from pghalab.lab.lab_lock import LabLock
@@ -282,7 +282,7 @@ def _restart_lesson(arguments: argparse.Namespace, course: Course, lesson: Lesso
 async def _end_and_reset(lab_name: str, course: Course, lesson: Lesson) -> int:
     """Put back what a lesson has changed, and reset its steps."""
     from pghalab.commands.lab_access import print_streams
-    from pghalab.course.runner import Runner
+    from pghalab.course.running.runner import Runner
     from pghalab.lab.host.paths import state_dir
     from pghalab.session.lab_tasks import restart_lesson
 

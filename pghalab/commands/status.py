@@ -124,7 +124,7 @@ def format_tables(cluster: ClusterState) -> str:
     from pghalab.cluster.alerts import find_alerts
     from pghalab.cluster.render import build_tables
     from pghalab.cluster.tables import format_table
-    from pghalab.course.selection import read_chosen_definition
+    from pghalab.course.reading.selection import read_chosen_definition
 
     # A mistake in the course is reported when the lab is opened.
     with suppress(LabError):
@@ -146,8 +146,8 @@ def format_diagnosis(diagnosis: LabDiagnosis) -> list[str]:
 
 async def _describe_unfinished_lesson(lab: LocalLab) -> list[str]:
     """Return a line if a lesson has changed the lab and has not put everything back yet."""
-    from pghalab.course.lesson_progress import describe_unfinished_lesson
-    from pghalab.course.runner import Runner
+    from pghalab.course.progress.lesson_progress import describe_unfinished_lesson
+    from pghalab.course.running.runner import Runner
     from pghalab.lab.host.paths import lab_folder
 
     folder = lab_folder(lab.name)

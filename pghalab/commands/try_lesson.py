@@ -22,9 +22,9 @@ async def try_lesson(course: Course, lesson: Lesson, name: str) -> int:
     """
     from pghalab.commands.lab_access import open_lab_for_course
     from pghalab.commands.lint import record_outputs
-    from pghalab.course.reporting import TextReporter
-    from pghalab.course.runner import Runner
-    from pghalab.course.self_test import prove_steps
+    from pghalab.course.authoring.self_test import prove_steps
+    from pghalab.course.running.reporting import TextReporter
+    from pghalab.course.running.runner import Runner
     from pghalab.lab.host.paths import state_dir
 
     count = faults = 0
@@ -48,8 +48,8 @@ async def _return_to_start(lab: LocalLab, course: Course, lesson: Lesson) -> boo
     """Restore the snapshot from before the lesson, or prepare the lab and save one; return whether it is ready."""
     from pghalab.commands.lab_access import print_streams
     from pghalab.course.definition import to_local_id
-    from pghalab.course.reporting import StepReport, TextReporter, prepare
-    from pghalab.course.runner import Runner
+    from pghalab.course.running.reporting import StepReport, TextReporter, prepare
+    from pghalab.course.running.runner import Runner
     from pghalab.lab.host.paths import state_dir
     from pghalab.session.snapshots import restore_without_console, save_without_console
 

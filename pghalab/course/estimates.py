@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 
 from pghalab.course.models import Lesson
-from pghalab.course.progress import Progress
+from pghalab.course.progress.progress import Progress
 from pghalab.course.steps import EstimateStep
 from pghalab.text import clean
 

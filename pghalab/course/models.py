@@ -19,7 +19,7 @@ PaneName = Literal["nodes", "writes", "etcd", "patroni", "events"]
 ClusterCondition = Literal[
     "image", "nodes", "etcd-config", "etcd", "patroni-config", "leader", "replicas", "cluster", "free"
 ]
-"""What a lesson needs at its start, see `course/conditions.py`."""
+"""What a lesson needs at its start, see `course/running/conditions.py`."""
 MAX_WAIT_AFTER_FAILURE = 5.0
 """The most seconds to wait for checks after a command has failed, when they seldom pass."""
 
@@ -82,7 +82,7 @@ class Step:
     notes: str = ""
     """The presenter's notes."""
     pause: int | None = None
-    """Seconds that a presentation pauses after the step; by default, `course/timing.py` computes it."""
+    """Seconds that a presentation pauses after the step; by default, `course/reading/timing.py` computes it."""
     correction: str = ""
     """Corrects an error in the tutorial."""
     errata: tuple[str, ...] = ()

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from pghalab.course.models import Step
+from pghalab.course.reading.timing import pause_time, talk_time
 from pghalab.course.steps import ReadStep
-from pghalab.course.timing import pause_time, talk_time
 from pghalab.presenter.status import Phase
 
 READY_SECONDS = 1.0

@@ -8,9 +8,9 @@ from functools import cached_property
 
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.places import find_lesson
-from pghalab.course.step_status import StepStatus
+from pghalab.course.progress.step_status import StepStatus
+from pghalab.course.reading.timing import plan_times
 from pghalab.course.steps import EVERY_NODE
-from pghalab.course.timing import plan_times
 from pghalab.lab.types import LabError
 
 

@@ -11,11 +11,11 @@ from typing import Any, Protocol
 
 from pghalab.course.events import explain
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.preparation import find_building_steps
-from pghalab.course.reporting import Reporter, StepReport, prepare, run_steps
-from pghalab.course.runner import Runner
+from pghalab.course.reading.timing import pause_time, talk_time
+from pghalab.course.running.preparation import find_building_steps
+from pghalab.course.running.reporting import Reporter, StepReport, prepare, run_steps
+from pghalab.course.running.runner import Runner
 from pghalab.course.steps import WaitStep
-from pghalab.course.timing import pause_time, talk_time
 from pghalab.lab.host import files
 from pghalab.lab.types import CommandStream, LabError
 from pghalab.out import say_error

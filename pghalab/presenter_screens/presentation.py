@@ -13,7 +13,7 @@ from textual.widget import Widget
 from textual.widgets import Static
 
 from pghalab.course.models import Lesson, Step
-from pghalab.course.step_status import StepStatus
+from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import QuestionStep
 from pghalab.keymap import format_key
 from pghalab.lab.types import LabError, User

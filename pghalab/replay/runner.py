@@ -27,12 +27,12 @@ from pghalab.course.events import (
 from pghalab.course.journal import Journal
 from pghalab.course.journal.reader import History
 from pghalab.course.models import ClusterCondition, Course, Step
-from pghalab.course.progress import Progress
+from pghalab.course.progress.progress import Progress
+from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.recording import CourseRecording, find_outdated_steps, is_current, use_current_ids
 from pghalab.course.run import Run
-from pghalab.course.runner import Runner
-from pghalab.course.step_execution import StepExecution
-from pghalab.course.step_status import StepStatus
+from pghalab.course.running.runner import Runner
+from pghalab.course.running.step_execution import StepExecution
 from pghalab.course.steps import CommandTarget
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.types import CommandResult, Output, User

@@ -19,7 +19,7 @@ from textual.screen import ModalScreen, Screen
 from textual.worker import Worker, WorkerState
 
 from pghalab.course.models import Lesson
-from pghalab.course.selection import read_setting
+from pghalab.course.reading.selection import read_setting
 from pghalab.keymap import Keymap, is_foreign_letter, load
 from pghalab.lab.host.paths import lab_folder, layout_file
 from pghalab.lab.types import LabError

@@ -11,9 +11,9 @@ from textual.content import Content
 from textual.widgets import Static
 
 from pghalab.course.models import Course, Lesson
-from pghalab.course.night_results import read_results
+from pghalab.course.nights.results import read_results
+from pghalab.course.progress.course_progress import Summary, list_answered_questions, list_lessons, summary
 from pghalab.screens.base import ConsoleScreen, on_session_event
-from pghalab.session.course_progress import Summary, list_answered_questions, list_lessons, summary
 from pghalab.session.events import StatesChanged
 from pghalab.theme import ACCENT, QUIET, state_symbol
 from pghalab.widgets.common import KeyScroll

@@ -191,7 +191,7 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
     @work(group="courses", thread=True, exit_on_error=False)
     def _find_other_courses(self) -> None:
         """List the installed courses, once the lessons are shown."""
-        from pghalab.course.selection import list_other_courses
+        from pghalab.course.reading.selection import list_other_courses
 
         self._other_courses = list_other_courses()
         if self._other_courses:

@@ -14,7 +14,7 @@ from pghalab.lab.types import CommandStream, Lab, LabError
 if TYPE_CHECKING:
     from pghalab.cluster.models import ClusterState, Publish
     from pghalab.cluster.polling import ServiceName
-    from pghalab.course.runner import Runner
+    from pghalab.course.running.runner import Runner
     from pghalab.lab.settings import LabSettings
     from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
 
@@ -129,8 +129,8 @@ async def connect(lab_name: str, course: Course, *, read_only_reason: str = "") 
     setup_logging()
     await asyncio.to_thread(_import)
     from pghalab.cluster.monitor import Monitor
-    from pghalab.course.lab_settings import fit_settings
-    from pghalab.course.runner import Runner
+    from pghalab.course.reading.lab_settings import fit_settings
+    from pghalab.course.running.runner import Runner
     from pghalab.lab.host.paths import state_dir
     from pghalab.lab.lab_lock import LabLock
     from pghalab.lab.local_lab import LocalLab

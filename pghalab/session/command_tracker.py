@@ -33,7 +33,7 @@ from pghalab.session.task_runner import Background, TaskRunner, compare_output
 if TYPE_CHECKING:
     from pghalab.course.diagnostics import Diagnosis
     from pghalab.course.journal import Journal
-    from pghalab.course.progress import Progress
+    from pghalab.course.progress.progress import Progress
 
 RECENT_COMMANDS = 16
 """Recent commands whose output is kept, for steps of several lines."""

@@ -10,8 +10,8 @@ from pathlib import Path
 
 from pghalab.course.events import SUCCESSFUL, StepEnded
 from pghalab.course.models import Lesson, Step
-from pghalab.course.preparation import Preparation, is_passive
-from pghalab.course.runner import Runner
+from pghalab.course.running.preparation import Preparation, is_passive
+from pghalab.course.running.runner import Runner
 from pghalab.lab.settings import LabSettings, save_settings
 from pghalab.lab.types import CommandResult, CommandStream, Output, ProgressText
 from pghalab.session.backend import SessionLab

@@ -18,8 +18,8 @@ from pghalab.course.events import (
     StepSeen,
     StepStarted,
 )
+from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.run import Run
-from pghalab.course.step_status import StepStatus
 from pghalab.lab.types import ProgressText
 from pghalab.session.output_buffer import OutputBuffer
 from pghalab.session.shell_commands import ShellCommand

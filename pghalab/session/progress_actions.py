@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING
 
 from pghalab.course.models import Lesson
-from pghalab.course.step_status import StepStatus
+from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import QuestionStep
 from pghalab.session.command_tracker import CommandTracker
 from pghalab.session.events import HintShown, StatesChanged, StepOpened
@@ -15,7 +15,7 @@ from pghalab.session.step_watcher import StepWatcher
 from pghalab.session.task_runner import TaskRunner
 
 if TYPE_CHECKING:
-    from pghalab.course.runner import Runner
+    from pghalab.course.running.runner import Runner
 
 
 class ProgressActions:

@@ -11,9 +11,9 @@ from collections.abc import Coroutine
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from pghalab.course.lesson_progress import has_ended
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.step_status import StepStatuses
+from pghalab.course.progress.lesson_progress import has_ended
+from pghalab.course.progress.step_status import StepStatuses
 from pghalab.lab.host.files import disk_full_error
 from pghalab.lab.types import LabError
 from pghalab.session.backend import Backend, Connect
@@ -94,13 +94,13 @@ class Session:
 
     def read_titles(self) -> Course:
         """Return the lessons without their steps, which is fast enough for the first screen."""
-        from pghalab.course.loader import read_titles
+        from pghalab.course.reading.loader import read_titles
 
         return read_titles(self._lessons)
 
     async def read_course(self) -> None:
         """Read the lessons; raises LabError."""
-        from pghalab.course.loader import load_course
+        from pghalab.course.reading.loader import load_course
 
         self.state.course = await asyncio.to_thread(load_course, self._lessons)
         self.state.use_statuses(StepStatuses(self.state.course))
@@ -112,7 +112,7 @@ class Session:
 
         If they have new mistakes, report the first one and keep the old lessons.
         """
-        from pghalab.course.loader import load_course
+        from pghalab.course.reading.loader import load_course
 
         state = self.state
         before = state.course
@@ -133,7 +133,7 @@ class Session:
     async def watch_course(self) -> None:
         """Reload the lessons whenever an author saves one, until cancelled. The built-in course does not change."""
         from pghalab.course.definition import BUILTIN
-        from pghalab.course.file_watch import INTERVAL, FileWatch
+        from pghalab.course.reading.file_watch import INTERVAL, FileWatch
 
         if self.state.course is None or self.state.course.definition.id == BUILTIN:
             return
@@ -362,7 +362,7 @@ class Session:
 
         Empty before the lab is open.
         """
-        from pghalab.course.failure_causes import find_causes
+        from pghalab.course.running.failure_causes import find_causes
 
         if (backend := self.state.backend) is None:
             return ()

@@ -13,12 +13,12 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pghalab.course.definition import CourseDefinition
-from pghalab.course.lesson_progress import find_unfinished_lesson
-from pghalab.course.lesson_progress import restore_progress as restore_saved_progress
-from pghalab.course.loader import load_course
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.progress import Progress
-from pghalab.course.selection import read_chosen_definition
+from pghalab.course.progress.lesson_progress import find_unfinished_lesson
+from pghalab.course.progress.lesson_progress import restore_progress as restore_saved_progress
+from pghalab.course.progress.progress import Progress
+from pghalab.course.reading.loader import load_course
+from pghalab.course.reading.selection import read_chosen_definition
 from pghalab.course.templating import LabNames, use_lesson_names
 from pghalab.lab.types import CommandResult, CommandStream, LabError, Output
 from pghalab.session.backend import SessionLab

@@ -11,13 +11,13 @@ from pghalab.cluster.render import build_headline
 from pghalab.cluster.tables import Line
 from pghalab.course.estimates import Prediction, list_predictions
 from pghalab.course.events import StepState
-from pghalab.course.lesson_progress import Effort, find_effort, find_exercise
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.step_status import StepStatuses
+from pghalab.course.progress.course_progress import next_step
+from pghalab.course.progress.lesson_progress import Effort, find_effort, find_exercise
+from pghalab.course.progress.step_status import StepStatuses
 from pghalab.course.steps import CommandTarget
 from pghalab.lab.types import LabError
 from pghalab.session.backend import Backend
-from pghalab.session.course_progress import next_step
 from pghalab.session.events import Bus, NoticesChanged, StatesChanged
 
 

@@ -7,8 +7,8 @@ import contextlib
 import time
 
 from pghalab.cluster.models import ClusterState
-from pghalab.course.lesson_progress import has_begun
 from pghalab.course.models import Lesson, Step
+from pghalab.course.progress.lesson_progress import has_begun
 from pghalab.course.steps import WaitStep
 from pghalab.session.events import ClusterSeen, LabCommandFinished, ObstacleChanged, RunFinished, SessionEvent
 from pghalab.session.state import SessionState
@@ -109,7 +109,7 @@ class StepWatcher:
     async def _find_obstacle(self, lesson: Lesson) -> str:
         """Return why a lesson cannot begin yet; empty if it can, or if it has begun."""
         # Imported here because the first screen does not need it.
-        from pghalab.course.preparation import find_condition
+        from pghalab.course.running.preparation import find_condition
 
         course, backend = self._state.course, self._state.backend
         assert course is not None and backend is not None

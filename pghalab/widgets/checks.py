@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from textual.content import Content
 
 from pghalab.course.events import CheckResult
-from pghalab.course.step_status import StepStatus
+from pghalab.course.progress.step_status import StepStatus
 from pghalab.text import shorten
 from pghalab.theme import BAD, OK, QUIET, WARN
 from pghalab.widgets.common import StableStatic

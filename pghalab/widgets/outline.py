@@ -13,7 +13,7 @@ from textual.widgets.option_list import Option
 
 from pghalab.course.events import StepState
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.session.course_progress import States, lesson_state, list_lessons
+from pghalab.course.progress.course_progress import States, lesson_state, list_lessons
 from pghalab.theme import QUIET, state_symbol
 from pghalab.widgets.keys import bindings
 from pghalab.widgets.text import plain

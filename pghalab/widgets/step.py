@@ -14,7 +14,7 @@ from textual.widgets import Collapsible, Static
 
 from pghalab.course.estimates import Prediction
 from pghalab.course.models import Lesson, Step
-from pghalab.course.step_status import StepStatus
+from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import EstimateStep, QuestionStep, ReadStep
 from pghalab.session.live_run import LiveRun, hides_solution
 from pghalab.session.step_command import StepCommand

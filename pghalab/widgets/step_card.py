@@ -9,7 +9,7 @@ from textual.widgets import Button, ProgressBar
 from textual.widgets.button import ButtonVariant
 
 from pghalab.course.output_diff.models import FITTING, Comparison, summarize
-from pghalab.course.step_status import StepStatus
+from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import StepCardSpec
 from pghalab.lab.types import ProgressText
 from pghalab.session.live_run import LiveRun

@@ -11,7 +11,7 @@ from textual import events
 from pghalab.app import PghalabApp
 from pghalab.cluster import etcd
 from pghalab.cluster.patroni import PREFIX
-from pghalab.course.loader import load_course
+from pghalab.course.reading.loader import load_course
 from pghalab.lab.host.paths import state_dir
 from pghalab.widgets.live_pane import PatroniPane
 from pghalab.widgets.step import StepView

@@ -14,10 +14,10 @@ from pghalab.cluster.polling import ServiceName
 from pghalab.course.events import RunEvent
 from pghalab.course.journal import Journal
 from pghalab.course.models import Course
-from pghalab.course.progress import Progress
-from pghalab.course.runner import Runner
-from pghalab.course.step_execution import Confirm
-from pghalab.course.step_status import StepStatus
+from pghalab.course.progress.progress import Progress
+from pghalab.course.progress.step_status import StepStatus
+from pghalab.course.running.runner import Runner
+from pghalab.course.running.step_execution import Confirm
 from pghalab.session.backend import Backend
 from tests.fake_lab.lab import FakeLab
 from tests.fake_lab.sources import FakeSources

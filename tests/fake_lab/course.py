@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from pghalab.course.loader import load_course
 from pghalab.course.models import Course
+from pghalab.course.reading.loader import load_course
 
 LESSON = """---
 id: {id}

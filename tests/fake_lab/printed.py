@@ -5,9 +5,9 @@ from __future__ import annotations
 import argparse
 import json
 
+from pghalab.course.authoring.output_recorder import read_outputs
 from pghalab.course.journal import Journal
-from pghalab.course.loader import load_course
-from pghalab.course.output_recorder import read_outputs
+from pghalab.course.reading.loader import load_course
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.settings import load_settings

@@ -18,9 +18,9 @@ from typing import Any
 from pghalab.cluster.models import TOKEN, EtcdEndpoint, EtcdMember, compute_member_id
 from pghalab.course.checks.sources import ProbeSources
 from pghalab.course.journal import Journal
-from pghalab.course.loader import load_course
-from pghalab.course.progress import Progress
-from pghalab.course.runner import Runner
+from pghalab.course.progress.progress import Progress
+from pghalab.course.reading.loader import load_course
+from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import load_settings
 from pghalab.lab.types import (

@@ -11,8 +11,8 @@ from pathlib import Path
 from docker.errors import ImageNotFound
 
 from pghalab.course.journal import Journal
-from pghalab.course.loader import load_course
-from pghalab.course.progress import Progress
+from pghalab.course.progress.progress import Progress
+from pghalab.course.reading.loader import load_course
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host.paths import log_file, state_dir
 from pghalab.lab.lab_lock import LabLock

@@ -17,10 +17,10 @@ from textual.screen import ModalScreen
 from pghalab.app import PghalabApp
 from pghalab.classroom.status_reporter import StatusReporter
 from pghalab.course.events import SUCCESSFUL, StepEnded
-from pghalab.course.loader import load_course
-from pghalab.course.reporting import SilentReporter
-from pghalab.course.reporting import prepare as prepare_lab
-from pghalab.course.runner import Runner
+from pghalab.course.reading.loader import load_course
+from pghalab.course.running.reporting import SilentReporter
+from pghalab.course.running.reporting import prepare as prepare_lab
+from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import save_settings
 from pghalab.session.repair import find_repair

@@ -11,16 +11,16 @@ from dataclasses import replace
 import pytest
 from docker.errors import ImageNotFound
 
-from pghalab.course import output_recorder
+from pghalab.course.authoring import output_recorder
+from pghalab.course.authoring.self_test import prove_steps, to_tap
 from pghalab.course.checks import evaluate
 from pghalab.course.checks.base import CheckContext
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.events import StepEnded, explain
-from pghalab.course.loader import load_course
 from pghalab.course.models import CheckSpec
-from pghalab.course.reporting import SilentReporter
-from pghalab.course.runner import Runner
-from pghalab.course.self_test import prove_steps, to_tap
+from pghalab.course.reading.loader import load_course
+from pghalab.course.running.reporting import SilentReporter
+from pghalab.course.running.runner import Runner
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.local_lab import LocalLab
 from tests.live.cluster import START_ETCD

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from pghalab.course.loader import load_course
+from pghalab.course.reading.loader import load_course
 from tests.live.conftest import finish
 from tests.live.course_lab import course_lab
 

@@ -7,9 +7,9 @@ import shlex
 
 import pytest
 
-from pghalab.course.lesson_progress import find_effort
-from pghalab.course.loader import load_course
-from pghalab.course.runner import Runner
+from pghalab.course.progress.lesson_progress import find_effort
+from pghalab.course.reading.loader import load_course
+from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
 from tests.live.cluster import start_cluster
 from tests.live.conftest import finish

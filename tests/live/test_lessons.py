@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from pghalab.course.loader import load_course
+from pghalab.course.reading.loader import load_course
 from pghalab.lab.settings import save_settings
 from tests.live.course_lab import CourseLab
 from tests.live.lost_files import find_lost_files

@@ -9,7 +9,7 @@ import pytest
 from textual.widgets import Static
 
 from pghalab.app import PghalabApp
-from pghalab.course.progress import Progress
+from pghalab.course.progress.progress import Progress
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.settings import save_settings
 from pghalab.presenter.playlist import create_playlist

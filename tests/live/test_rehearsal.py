@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from pghalab.course.progress import Progress
+from pghalab.course.progress.progress import Progress
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.settings import save_settings
 from tests.live.course_lab import CourseLab

@@ -18,8 +18,8 @@ import pytest
 
 from pghalab.course.events import Printed, StepEnded
 from pghalab.course.journal import Journal
-from pghalab.course.loader import load_course
-from pghalab.course.runner import Runner
+from pghalab.course.reading.loader import load_course
+from pghalab.course.running.runner import Runner
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.local_lab import LocalLab

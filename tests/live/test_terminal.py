@@ -8,7 +8,7 @@ import time
 import pytest
 
 from pghalab.course.journal import Journal
-from pghalab.course.loader import load_course
+from pghalab.course.reading.loader import load_course
 from pghalab.course.steps import EVERY_NODE
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.paths import lab_folder, state_dir

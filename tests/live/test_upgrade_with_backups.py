@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from pghalab.course.loader import load_course
-from pghalab.course.runner import Runner
+from pghalab.course.reading.loader import load_course
+from pghalab.course.running.runner import Runner
 from tests.live.cluster import start_cluster, wait_on_node
 from tests.live.conftest import finish
 

@@ -22,8 +22,8 @@ from pghalab.cluster.models import ClusterState, NodeHealth, Nodes, PatroniMembe
 from pghalab.commands import lab as lab_commands
 from pghalab.commands import lab_access, status
 from pghalab.commands import lint as lint_command
-from pghalab.course import reporting
-from pghalab.course.runner import Runner
+from pghalab.course.running import reporting
+from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.settings import default_settings, save_settings
 from pghalab.lab.ssh.keys import ensure_console_key
@@ -299,7 +299,7 @@ async def test_disk_that_fills_up_during_a_run_is_reported_once(tmp_path, monkey
     def full(path, text):
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
-    monkeypatch.setattr("pghalab.course.progress.write_atomic", full)
+    monkeypatch.setattr("pghalab.course.progress.progress.write_atomic", full)
     with reporting.TextReporter(3) as reporter:
         await reporting.run_steps(runner, course.lessons[0].steps, reporter, [])
     printed = capsys.readouterr()

@@ -38,7 +38,7 @@ def test_command_line_imports_no_large_library():
 
 def test_models_import_no_large_library():
     modules = (
-        "lab.types", "lab.settings", "lab.host.paths", "course.models", "course.events", "course.progress",
+        "lab.types", "lab.settings", "lab.host.paths", "course.models", "course.events", "course.progress.progress",
         "cluster.models",
     )  # fmt: skip
     assert HEAVY & loaded(f"import {', '.join(f'pghalab.{module}' for module in modules)}") == set()
@@ -55,6 +55,10 @@ def test_presenter_notes_import_no_lab_access():
 
 
 def test_yaml_is_imported_only_to_read_lessons():
-    assert HEAVY & loaded("import pghalab.course.runner, pghalab.course.lint, pghalab.course.reporting") == set()
-    reading = loaded("import pghalab.course.loader as load; load.load_course()")
+    assert (
+        HEAVY
+        & loaded("import pghalab.course.running.runner, pghalab.course.reading.lint, pghalab.course.running.reporting")
+        == set()
+    )
+    reading = loaded("import pghalab.course.reading.loader as load; load.load_course()")
     assert HEAVY & reading == {"yaml"}

@@ -9,8 +9,8 @@ from textual.command import CommandPalette
 from textual.widgets import Button, OptionList
 
 from pghalab.cluster.models import NodeHealth, Reading
-from pghalab.course.loader import LESSONS_FOLDER
 from pghalab.course.models import FIRST_FAILURE
+from pghalab.course.reading.loader import LESSONS_FOLDER
 from pghalab.lab.doctor import Finding
 from pghalab.lab.types import LabError
 from pghalab.screens.dialogs import Choose, Confirm
@@ -209,7 +209,7 @@ async def test_installed_course_can_be_opened(folder, tmp_path, monkeypatch):
     course = tmp_path / "course"
     shutil.copytree(COURSE, course)
     (course / "course.yaml").write_text("id: acme\ntitle: Rules of Acme\ncredit: Written by Acme\n")
-    monkeypatch.setattr("pghalab.course.selection.list_other_courses", lambda: {"other": "Other rules"})
+    monkeypatch.setattr("pghalab.course.reading.selection.list_other_courses", lambda: {"other": "Other rules"})
     console = Console(folder, lessons=course)
     async with console.app.run_test(size=(100, 30)) as pilot:
         await opened(console, pilot)

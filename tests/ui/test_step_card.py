@@ -3,7 +3,7 @@
 import pytest
 from textual.app import App
 
-from pghalab.course.step_status import StepStatus
+from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import StepCardSpec
 from pghalab.session.live_run import LiveRun
 from pghalab.session.step_command import StepCommand

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from pghalab.course import loader
 from pghalab.course.journal import Journal
+from pghalab.course.reading import loader
 from tests.fake_lab.lab import FakeLab
 from tests.fake_lab.sources import FakeSources
 from tests.unit.monitored_lab import MonitoredLab

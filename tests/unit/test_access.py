@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pghalab.course.progress import Progress
+from pghalab.course.progress.progress import Progress
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.types import LabError
 

@@ -14,9 +14,9 @@ import pytest
 from pghalab.classroom import disk_guard, labs
 from pghalab.classroom.capacity import NODE_LIMITS
 from pghalab.classroom.engine_labs import EngineLabs
-from pghalab.course.progress import Progress
-from pghalab.course.runner import Runner
-from pghalab.course.selection import use_course
+from pghalab.course.progress.progress import Progress
+from pghalab.course.reading.selection import use_course
+from pghalab.course.running.runner import Runner
 from pghalab.lab.deploy import planning
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host.paths import lab_folder

@@ -131,7 +131,7 @@ def test_unknown_ids_are_errors(line, capsys):
 
 
 def test_reset_removes_progress(state, capsys):
-    from pghalab.course.progress import Progress
+    from pghalab.course.progress.progress import Progress
 
     lesson = shipped_course().lessons[0]
     path = state / "labs" / "pgha" / "progress.json"

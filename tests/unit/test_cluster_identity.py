@@ -2,7 +2,7 @@
 
 import pytest
 
-from pghalab.course.cluster_identity import KEY_FILE
+from pghalab.course.running.cluster_identity import KEY_FILE
 from pghalab.lab.types import Container
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.course import write_course

@@ -7,16 +7,16 @@ from contextlib import aclosing
 
 import pytest
 
+from pghalab.course.authoring.output_recorder import RecordedOutput, update_lessons
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.definition import CourseDefinition, read_definition
 from pghalab.course.diagnostics import diagnose
 from pghalab.course.diagnostics.from_course import create_mistakes
-from pghalab.course.lab_settings import fit_settings
-from pghalab.course.lint import lint
-from pghalab.course.loader import load_course
 from pghalab.course.node_files import NodeFiles, list_node_files, pack_files
-from pghalab.course.output_recorder import RecordedOutput, update_lessons
-from pghalab.course.progress import Progress
+from pghalab.course.progress.progress import Progress
+from pghalab.course.reading.lab_settings import fit_settings
+from pghalab.course.reading.lint import lint
+from pghalab.course.reading.loader import load_course
 from pghalab.course.templating import LabNames
 from pghalab.lab.image.build import add_packages
 from pghalab.lab.settings import default_settings, load_settings, save_settings

@@ -6,8 +6,8 @@ import pytest
 
 from pghalab.cluster.models import ClusterEvent
 from pghalab.course.events import StepState
-from pghalab.course.loader import load_course
-from pghalab.session.course_progress import lesson_state, list_answered_questions, next_step, summary
+from pghalab.course.progress.course_progress import lesson_state, list_answered_questions, next_step, summary
+from pghalab.course.reading.loader import load_course
 from tests.shipped import shipped_course
 from tests.ui.console import COURSE
 

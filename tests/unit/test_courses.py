@@ -9,13 +9,13 @@ import pytest
 from pghalab import cli
 from pghalab.commands import lab_access
 from pghalab.commands.lint import print_problems
-from pghalab.course.file_watch import FileWatch
-from pghalab.course.lint import lint
-from pghalab.course.loader import LESSONS_FOLDER, load_course, read_titles
-from pghalab.course.new_course import write_course
+from pghalab.course.authoring.new_course import write_course
 from pghalab.course.places import find_place
-from pghalab.course.progress import Progress
-from pghalab.course.selection import (
+from pghalab.course.progress.progress import Progress
+from pghalab.course.reading.file_watch import FileWatch
+from pghalab.course.reading.lint import lint
+from pghalab.course.reading.loader import LESSONS_FOLDER, load_course, read_titles
+from pghalab.course.reading.selection import (
     VARIABLE,
     find_chosen_course,
     find_course,

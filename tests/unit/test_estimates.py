@@ -7,10 +7,10 @@ import pytest
 from pghalab.course.audience_answers import ValueCount, compare_estimates
 from pghalab.course.estimates import Prediction, format_value, list_predictions, measure, read_estimate
 from pghalab.course.journal.reader import GivenEstimate, read_journal
-from pghalab.course.lint import lint
-from pghalab.course.progress import Progress
-from pghalab.course.reporting import SilentReporter, run_step
-from pghalab.course.timing import THINKING, talk_time
+from pghalab.course.progress.progress import Progress
+from pghalab.course.reading.lint import lint
+from pghalab.course.reading.timing import THINKING, talk_time
+from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.lab.types import CommandResult, Output
 from pghalab.session.events import EstimatesReceived, QuestionHidden, QuestionShown
 from tests.fake_lab.backend import Bench, runner_on

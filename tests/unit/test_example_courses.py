@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from pghalab.course.lint import lint
-from pghalab.course.loader import load_course
 from pghalab.course.node_files import list_node_files
-from pghalab.course.selection import GROUP
+from pghalab.course.reading.lint import lint
+from pghalab.course.reading.loader import load_course
+from pghalab.course.reading.selection import GROUP
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 PACKAGED = EXAMPLES / "acme-backup" / "src" / "acme_backup"

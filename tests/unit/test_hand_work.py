@@ -3,7 +3,7 @@
 import pytest
 
 from pghalab.course.events import CheckResult
-from pghalab.course.hand_work import HandWork
+from pghalab.course.running.hand_work import HandWork
 from tests.fake_lab.course import write_course
 
 STEP = """id: move

@@ -17,8 +17,8 @@ from pghalab.course.checks import output
 from pghalab.course.checks.output import PatternError, search_text
 from pghalab.course.events import StepStarted
 from pghalab.course.journal import Journal, storage
-from pghalab.course.loader import LESSONS_FOLDER, MOST_LESSONS, load_course
-from pghalab.course.progress import Progress
+from pghalab.course.progress.progress import Progress
+from pghalab.course.reading.loader import LESSONS_FOLDER, MOST_LESSONS, load_course
 from pghalab.lab.host import files, log_file, paths
 from pghalab.lab.settings import load_settings
 from pghalab.lab.ssh.keys import KEY_NAME, PinnedHostKeys, ensure_console_key

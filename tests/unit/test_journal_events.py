@@ -5,7 +5,7 @@ from __future__ import annotations
 from pghalab import __version__, cli
 from pghalab.course.journal import Journal
 from pghalab.course.models import hash_course
-from pghalab.course.reporting import SilentReporter, run_step
+from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.lab.types import CommandResult, LabError, Output
 from pghalab.session.session import Session
 from tests.fake_lab.backend import Bench, runner_on

@@ -16,8 +16,8 @@ from pghalab.course.diagnostics.base import ETCD_YAML, TRACES, Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab, to_findings
 from pghalab.course.diagnostics.nodes import ETCD_CONF, FOLDERS, PATRONI_VARS
 from pghalab.course.journal import Journal
-from pghalab.course.progress import Progress
-from pghalab.course.runner import Runner
+from pghalab.course.progress.progress import Progress
+from pghalab.course.running.runner import Runner
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandOutput, LabError
 from tests.fake_lab.lab import lab_of

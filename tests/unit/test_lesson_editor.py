@@ -2,8 +2,8 @@
 
 import pytest
 
-from pghalab.course.lesson_editor import write_expected_output
-from pghalab.course.lesson_file import load_lesson
+from pghalab.course.authoring.lesson_editor import write_expected_output
+from pghalab.course.reading.lesson_file import load_lesson
 
 LESSON = """---
 id: kernel

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from pghalab.course.checks import CHECKS
-from pghalab.course.lint import lint
-from pghalab.course.loader import load_course
+from pghalab.course.reading.lint import lint
+from pghalab.course.reading.loader import load_course
 from tests import diagnosis_reference
 
 PAGE = Path(__file__).parents[2] / "docs/lessons.md"

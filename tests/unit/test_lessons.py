@@ -2,7 +2,7 @@ import re
 
 import pytest
 
-from pghalab.course.loader import LESSONS_FOLDER as LESSONS_FOLDER
+from pghalab.course.reading.loader import LESSONS_FOLDER as LESSONS_FOLDER
 from pghalab.course.steps import EditStep, QuestionStep
 from tests.shipped import shipped_course
 

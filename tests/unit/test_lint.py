@@ -1,8 +1,8 @@
 import pytest
 
 from pghalab import cli
-from pghalab.course.lint import lint
-from pghalab.course.loader import load_course
+from pghalab.course.reading.lint import lint
+from pghalab.course.reading.loader import load_course
 from tests.fake_lab.course import write_course
 
 COMMAND = "id: a\nkind: command\nnode: pgha1\ncommand: ls\n"

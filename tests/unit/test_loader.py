@@ -2,7 +2,7 @@ import os
 
 import pytest
 
-from pghalab.course.loader import MOST_LESSONS, load_course, read_titles
+from pghalab.course.reading.loader import MOST_LESSONS, load_course, read_titles
 from pghalab.course.steps import QuestionStep, ReadStep
 from tests.shipped import shipped_course
 

@@ -7,14 +7,14 @@ import pytest
 
 from pghalab import cli
 from pghalab.commands import night as night_command
-from pghalab.course import night as nights
-from pghalab.course.lint import lint
-from pghalab.course.loader import load_course
-from pghalab.course.night import NightResult, format_timeline, list_nights, play
-from pghalab.course.night_results import save_results
-from pghalab.course.reporting import StepReport
+from pghalab.course.nights import night as nights
+from pghalab.course.nights.night import NightResult, format_timeline, list_nights, play
+from pghalab.course.nights.results import save_results
+from pghalab.course.reading.lint import lint
+from pghalab.course.reading.loader import load_course
+from pghalab.course.reading.selection import NIGHTS_FOLDER
 from pghalab.course.run import Run
-from pghalab.course.selection import NIGHTS_FOLDER
+from pghalab.course.running.reporting import StepReport
 from pghalab.lab.types import LabError
 from tests.substitution import substitute
 

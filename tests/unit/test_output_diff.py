@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 
 from pghalab.cluster.models import NodeHealth
-from pghalab.course.lint import find_unused_rules
+from pghalab.course.authoring.output_recorder import suggest_rules
 from pghalab.course.output_diff.compare import LONGEST_LINE, MOST_LINES, compare, describe_differences, parse_lines
 from pghalab.course.output_diff.models import summarize
 from pghalab.course.output_diff.rules import MOST_RULES, NONE, TYPES, RuleError, Rules, mask_values, read_rules
-from pghalab.course.output_recorder import suggest_rules
+from pghalab.course.reading.lint import find_unused_rules
 from pghalab.course.templating import LabNames
 from tests.shipped import shipped_course
 from tests.substitution import substitute

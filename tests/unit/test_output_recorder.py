@@ -2,11 +2,11 @@ import pytest
 
 from pghalab import cli
 from pghalab.cluster.models import compute_member_id
-from pghalab.course import output_recorder
+from pghalab.course.authoring import output_recorder
 from pghalab.course.events import CommandStarted, StepEnded
 from pghalab.course.journal import Journal
-from pghalab.course.lint import lint
-from pghalab.course.loader import load_course
+from pghalab.course.reading.lint import lint
+from pghalab.course.reading.loader import load_course
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.settings import default_settings, save_settings

@@ -6,11 +6,11 @@ from unittest.mock import AsyncMock
 import pytest
 
 from pghalab import cli
-from pghalab.course import preparation
-from pghalab.course.lesson_progress import find_unfinished_lesson, has_begun
-from pghalab.course.loader import load_course
-from pghalab.course.preparation import Preparation, find_building_steps, find_condition
-from pghalab.course.reporting import SilentReporter, run_step
+from pghalab.course.progress.lesson_progress import find_unfinished_lesson, has_begun
+from pghalab.course.reading.loader import load_course
+from pghalab.course.running import preparation
+from pghalab.course.running.preparation import Preparation, find_building_steps, find_condition
+from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.lab.types import CommandResult
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.course import LESSON, write_course

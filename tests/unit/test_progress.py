@@ -1,7 +1,7 @@
 import pytest
 
-from pghalab.course.lesson_progress import find_unfinished_lesson
-from pghalab.course.progress import Progress
+from pghalab.course.progress.lesson_progress import find_unfinished_lesson
+from pghalab.course.progress.progress import Progress
 from pghalab.lab.types import LabError
 from tests.shipped import shipped_course
 
@@ -77,7 +77,7 @@ def test_progress_of_a_long_course_is_read_again(tmp_path):
 
 
 def test_progress_that_could_not_be_read_again_is_not_written(tmp_path, monkeypatch):
-    monkeypatch.setattr("pghalab.course.progress.STATE_LIMIT", 2_000)
+    monkeypatch.setattr("pghalab.course.progress.progress.STATE_LIMIT", 2_000)
     progress = Progress(tmp_path / "p.json")
     progress.mark_done("a")
     progress.save()
@@ -94,7 +94,7 @@ def test_unreadable_progress_is_not_overwritten(tmp_path, monkeypatch):
     def refuse(path):
         raise PermissionError(13, "Permission denied")
 
-    monkeypatch.setattr("pghalab.course.progress.read_json", refuse)
+    monkeypatch.setattr("pghalab.course.progress.progress.read_json", refuse)
     with pytest.raises(LabError, match="Permission denied") as own:
         Progress.load(path)
     assert f"chmod u+rw {path}" in own.value.todo

@@ -15,10 +15,10 @@ from pghalab import cli
 from pghalab.cluster.tables import format_duration
 from pghalab.commands import lab_access
 from pghalab.commands.present import summary
-from pghalab.course import timing
 from pghalab.course.journal import Journal
-from pghalab.course.loader import load_course
-from pghalab.course.reporting import SilentReporter
+from pghalab.course.reading import timing
+from pghalab.course.reading.loader import load_course
+from pghalab.course.running.reporting import SilentReporter
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.types import CommandResult, LabError, Output
 from pghalab.presenter.rehearsal import (

@@ -3,10 +3,10 @@ from pathlib import Path
 
 import pytest
 
-from pghalab.course.loader import load_course
-from pghalab.course.preparation import find_goal
-from pghalab.course.progress import Progress
-from pghalab.course.reporting import select_steps
+from pghalab.course.progress.progress import Progress
+from pghalab.course.reading.loader import load_course
+from pghalab.course.running.preparation import find_goal
+from pghalab.course.running.reporting import select_steps
 from pghalab.course.steps import QuestionStep
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.sources import FakeSources

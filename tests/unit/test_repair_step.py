@@ -2,9 +2,9 @@
 
 import pytest
 
-from pghalab.course.lesson_progress import Effort, find_effort
-from pghalab.course.lint import lint
-from pghalab.course.step_status import StepStatus, StepStatuses
+from pghalab.course.progress.lesson_progress import Effort, find_effort
+from pghalab.course.progress.step_status import StepStatus, StepStatuses
+from pghalab.course.reading.lint import lint
 from pghalab.lab.types import CommandResult
 from pghalab.session.state import SessionState, describe_effort
 from tests.fake_lab.backend import Bench, runner_on

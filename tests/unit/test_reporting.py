@@ -6,8 +6,8 @@ from xml.etree import ElementTree
 
 import pytest
 
-from pghalab.course.loader import load_course
-from pghalab.course.reporting import JsonReporter, TextReporter, run_steps, select_steps, to_junit
+from pghalab.course.reading.loader import load_course
+from pghalab.course.running.reporting import JsonReporter, TextReporter, run_steps, select_steps, to_junit
 from pghalab.lab.types import CommandResult, Output
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.course import write_course

@@ -2,10 +2,10 @@
 
 import pytest
 
-from pghalab.course.loader import load_course
-from pghalab.course.preparation import find_condition
-from pghalab.course.step_status import StepStatus, StepStatuses
-from pghalab.session.course_progress import list_lessons, next_step
+from pghalab.course.progress.course_progress import list_lessons, next_step
+from pghalab.course.progress.step_status import StepStatus, StepStatuses
+from pghalab.course.reading.loader import load_course
+from pghalab.course.running.preparation import find_condition
 from pghalab.session.first_failure import find_building_lessons, has_ready_made_cluster
 from pghalab.session.state import SessionState
 from tests.shipped import shipped_course

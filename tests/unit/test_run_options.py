@@ -11,8 +11,8 @@ from xml.etree import ElementTree
 import pytest
 
 from pghalab import cli
-from pghalab.course import reporting
-from pghalab.course.runner import Runner
+from pghalab.course.running import reporting
+from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError
 from tests.shipped import shipped_course

@@ -13,7 +13,7 @@ from pghalab.course.events import (
     StepEnded,
     StepStarted,
 )
-from pghalab.course.runner import Runner
+from pghalab.course.running.runner import Runner
 from pghalab.course.steps.types import EDIT
 from pghalab.lab.types import CommandResult, LabError, Output
 from tests.fake_lab.backend import runner_on

@@ -1,8 +1,8 @@
 from dataclasses import replace
 
-from pghalab.course import self_test as module
-from pghalab.course.reporting import SilentReporter, select_steps
-from pghalab.course.self_test import prove_steps, to_tap
+from pghalab.course.authoring import self_test as module
+from pghalab.course.authoring.self_test import prove_steps, to_tap
+from pghalab.course.running.reporting import SilentReporter, select_steps
 from pghalab.lab.types import CommandResult, Output
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.course import write_course

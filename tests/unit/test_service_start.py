@@ -3,7 +3,7 @@
 import pytest
 
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
-from pghalab.course import service_start
+from pghalab.course.running import service_start
 from pghalab.lab.types import CommandOutput, LabError
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.control import SYSTEM, at

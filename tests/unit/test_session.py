@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from pghalab.course.progress import Progress
+from pghalab.course.progress.progress import Progress
 from pghalab.lab.types import CommandResult, LabError, Output
 from pghalab.session import session as session_module
 from pghalab.session import step_watcher

@@ -14,8 +14,8 @@ import pytest
 from pghalab.commands import run as run_command
 from pghalab.commands import snapshots as snapshots_verb
 from pghalab.course.journal import Journal
-from pghalab.course.progress import Progress
-from pghalab.course.selection import use_course
+from pghalab.course.progress.progress import Progress
+from pghalab.course.reading.selection import use_course
 from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
 from pghalab.lab.types import CommandResult, LabError
 from pghalab.session.snapshots import DISABLE_VARIABLE, plan_restart, restore_without_console, save_without_console

@@ -3,7 +3,7 @@
 import json
 
 from pghalab import __version__
-from pghalab.course.progress import Progress
+from pghalab.course.progress.progress import Progress
 from pghalab.lab.settings import default_settings, load_settings, save_settings, settings_file
 from pghalab.session.layout import Layout
 

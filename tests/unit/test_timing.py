@@ -1,6 +1,6 @@
 import pytest
 
-from pghalab.course import timing
+from pghalab.course.reading import timing
 from tests.fake_lab.course import write_course
 from tests.shipped import shipped_course
 

@@ -4,12 +4,12 @@ import asyncio
 
 import pytest
 
-from pghalab.course import evaluator
 from pghalab.course.checks import evaluate
 from pghalab.course.checks.base import CheckContext
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.events import ChecksSeen, CommandStarted, StepEnded, explain
 from pghalab.course.models import CheckSpec
+from pghalab.course.running import evaluator
 from pghalab.lab.types import Container, LabError
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.course import write_course

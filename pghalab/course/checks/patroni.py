@@ -11,7 +11,7 @@ from pghalab.course.checks.base import COUNT, ON, VALUES, CheckContext, CheckTyp
 from pghalab.course.checks.nodes import describe_value_differences, format_value
 from pghalab.course.checks.probe import is_conclusive
 from pghalab.course.events import CheckResult
-from pghalab.course.patroni_start_order import read_situation
+from pghalab.course.running.patroni_start_order import read_situation
 from pghalab.lab.types import LabError, Node
 
 

@@ -133,7 +133,7 @@ def _describe_unreachable(errors: Mapping[str, str]) -> list[str]:
 
 async def diagnose_lab_once(lab: Lab) -> LabDiagnosis:
     """Check a lab without a runner; the open lessons are read from the saved progress."""
-    from pghalab.course.runner import Runner
+    from pghalab.course.running.runner import Runner
 
     with suppress(LabError):  # A mistake in the course must not prevent the diagnosis.
         return await Runner.open(lab, lab_folder(lab.name), read_only=True).diagnose_lab()

@@ -36,7 +36,7 @@ from pghalab.course.diagnostics.postgres import (
     describe_changed_rows,
     writes_beside_leader,
 )
-from pghalab.course.patroni_start_order import decide_start_order, read_situation
+from pghalab.course.running.patroni_start_order import decide_start_order, read_situation
 from pghalab.lab.types import LabError, Node
 from pghalab.text import join_words
 

@@ -11,7 +11,7 @@ from pghalab.lab.types import User
 
 if TYPE_CHECKING:
     from pghalab.course.models import Step
-    from pghalab.course.progress import Record
+    from pghalab.course.progress.progress import Record
 
 Types = type | tuple[type, ...]
 TEXT: Types = str

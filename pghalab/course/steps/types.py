@@ -26,7 +26,7 @@ from pghalab.lab.types import LabAction, User
 
 if TYPE_CHECKING:
     from pghalab.course.models import Step
-    from pghalab.course.progress import Record
+    from pghalab.course.progress.progress import Record
 
 
 @dataclass(frozen=True, slots=True)

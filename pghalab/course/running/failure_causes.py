@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from pghalab.advice import complete_commands
 from pghalab.course.diagnostics.base import Diagnosis
-from pghalab.course.lesson_progress import has_begun
 from pghalab.course.models import Step
-from pghalab.course.preparation import find_condition
-from pghalab.course.runner import Runner
+from pghalab.course.progress.lesson_progress import has_begun
+from pghalab.course.running.preparation import find_condition
+from pghalab.course.running.runner import Runner
 
 UNPREPARED = "left-out"
 

@@ -10,7 +10,7 @@ from typing import Final
 from pghalab.advice import complete_commands
 from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.models import ClusterCondition, Course, Lesson, Step
-from pghalab.course.runner import Runner
+from pghalab.course.running.runner import Runner
 from pghalab.course.steps import WaitStep
 from pghalab.lab.types import LabError
 

@@ -11,9 +11,9 @@ from contextlib import aclosing
 from hashlib import sha256
 
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.evaluator import StepEvaluator
 from pghalab.course.models import Course
-from pghalab.course.progress import Progress
+from pghalab.course.progress.progress import Progress
+from pghalab.course.running.evaluator import StepEvaluator
 from pghalab.course.steps import ActionStep
 from pghalab.lab.types import LabError
 

@@ -7,11 +7,11 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from pghalab.course.authoring.lesson_editor import write_expected_output
 from pghalab.course.checks.output import CONTROL
 from pghalab.course.definition import to_local_id
 from pghalab.course.journal import Journal
 from pghalab.course.journal.reader import read_commands
-from pghalab.course.lesson_editor import write_expected_output
 from pghalab.course.models import Course, Problem, Step
 from pghalab.course.output_diff.compare import MEMBER_LINE, compare, describe_differences
 from pghalab.course.output_diff.models import Comparison

@@ -13,9 +13,9 @@ from dataclasses import dataclass, field
 
 from pghalab.course.definition import to_local_id
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.reporting import SilentReporter, StepReport, run_step
 from pghalab.course.run import Run
-from pghalab.course.runner import Runner
+from pghalab.course.running.reporting import SilentReporter, StepReport, run_step
+from pghalab.course.running.runner import Runner
 from pghalab.lab.types import LabError
 from pghalab.text import one_line
 

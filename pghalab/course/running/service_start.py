@@ -13,8 +13,8 @@ from typing import Final
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, PGDATA
 from pghalab.cluster.patroni import SCOPE
-from pghalab.course.evaluator import CONNECT_TIMEOUT, StepEvaluator
-from pghalab.course.patroni_start_order import LEADER_TIMEOUT, RETRY_EVERY, StartOrderGuard, read_situation
+from pghalab.course.running.evaluator import CONNECT_TIMEOUT, StepEvaluator
+from pghalab.course.running.patroni_start_order import LEADER_TIMEOUT, RETRY_EVERY, StartOrderGuard, read_situation
 from pghalab.lab.types import LabError, Node, Output
 
 Report = Callable[[str], object]

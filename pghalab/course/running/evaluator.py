@@ -13,9 +13,9 @@ from pghalab.course.checks.base import CheckContext
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.sources import ProbeSources
 from pghalab.course.events import CheckResult
-from pghalab.course.hand_work import HandWork, Results
 from pghalab.course.models import CheckSpec, Course, Step
-from pghalab.course.progress import Progress
+from pghalab.course.progress.progress import Progress
+from pghalab.course.running.hand_work import HandWork, Results
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import Lab, LabError, LinkState
 

@@ -20,7 +20,8 @@ from pghalab.course.definition import (
     read_definition,
 )
 from pghalab.course.known_names import suggest
-from pghalab.course.lesson_file import (
+from pghalab.course.models import Course, Lesson, Problem, Step
+from pghalab.course.reading.lesson_file import (
     find_key_line,
     is_lesson_file,
     list_lesson_files,
@@ -28,9 +29,8 @@ from pghalab.course.lesson_file import (
     read_lines,
     read_number,
 )
-from pghalab.course.models import Course, Lesson, Problem, Step
-from pghalab.course.selection import LESSONS_FOLDER as LESSONS_FOLDER
-from pghalab.course.selection import find_chosen_course
+from pghalab.course.reading.selection import LESSONS_FOLDER as LESSONS_FOLDER
+from pghalab.course.reading.selection import find_chosen_course
 from pghalab.course.steps import EstimateStep
 from pghalab.course.yaml_lines import LessonError
 from pghalab.lab.host.files import UnusableFile
@@ -260,7 +260,7 @@ def _find_misnamed(folder: Path) -> Iterator[Path]:
 
 def _reject_faults(lesson: Lesson, definition: CourseDefinition) -> None:
     # Importing the checks takes several times as long as the rest of the loader.
-    from pghalab.course.lint import find_faults
+    from pghalab.course.reading.lint import find_faults
 
     for line, message in find_faults(lesson, definition):
         raise LessonError(line, message)

@@ -9,9 +9,10 @@ from typing import Final, cast, get_args
 
 from pghalab.course.definition import ID, WIDGETS
 from pghalab.course.known_names import suggest
-from pghalab.course.lesson_sections import Section, split_sections
 from pghalab.course.models import CheckSpec, ClusterCondition, Lesson, PaneName, Step, WidgetName
 from pghalab.course.output_diff.rules import RuleError, Rules, read_rules
+from pghalab.course.reading.lesson_sections import Section, split_sections
+from pghalab.course.reading.timing import LONGEST
 from pghalab.course.steps import KINDS, ReadStep, read_kind
 from pghalab.course.steps.base import (
     FLAG,
@@ -25,7 +26,6 @@ from pghalab.course.steps.base import (
     read_choice,
 )
 from pghalab.course.templating import replace_node_names
-from pghalab.course.timing import LONGEST
 from pghalab.course.yaml_lines import SPACES, LessonError, LocatedMapping, YamlError, parse_yaml
 from pghalab.lab.host.files import read_text
 

@@ -21,13 +21,13 @@ from pghalab.course.events import (
     StepEnded,
     explain,
 )
-from pghalab.course.failure_causes import find_causes
 from pghalab.course.models import Course, Step
 from pghalab.course.output_diff.compare import compare_step, describe_differences
 from pghalab.course.output_diff.models import Comparison, summarize
-from pghalab.course.preparation import Preparation
 from pghalab.course.run import Run
-from pghalab.course.runner import Runner
+from pghalab.course.running.failure_causes import find_causes
+from pghalab.course.running.preparation import Preparation
+from pghalab.course.running.runner import Runner
 from pghalab.out import ProgressBar, say_error, say_json
 from pghalab.text import HeadTailBuffer, clean, one_line
 

@@ -11,7 +11,6 @@ from dataclasses import replace
 from itertools import chain
 
 from pghalab.advice import complete_commands
-from pghalab.course.evaluator import CONNECT_TIMEOUT, RETRY_EVERY, StepEvaluator, is_node_slow
 from pghalab.course.events import (
     CheckResult,
     ChecksSeen,
@@ -27,11 +26,12 @@ from pghalab.course.events import (
     explain,
 )
 from pghalab.course.journal import Journal
-from pghalab.course.lesson_progress import describe_unfinished_lesson, find_unfinished_lesson
 from pghalab.course.models import Course, Step
-from pghalab.course.patroni_start_order import StartOrderGuard
-from pghalab.course.progress import Record
+from pghalab.course.progress.lesson_progress import describe_unfinished_lesson, find_unfinished_lesson
+from pghalab.course.progress.progress import Record
 from pghalab.course.run import Run
+from pghalab.course.running.evaluator import CONNECT_TIMEOUT, RETRY_EVERY, StepEvaluator, is_node_slow
+from pghalab.course.running.patroni_start_order import StartOrderGuard
 from pghalab.course.steps import EVERY_NODE, ActionStep, CommandStep, CommandTarget, EditStep
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, LabNames, fill_placeholders, find_placeholders
 from pghalab.lab.parallel import run_on_all

@@ -12,12 +12,9 @@ from pathlib import Path
 from typing import Any, cast
 
 from pghalab.course.checks.sources import ProbeSources
-from pghalab.course.cluster_identity import forget_cluster, is_cluster_removed, recognise_cluster
-from pghalab.course.conditions import CONDITIONS
 from pghalab.course.diagnostics import MISTAKES, Diagnosis, diagnose, find_step_nodes
 from pghalab.course.diagnostics.from_course import create_mistakes
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab
-from pghalab.course.evaluator import StepEvaluator
 from pghalab.course.events import (
     CheckResult,
     CommandEnded,
@@ -27,21 +24,24 @@ from pghalab.course.events import (
     StepSeen,
     explain,
 )
-from pghalab.course.hand_work import Results
 from pghalab.course.journal import Journal
 from pghalab.course.journal.journal import record_comparison, record_versions
 from pghalab.course.journal.reader import RECENT_LINES, History, read_history
-from pghalab.course.lesson_progress import find_exercise, find_unfinished_lesson, has_ended, restore_progress
-from pghalab.course.loader import load_course
 from pghalab.course.models import CheckSpec, ClusterCondition, Course, Lesson, Step
 from pghalab.course.node_files import NodeFiles
 from pghalab.course.output_diff.models import Comparison
-from pghalab.course.patroni_start_order import StartOrderGuard
-from pghalab.course.progress import Progress
+from pghalab.course.progress.lesson_progress import find_exercise, find_unfinished_lesson, has_ended, restore_progress
+from pghalab.course.progress.progress import Progress
+from pghalab.course.progress.step_status import StepStatus, StepStatuses
+from pghalab.course.reading.loader import load_course
 from pghalab.course.run import Run
-from pghalab.course.service_start import remove_incomplete_cluster, start_services
-from pghalab.course.step_execution import Confirm, StepExecution, fetch_target, fill_target
-from pghalab.course.step_status import StepStatus, StepStatuses
+from pghalab.course.running.cluster_identity import forget_cluster, is_cluster_removed, recognise_cluster
+from pghalab.course.running.conditions import CONDITIONS
+from pghalab.course.running.evaluator import StepEvaluator
+from pghalab.course.running.hand_work import Results
+from pghalab.course.running.patroni_start_order import StartOrderGuard
+from pghalab.course.running.service_start import remove_incomplete_cluster, start_services
+from pghalab.course.running.step_execution import Confirm, StepExecution, fetch_target, fill_target
 from pghalab.course.steps import ActionStep, CommandTarget
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandResult, Lab, User

@@ -13,9 +13,9 @@ from dataclasses import dataclass, replace
 from pghalab.course.events import SUCCESSFUL, CommandStarted, StepEnded, explain
 from pghalab.course.models import Lesson, Step
 from pghalab.course.output_diff.compare import describe_differences
-from pghalab.course.reporting import Reporter, SilentReporter, StepReport, prepare, run_step
 from pghalab.course.run import Run
-from pghalab.course.runner import Runner
+from pghalab.course.running.reporting import Reporter, SilentReporter, StepReport, prepare, run_step
+from pghalab.course.running.runner import Runner
 from pghalab.course.steps import ActionStep, WaitStep
 from pghalab.text import one_line
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass
 
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.progress import Progress
+from pghalab.course.progress.progress import Progress
 
 
 def has_begun(progress: Progress, lesson: Lesson) -> bool:

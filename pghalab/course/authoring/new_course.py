@@ -8,7 +8,7 @@ from typing import Final
 
 from pghalab.course.definition import BUILTIN
 
-TEMPLATE: Final = Path(__file__).resolve().parent.parent / "template"
+TEMPLATE: Final = Path(__file__).resolve().parents[2] / "template"
 
 _NO_IDS: Final = (BUILTIN, "true", "false", "null")
 """The id of the built-in course, and words that are no text in YAML. Numbers are none either."""

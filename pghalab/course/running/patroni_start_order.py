@@ -16,9 +16,9 @@ from pghalab.lab.types import LabError, Node
 
 if TYPE_CHECKING:
     from pghalab.course.checks.probe import ClusterProbe
-    from pghalab.course.evaluator import StepEvaluator
     from pghalab.course.events import Code
     from pghalab.course.models import Course, Step
+    from pghalab.course.running.evaluator import StepEvaluator
 
 Data = Literal["primary", "replica", "empty", "unknown"]
 """The content of a node's data directory: a server that accepted writes last, one that only replicated, nothing, or

@@ -14,13 +14,13 @@ from pghalab.course.diagnostics import MISTAKES
 from pghalab.course.diagnostics.from_course import to_checks
 from pghalab.course.estimates import measure
 from pghalab.course.known_names import suggest
-from pghalab.course.lesson_file import find_key_line, is_lesson_file
-from pghalab.course.loader import LESSONS_FOLDER, read_titles
 from pghalab.course.models import CheckSpec, Course, Lesson, Problem, Step
 from pghalab.course.node_files import FOLDER, LARGEST, list_node_files
 from pghalab.course.output_diff.compare import parse_lines
 from pghalab.course.output_diff.rules import NONE, Rule, Rules, mask_values
 from pghalab.course.places import find_place
+from pghalab.course.reading.lesson_file import find_key_line, is_lesson_file
+from pghalab.course.reading.loader import LESSONS_FOLDER, read_titles
 from pghalab.course.steps import EVERY_NODE, EstimateStep
 from pghalab.course.templating import PLACEHOLDERS, LabNames, find_placeholders, list_lesson_nodes
 from pghalab.lab.types import LabError

@@ -16,7 +16,7 @@ from pghalab.lab.host.files import UnusableFile
 from pghalab.lab.types import LabError
 
 VARIABLE: Final = "PGHALAB_COURSE"
-LESSONS_FOLDER: Final = Path(__file__).resolve().parent.parent / "lessons"
+LESSONS_FOLDER: Final = Path(__file__).resolve().parents[2] / "lessons"
 """The folder of the built-in course."""
 NIGHTS_FOLDER: Final = LESSONS_FOLDER.with_name("nights")
 """The folder of the built-in nights."""

@@ -1,0 +1,1 @@
+"""Tools for authors: create a course, prove it, and record its outputs."""

@@ -1,0 +1,1 @@
+"""Nights on call: incidents that the user ends without a list of steps."""

@@ -1,0 +1,1 @@
+"""The saved progress, and the state of each step, lesson and route."""

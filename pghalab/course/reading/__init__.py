@@ -1,0 +1,1 @@
+"""Find a course, read its lesson files, and check them."""
