@@ -18,7 +18,7 @@ from textual.screen import ModalScreen, Screen
 
 from pghalab.lab.types import LabError, User
 from pghalab.policy import UNRESTRICTED, ConsolePolicy
-from pghalab.presenter_screens.app import PresentingApp
+from pghalab.presenter.screens.app import PresentingApp
 from pghalab.screens import shutdown
 from pghalab.screens.base import SessionMessage, on_session_event
 from pghalab.screens.home import HomeScreen

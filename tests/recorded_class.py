@@ -8,7 +8,7 @@ from pghalab.classroom.console_process import ConsoleProcess
 from pghalab.classroom.consoles import ParticipantConsoles
 from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.web_server import ClassServer
-from pghalab.web.address import open_socket
+from pghalab.presenter.audience.address import open_socket
 
 JOIN, BOARD = "jjjjjjjj", "bbbbbbbb"
 
@@ -16,7 +16,7 @@ JOIN, BOARD = "jjjjjjjj", "bbbbbbbb"
 class RecordedClass:
     """The service of a class with a few places."""
 
-    def __init__(self, places=2, command=(sys.executable, "-m", "pghalab.participant", "--recorded")):
+    def __init__(self, places=2, command=(sys.executable, "-m", "pghalab.classroom.participant", "--recorded")):
         self.consoles = ParticipantConsoles(lambda lab: ConsoleProcess(lab, (*command, lab)))
         participants = tuple(Participant(n, f"class-a{n}", f"pppppp{n}{n}") for n in range(2, 2 + places))
         self.classroom = Classroom(participants, "", 0, "127.0.0.1", JOIN, BOARD)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from pghalab.classroom.models import Classroom, Machine
 from pghalab.lab.types import LabError
-from pghalab.web.address import is_loopback, reachable_addresses
+from pghalab.presenter.audience.address import is_loopback, reachable_addresses
 
 
 def list_addresses(classroom: Classroom) -> list[str]:

@@ -14,9 +14,9 @@ from typing import Any
 from pghalab.classroom.status import Answer, ParticipantStatus
 from pghalab.codec import from_json, to_json
 from pghalab.lab.host.json_lines import JsonLines, keep_connected
-from pghalab.web.entries import PageEntry
-from pghalab.web.feed import NAME, Estimates, Votes
-from pghalab.web.feed_client import MAX_TEXT, REPORT_INTERVAL
+from pghalab.presenter.audience.entries import PageEntry
+from pghalab.presenter.audience.feed import NAME, Estimates, Votes
+from pghalab.presenter.audience.feed_client import MAX_TEXT, REPORT_INTERVAL
 
 
 class ClassAudience:

@@ -53,7 +53,7 @@ class ConsoleProcess:
         self.reason = ""
         """Why the console is closed; empty if it may run."""
         self.downloads = DownloadManager()
-        self._command = tuple(command) or (sys.executable, "-m", "pghalab.participant", lab)
+        self._command = tuple(command) or (sys.executable, "-m", "pghalab.classroom.participant", lab)
         self._process: asyncio.subprocess.Process | None = None
         self._reader: asyncio.Task[None] | None = None
         self._changing = asyncio.Lock()

@@ -6,7 +6,7 @@ import re
 from dataclasses import dataclass, field, replace
 from operator import attrgetter
 
-from pghalab.web.address import new_code
+from pghalab.presenter.audience.address import new_code
 
 FIRST_GROUP = "a"
 """The letter in the names of a class's labs: `class-a1`. Another class on the same engine has the next letter."""

@@ -18,8 +18,8 @@ from pghalab.classroom.swarm_service import SwarmService
 from pghalab.classroom.web_server import ClassServer
 from pghalab.course.models import Course
 from pghalab.lab.host.paths import lab_folder
-from pghalab.web.address import open_socket
-from pghalab.web.code_server import hide_in_log
+from pghalab.presenter.audience.address import open_socket
+from pghalab.presenter.audience.code_server import hide_in_log
 
 CLOSE_SECONDS = HANDOUT_SECONDS + 80.0
 """Seconds until the server ends although consoles are still closing."""

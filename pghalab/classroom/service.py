@@ -32,8 +32,8 @@ from pghalab.course.models import Course
 from pghalab.course.places import find_lesson
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.types import LabError
+from pghalab.presenter.audience.code_server import hide_in_log
 from pghalab.text import one_line, truncate
-from pghalab.web.code_server import hide_in_log
 
 if TYPE_CHECKING:
     from pghalab.classroom.consoles import ParticipantConsoles

@@ -31,8 +31,8 @@ from pghalab.classroom.consoles import ParticipantConsoles
 from pghalab.classroom.models import Participant
 from pghalab.codec import to_json
 from pghalab.lab.types import LabError
-from pghalab.web.address import is_loopback
-from pghalab.web.code_server import (
+from pghalab.presenter.audience.address import is_loopback
+from pghalab.presenter.audience.code_server import (
     FOLDER,
     HEADERS,
     POLICY,

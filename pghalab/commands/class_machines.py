@@ -28,8 +28,8 @@ from pghalab.course.reading.selection import use_course
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.types import LabError
 from pghalab.out import say, say_error
+from pghalab.presenter.audience.address import new_code
 from pghalab.text import one_line
-from pghalab.web.address import new_code
 
 START_SECONDS = 20.0
 """Seconds in which the servers on the other machines start, or fail."""

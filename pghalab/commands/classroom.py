@@ -188,7 +188,7 @@ def _plan_classroom(arguments: argparse.Namespace) -> Classroom:
     from pghalab.course.definition import BUILTIN
     from pghalab.course.places import find_lesson
     from pghalab.course.reading.selection import find_chosen_course
-    from pghalab.web.address import new_code, open_socket
+    from pghalab.presenter.audience.address import new_code, open_socket
 
     if not 1 <= arguments.number <= MOST_PARTICIPANTS:
         raise LabError(
@@ -350,7 +350,7 @@ def _show(arguments: argparse.Namespace) -> int:
     # Exported sizes would override the terminal's.
     for name in ("COLUMNS", "LINES"):
         os.environ.pop(name, None)
-    from pghalab.class_screens.board import BoardApp
+    from pghalab.classroom.screens.board import BoardApp
 
     with use_course(classroom.course or None):
         app = BoardApp(class_folder(), load_course(), _watch_lab)

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from pghalab.course.nights.night import Act, Night, NightResult
     from pghalab.course.running.runner import Runner
     from pghalab.lab.local_lab import LocalLab
-    from pghalab.presenter_screens.app import PresentingApp
+    from pghalab.presenter.screens.app import PresentingApp
 
 
 SUBNET = "192.168.90"

@@ -20,8 +20,8 @@ if TYPE_CHECKING:
     from pghalab.course.models import Course, Lesson
     from pghalab.course.running.reporting import Reporter, StepReport
     from pghalab.presenter.rehearsal import RehearsalResult
+    from pghalab.presenter.screens.app import PresentingApp
     from pghalab.presenter.typing_simulator import TypingSpeed
-    from pghalab.presenter_screens.app import PresentingApp
 
 
 def define_demo(parser: CommandParser) -> None:
@@ -116,7 +116,7 @@ def notes(arguments: argparse.Namespace) -> int:
     # Exported sizes would override the terminal's.
     for name in ("COLUMNS", "LINES"):
         os.environ.pop(name, None)
-    from pghalab.presenter_screens.notes import NotesApp
+    from pghalab.presenter.screens.notes import NotesApp
 
     app = NotesApp(arguments.lab, folder)
     app.run()
@@ -153,10 +153,10 @@ async def _rehearse(arguments: argparse.Namespace) -> int:
     from pghalab.lab.doctor import all_ok
     from pghalab.lab.host.paths import lab_folder
     from pghalab.lab.settings import load_settings
+    from pghalab.presenter.audience.address import check_address
     from pghalab.presenter.playlist import create_playlist
     from pghalab.presenter.rehearsal import shown_steps
     from pghalab.presenter.setup_checks import check_resources, check_setup
-    from pghalab.web.address import check_address
 
     course = open_course()
     lessons = list(create_playlist(course, arguments.lessons).lessons)

@@ -17,8 +17,8 @@ if TYPE_CHECKING:
     import socket
 
     from pghalab.commands.parser import CommandParser
-    from pghalab.web.address import Address
-    from pghalab.web.page_state import PageState
+    from pghalab.presenter.audience.address import Address
+    from pghalab.presenter.audience.page_state import PageState
 
 _WARNING = """
 This page is open to the network, without encryption. Anyone with the address can read it and answer questions, but
@@ -51,8 +51,8 @@ def serve(arguments: argparse.Namespace) -> int:
     """Serve the page until interrupted."""
     from pghalab.lab.host.paths import state_dir
     from pghalab.lab.settings import load_settings
-    from pghalab.web.address import load_address, save_address
-    from pghalab.web.code_server import hide_in_log
+    from pghalab.presenter.audience.address import load_address, save_address
+    from pghalab.presenter.audience.code_server import hide_in_log
 
     settings = load_settings(arguments.lab, read_only=True)
     folder = state_dir(settings.name)
@@ -65,7 +65,7 @@ def serve(arguments: argparse.Namespace) -> int:
 
 def _open_socket(arguments: argparse.Namespace, last: Address | None) -> tuple[socket.socket, Address]:
     """Return a socket and its address: the last one if its port is free and no other port is requested."""
-    from pghalab.web.address import Address, new_code, open_socket
+    from pghalab.presenter.audience.address import Address, new_code, open_socket
 
     code = new_code() if last is None or arguments.new_address else last.code
     if not arguments.port and last is not None:
@@ -77,8 +77,8 @@ def _open_socket(arguments: argparse.Namespace, last: Address | None) -> tuple[s
 
 def _print_address(lab: str, address: Address, host: str, *, with_qr_code: bool) -> str:
     """Print where the page is, and return the first URL."""
+    from pghalab.presenter.audience.address import is_loopback, reachable_addresses
     from pghalab.qr_code import draw_qr_code
-    from pghalab.web.address import is_loopback, reachable_addresses
 
     urls = [address.url(ip) for ip in reachable_addresses(host)]
     say(f"The audience can follow the lab {lab} at")
@@ -99,9 +99,9 @@ def _print_address(lab: str, address: Address, host: str, *, with_qr_code: bool)
 
 async def _serve(lab: str, listening: socket.socket, address: Address, url: str, *, until_eof: bool) -> int:
     from pghalab.lab.host.paths import lab_folder
-    from pghalab.web.feed_client import FeedClient
-    from pghalab.web.page_state import PageState
-    from pghalab.web.server import PageServer
+    from pghalab.presenter.audience.feed_client import FeedClient
+    from pghalab.presenter.audience.page_state import PageState
+    from pghalab.presenter.audience.server import PageServer
 
     stopped = asyncio.Event()
     loop = asyncio.get_running_loop()

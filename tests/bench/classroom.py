@@ -90,7 +90,7 @@ def _find_consoles():
             words = (folder / "cmdline").read_bytes().split(b"\0")
         except OSError:
             continue  # the process has ended
-        if b"pghalab.participant" in words:
+        if b"pghalab.classroom.participant" in words:
             found.append(folder)
     return found
 

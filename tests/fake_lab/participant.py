@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 
 from pghalab import out
-from pghalab.class_screens.participant import ParticipantApp
+from pghalab.classroom.screens.participant import ParticipantApp
 from pghalab.lab.host.log_file import setup_logging
 from pghalab.lab.host.paths import lab_folder
 from tests.fake_lab.shell import EchoTerminal

@@ -12,11 +12,11 @@ from pghalab.app import PghalabApp
 from pghalab.course.progress.progress import Progress
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.settings import save_settings
+from pghalab.presenter.audience.entries import build_entry
 from pghalab.presenter.playlist import create_playlist
 from pghalab.presenter.presentation import Presentation
 from pghalab.presenter.status import build_status
 from pghalab.theme import state_symbol
-from pghalab.web.entries import build_entry
 from pghalab.widgets.checks import ChecksView
 from pghalab.widgets.outline import Outline
 from pghalab.widgets.step_card import StepCard

@@ -12,12 +12,12 @@ from playwright import async_api
 from playwright.sync_api import expect, sync_playwright
 
 from pghalab.course.audience_answers import ValueCount
-from pghalab.web import server
-from pghalab.web.address import open_socket
-from pghalab.web.entries import PageEntry, PageEstimate, PageMeasurement
-from pghalab.web.feed import PageStatus
-from pghalab.web.page_state import WAITING, Ballot, PageState
-from pghalab.web.server import PageServer
+from pghalab.presenter.audience import server
+from pghalab.presenter.audience.address import open_socket
+from pghalab.presenter.audience.entries import PageEntry, PageEstimate, PageMeasurement
+from pghalab.presenter.audience.feed import PageStatus
+from pghalab.presenter.audience.page_state import WAITING, Ballot, PageState
+from pghalab.presenter.audience.server import PageServer
 from tests.browser import chromium
 from tests.terminal import Terminal
 

@@ -49,7 +49,7 @@ def test_first_screen_imports_only_textual():
 
 
 def test_presenter_notes_import_no_lab_access():
-    modules = loaded("import pghalab.commands.present, pghalab.presenter_screens.notes")
+    modules = loaded("import pghalab.commands.present, pghalab.presenter.screens.notes")
     assert HEAVY & modules == {"textual", "rich", "platformdirs"}
     assert not [name for name in modules if name.startswith(("pghalab.lab.docker", "pghalab.lab.ssh"))]
 

@@ -10,11 +10,11 @@ import aiohttp
 import pytest
 
 from pghalab.lab.types import LabError
-from pghalab.web.process import PageProcess
+from pghalab.presenter.audience.process import PageProcess
 
 STARTS = """
 import asyncio
-from pghalab.web.process import PageProcess
+from pghalab.presenter.audience.process import PageProcess
 
 async def main():
     print(*await PageProcess("pgha").start("127.0.0.1"), flush=True)

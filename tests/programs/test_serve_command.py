@@ -12,7 +12,7 @@ import pytest
 
 from pghalab import cli
 from pghalab.commands import serve as verb
-from pghalab.web.address import Address
+from pghalab.presenter.audience.address import Address
 
 ROOT = Path(__file__).parents[2]
 

@@ -10,10 +10,10 @@ import pytest
 from rich.cells import cell_len
 from textual.widgets import Input
 
-from pghalab.class_screens.board import ENDED, NOT_RUNNING, BoardApp
-from pghalab.class_screens.board_widgets import Columns, render_row
 from pghalab.classroom.board import Board, BoardRow, LessonCount, Poll, PollOption
 from pghalab.classroom.board_server import BoardServer, Command
+from pghalab.classroom.screens.board import ENDED, NOT_RUNNING, BoardApp
+from pghalab.classroom.screens.board_widgets import Columns, render_row
 from pghalab.course.audience_answers import ValueCount
 from pghalab.lab.host import json_lines
 from tests.shipped import shipped_course

@@ -10,8 +10,8 @@ from textual.screen import ModalScreen
 from pghalab.app import PghalabApp
 from pghalab.course.recording import SHIPPED, read_recording
 from pghalab.presenter.playlist import playlist_from
+from pghalab.presenter.screens.presentation import PresentationScreen
 from pghalab.presenter.typing_simulator import TypingSpeed
-from pghalab.presenter_screens.presentation import PresentationScreen
 from pghalab.replay.lab import NAME, PlaybackPosition
 from pghalab.replay.runner import recorded_backend
 from pghalab.screens.history import HistoryScreen

@@ -9,14 +9,14 @@ from textual.widgets import Checkbox, Input, OptionList, Static
 
 from pghalab.lab.settings import load_settings
 from pghalab.lab.types import CommandResult, Output, ProgressText
-from pghalab.presenter_screens import audience_page
+from pghalab.presenter.audience.process import PageProcess
+from pghalab.presenter.screens import audience_page
 from pghalab.screens.dialogs import Choose, Confirm, SettingsDialog
 from pghalab.screens.doctor import DoctorScreen
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.lab_menu import LabMenuScreen
 from pghalab.screens.snapshots import SnapshotName, Snapshots
 from pghalab.session.snapshots import SnapshotController
-from pghalab.web.process import PageProcess
 from pghalab.widgets.output import OutputView
 from pghalab.widgets.step_card import TaskProgressBar
 from tests.ui.console import Console, at_step, held_back, notified, opened, shown, until

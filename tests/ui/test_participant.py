@@ -2,8 +2,8 @@
 
 from textual.widgets import Button, OptionList
 
-from pghalab.class_screens.help import ParticipantHelpScreen
-from pghalab.class_screens.participant import ParticipantApp
+from pghalab.classroom.screens.help import ParticipantHelpScreen
+from pghalab.classroom.screens.participant import ParticipantApp
 from pghalab.lab.host.paths import user_settings_file
 from pghalab.screens.doctor import DoctorScreen
 from pghalab.screens.home import HomeScreen

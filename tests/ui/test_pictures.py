@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab.presenter_screens.notes import NotesApp
+from pghalab.presenter.screens.notes import NotesApp
 from pghalab.screens.lesson import LessonScreen
 from pghalab.screens.lesson_shells import ShellArea
 from pghalab.session.events import VotesCounted

@@ -19,9 +19,9 @@ from pghalab.course.recording import RecordingHeader, to_played, write_recording
 from pghalab.course.run import Run
 from pghalab.presenter import recorded_playback, step_player
 from pghalab.presenter.playlist import Playlist
+from pghalab.presenter.screens.audience_widgets import AudienceCard, AudiencePage
+from pghalab.presenter.screens.presentation import PresentationScreen
 from pghalab.presenter.typing_simulator import TypingSpeed
-from pghalab.presenter_screens.audience_widgets import AudienceCard, AudiencePage
-from pghalab.presenter_screens.presentation import PresentationScreen
 from pghalab.screens.dialogs import Choose, Confirm, HelpScreen
 from pghalab.session.events import VotesCounted
 from pghalab.session.live_run import LiveRun

@@ -11,9 +11,9 @@ from textual.widgets import Digits, Static
 from pghalab.lab.host import json_lines
 from pghalab.lab.host.paths import user_settings_file
 from pghalab.presenter.notes_server import ORDERS, NotesUpdate
+from pghalab.presenter.screens import notes
+from pghalab.presenter.screens.notes import NO_PRESENTATION, NotesApp
 from pghalab.presenter.status import CheckStatus, CommandStatus, PresentationStatus, QuestionStatus
-from pghalab.presenter_screens import notes
-from pghalab.presenter_screens.notes import NO_PRESENTATION, NotesApp
 from tests.notes_host import notes_host
 from tests.ui.console import until
 

@@ -1,6 +1,5 @@
 from dataclasses import replace
 
-from pghalab.class_screens.board_widgets import Columns, render_row
 from pghalab.classroom.board import (
     LabState,
     PollOption,
@@ -10,6 +9,7 @@ from pghalab.classroom.board import (
     count_lessons,
 )
 from pghalab.classroom.models import Classroom, Participant
+from pghalab.classroom.screens.board_widgets import Columns, render_row
 from pghalab.classroom.status import Answer, ParticipantStatus
 from pghalab.course.audience_answers import AudienceAnswers, ValueCount
 from pghalab.course.steps import EstimateStep, QuestionStep

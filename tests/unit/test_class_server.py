@@ -8,8 +8,8 @@ import pytest
 
 from pghalab.classroom.board import Board
 from pghalab.classroom.board_server import Command
-from pghalab.web.address import new_code
-from pghalab.web.code_server import MAX_WRONG
+from pghalab.presenter.audience.address import new_code
+from pghalab.presenter.audience.code_server import MAX_WRONG
 from tests.recorded_class import BOARD, JOIN, RecordedClass
 
 

@@ -26,7 +26,7 @@ from pghalab.codec import to_json
 from pghalab.commands import class_machines
 from pghalab.lab.lab_lock import RIGHT_LABEL
 from pghalab.lab.types import LabError
-from pghalab.web.address import open_socket
+from pghalab.presenter.audience.address import open_socket
 from tests.fake_lab.class_labs import FakeLabs
 from tests.shipped import shipped_course
 from tests.waiting import until

@@ -4,7 +4,7 @@ import pytest
 
 from pghalab.actions import ACTIONS
 from pghalab.advice import CONSOLE_PLACES, complete_commands, use_lab
-from pghalab.class_screens.participant import PARTICIPANT
+from pghalab.classroom.screens.participant import PARTICIPANT
 from pghalab.policy import UNRESTRICTED
 from pghalab.screens.menu_entries import MENU_ENTRIES
 
@@ -18,7 +18,7 @@ KNOWN_ENTRIES = {
     "Build image", "Create with settings…", "Export lab", "Remove all", "Remove data",
     "Remove lab", "Remove nodes",
 }  # fmt: skip
-UNLISTED = "is new: add it to pghalab/class_screens/participant.py if a participant may use it, or here if not"
+UNLISTED = "is new: add it to pghalab/classroom/screens/participant.py if a participant may use it, or here if not"
 
 
 def test_action_is_listed_or_known_as_not_allowed():

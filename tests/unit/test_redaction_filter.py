@@ -9,8 +9,8 @@ from rich.segment import Segment
 from rich.style import Style
 from textual.color import Color
 
-from pghalab.presenter_screens.redaction import OutputRedactor, RedactionFilter
-from pghalab.web.redaction import COVER, AudienceRedactor
+from pghalab.presenter.audience.redaction import COVER, AudienceRedactor
+from pghalab.presenter.screens.redaction import OutputRedactor, RedactionFilter
 
 SECRET = "s3cret-of-16-ch."
 STREAM = f"before {SECRET} and {SECRET}{SECRET} after\r\n".encode()

@@ -21,6 +21,8 @@ from pghalab.course.reading.loader import load_course
 from pghalab.course.running.reporting import SilentReporter
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.types import CommandResult, LabError, Output
+from pghalab.presenter.audience import address
+from pghalab.presenter.audience.address import Address, new_code, save_address
 from pghalab.presenter.rehearsal import (
     SNAPSHOT,
     RehearsalResult,
@@ -40,8 +42,6 @@ from pghalab.presenter.setup_checks import (
     count_terminals,
 )
 from pghalab.presenter.typing_simulator import TypingSpeed
-from pghalab.web import address
-from pghalab.web.address import Address, new_code, save_address
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.course import write_course
 from tests.fake_lab.lab import FakeLab

@@ -8,10 +8,10 @@ import pytest
 
 from pghalab.cluster.models import ClusterState
 from pghalab.lab.host import ipc
+from pghalab.presenter.audience.feed import NAME, PageFeed
+from pghalab.presenter.audience.feed_client import FeedClient
+from pghalab.presenter.audience.page_state import PageState
 from pghalab.session.events import QuestionHidden, QuestionShown, VotesCounted
-from pghalab.web.feed import NAME, PageFeed
-from pghalab.web.feed_client import FeedClient
-from pghalab.web.page_state import PageState
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.board import BashTerminal
 from tests.ui import views

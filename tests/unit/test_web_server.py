@@ -7,13 +7,13 @@ from contextlib import asynccontextmanager
 import aiohttp
 import pytest
 
-from pghalab.web import address, page_state, server
-from pghalab.web.address import MAX_OLD_CODES, Address, load_address, new_code, open_socket, save_address
-from pghalab.web.code_server import MAX_WRONG, WINDOW_SECONDS, GuessLimit
-from pghalab.web.entries import PageEntry, PageEstimate, PageQuestion
-from pghalab.web.feed import Estimates, PageStatus, Votes
-from pghalab.web.page_state import CLOSED, Ballot, PageState
-from pghalab.web.server import PageServer
+from pghalab.presenter.audience import address, page_state, server
+from pghalab.presenter.audience.address import MAX_OLD_CODES, Address, load_address, new_code, open_socket, save_address
+from pghalab.presenter.audience.code_server import MAX_WRONG, WINDOW_SECONDS, GuessLimit
+from pghalab.presenter.audience.entries import PageEntry, PageEstimate, PageQuestion
+from pghalab.presenter.audience.feed import Estimates, PageStatus, Votes
+from pghalab.presenter.audience.page_state import CLOSED, Ballot, PageState
+from pghalab.presenter.audience.server import PageServer
 
 CODE = "abcd2345"
 OTHER = "abcd2346"

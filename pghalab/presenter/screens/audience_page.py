@@ -15,7 +15,7 @@ from pghalab.theme import ACCENT
 from pghalab.widgets.text import plain, render_qr_code
 
 if TYPE_CHECKING:
-    from pghalab.presenter_screens.app import PresentingApp
+    from pghalab.presenter.screens.app import PresentingApp
 
 LOCAL, NETWORK = "127.0.0.1", "0.0.0.0"
 _WARNING = (

@@ -12,8 +12,16 @@ from pathlib import Path
 
 from aiohttp import web
 
-from pghalab.web.code_server import FOLDER, HEADERS, TYPES, CodeServer, GuessLimit, is_from_page, is_same_code
-from pghalab.web.page_state import Ballot, PageState
+from pghalab.presenter.audience.code_server import (
+    FOLDER,
+    HEADERS,
+    TYPES,
+    CodeServer,
+    GuessLimit,
+    is_from_page,
+    is_same_code,
+)
+from pghalab.presenter.audience.page_state import Ballot, PageState
 
 _log = logging.getLogger(__name__)
 

@@ -10,7 +10,7 @@ from textual.color import Color
 from textual.filter import LineFilter
 
 from pghalab.lab.types import Listener
-from pghalab.web.redaction import COVER, AudienceRedactor
+from pghalab.presenter.audience.redaction import COVER, AudienceRedactor
 
 PENDING_SECONDS = 0.05
 """Seconds for which the beginning of a possible secret is held back."""

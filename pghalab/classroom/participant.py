@@ -1,4 +1,4 @@
-"""The console of a participant in a class: `python -m pghalab.participant LAB`.
+"""The console of a participant in a class: `python -m pghalab.classroom.participant LAB`.
 
 `ConsoleProcess` starts it. With `--recorded`, the recorded course takes the place of the lab.
 """
@@ -17,12 +17,12 @@ def main() -> int:
 
     out.configure_encoding()
     environment.remove_interfering()
-    parser = argparse.ArgumentParser(prog="python -m pghalab.participant")
+    parser = argparse.ArgumentParser(prog="python -m pghalab.classroom.participant")
     parser.add_argument("lab")
     parser.add_argument("--recorded", action="store_true")
     arguments = parser.parse_args()
     setup_logging()
-    from pghalab.class_screens.participant import ParticipantApp
+    from pghalab.classroom.screens.participant import ParticipantApp
 
     with advice.use_lab(arguments.lab, has_program=False):
         if arguments.recorded:

@@ -8,9 +8,9 @@ from typing import Any
 
 from pghalab.codec import from_json, to_json
 from pghalab.lab.host.json_lines import JsonLines, keep_connected
-from pghalab.web.entries import PageEntry
-from pghalab.web.feed import NAME, PageStatus, Votes
-from pghalab.web.page_state import Ballot, PageState
+from pghalab.presenter.audience.entries import PageEntry
+from pghalab.presenter.audience.feed import NAME, PageStatus, Votes
+from pghalab.presenter.audience.page_state import Ballot, PageState
 
 REPORT_INTERVAL = 0.2
 """Seconds between two reports of viewers and answers."""

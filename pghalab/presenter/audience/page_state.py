@@ -14,8 +14,8 @@ from contextlib import contextmanager
 from pghalab.codec import to_json
 from pghalab.course.estimates import format_value, read_estimate
 from pghalab.markdown import parse_line, parse_markdown
-from pghalab.web.entries import PageEntry, PageEstimate, PageQuestion
-from pghalab.web.feed import MAX_ANSWERS, Estimates, PageStatus, Votes
+from pghalab.presenter.audience.entries import PageEntry, PageEstimate, PageQuestion
+from pghalab.presenter.audience.feed import MAX_ANSWERS, Estimates, PageStatus, Votes
 
 
 class Ballot:

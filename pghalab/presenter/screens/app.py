@@ -12,17 +12,17 @@ from textual.notifications import SeverityLevel
 
 from pghalab.course.models import Step
 from pghalab.presenter import settings
+from pghalab.presenter.audience.process import PageProcess
 from pghalab.presenter.playlist import Playlist, playlist_from
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.screens.base_app import BaseApp
 from pghalab.theme import PRESENTATION_THEMES
-from pghalab.web.process import PageProcess
 
 if TYPE_CHECKING:
+    from pghalab.presenter.audience.feed import PageFeed
     from pghalab.presenter.notes_server import NotesServer
     from pghalab.presenter.presentation import Presentation
-    from pghalab.presenter_screens.redaction import RedactionFilter
-    from pghalab.web.feed import PageFeed
+    from pghalab.presenter.screens.redaction import RedactionFilter
 
 
 class PresentingApp(BaseApp):
@@ -58,14 +58,14 @@ class PresentingApp(BaseApp):
     @cached_property
     def page_feed(self) -> PageFeed:
         """Sends the audience's page to `pghalab serve`."""
-        from pghalab.web.feed import PageFeed
+        from pghalab.presenter.audience.feed import PageFeed
 
         return PageFeed(self.session)
 
     def serve_programs(self) -> None:
         """Accept the programs that show the presenter's notes and the audience's page."""
         from pghalab.presenter import notes_server
-        from pghalab.web import feed
+        from pghalab.presenter.audience import feed
 
         self.session.ipc_server.add_handler(notes_server.NAME, self.notes_server.serve_client)
         self.session.ipc_server.add_handler(feed.NAME, self.page_feed.serve_client)
@@ -80,7 +80,7 @@ class PresentingApp(BaseApp):
     @work(group="room", exclusive=True, exit_on_error=False)
     async def action_room(self) -> None:
         """Start or stop the audience's page."""
-        from pghalab.presenter_screens.audience_page import control_page
+        from pghalab.presenter.screens.audience_page import control_page
 
         await control_page(self)
 
@@ -88,7 +88,7 @@ class PresentingApp(BaseApp):
         self, playlist: Playlist, typing_speed: TypingSpeed | None = None, *, start: Step | None = None, **how: bool
     ) -> None:
         """Present these lessons; `start` and `how` are the options of `PresentationScreen`."""
-        from pghalab.presenter_screens.presentation import PresentationScreen
+        from pghalab.presenter.screens.presentation import PresentationScreen
 
         if self.presentation is None:
             speed = typing_speed or self.presenter_settings.typing_speed
@@ -103,8 +103,8 @@ class PresentingApp(BaseApp):
     def hide_private_data(self) -> list[str]:
         """Hide the user's data from the audience, and return the lab's passwords, which the audience must not see
         either."""
-        from pghalab.presenter_screens.redaction import RedactionFilter
-        from pghalab.web.redaction import AudienceRedactor, machine_names
+        from pghalab.presenter.audience.redaction import AudienceRedactor, machine_names
+        from pghalab.presenter.screens.redaction import RedactionFilter
 
         state = self.session.state
         secrets = [state.backend.lab.settings.password] if state.backend is not None else []

@@ -23,9 +23,9 @@ from urllib.parse import urlsplit
 from aiohttp import web
 from aiohttp.http_exceptions import HttpProcessingError
 
-from pghalab.web.address import is_code
+from pghalab.presenter.audience.address import is_code
 
-HTTP_LOG = logging.getLogger("pghalab.web.http")
+HTTP_LOG = logging.getLogger("pghalab.presenter.audience.http")
 """For aiohttp's server."""
 
 

@@ -21,9 +21,7 @@ from pghalab.presenter.notes_server import ORDERS
 from pghalab.presenter.playlist import Playlist, is_typed
 from pghalab.presenter.presentation import Presentation
 from pghalab.presenter.recorded_playback import StepRecording
-from pghalab.presenter.status import Phase, PresentationChanged, cluster_line
-from pghalab.presenter.typing_simulator import TypingSpeed
-from pghalab.presenter_screens.audience_widgets import (
+from pghalab.presenter.screens.audience_widgets import (
     AudienceCard,
     AudiencePage,
     AudienceQuestion,
@@ -33,7 +31,9 @@ from pghalab.presenter_screens.audience_widgets import (
     build_text,
     build_waiting_page,
 )
-from pghalab.presenter_screens.redaction import OutputRedactor
+from pghalab.presenter.screens.redaction import OutputRedactor
+from pghalab.presenter.status import Phase, PresentationChanged, cluster_line
+from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.screens.base import ConsoleScreen, SessionMessage, on_session_event
 from pghalab.session.events import (
     ClusterSeen,
@@ -52,7 +52,7 @@ from pghalab.widgets.terminal import TerminalView
 from pghalab.widgets.text import plain
 
 if TYPE_CHECKING:
-    from pghalab.presenter_screens.app import PresentingApp
+    from pghalab.presenter.screens.app import PresentingApp
 
 HELP = """\
 # Presenting lessons
@@ -183,7 +183,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
             self._leave()
             return
 
-        from pghalab.presenter_screens.dialogs import EndPresentation
+        from pghalab.presenter.screens.dialogs import EndPresentation
 
         question = format_keys(
             self, "End the presentation? {demo-end.continue} continues, {demo-end.end} twice ends it."
@@ -210,7 +210,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
 
     def action_why(self) -> None:
         """Show the presenter's warnings on this screen."""
-        from pghalab.presenter_screens.dialogs import PresenterWarnings
+        from pghalab.presenter.screens.dialogs import PresenterWarnings
 
         self.app.push_screen(PresenterWarnings(self.presentation.warnings))
 

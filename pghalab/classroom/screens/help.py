@@ -14,7 +14,7 @@ from pghalab.widgets.keys import label
 from pghalab.widgets.text import plain
 
 if TYPE_CHECKING:
-    from pghalab.class_screens.participant import ParticipantApp
+    from pghalab.classroom.screens.participant import ParticipantApp
     from pghalab.classroom.status_reporter import StatusReporter
 
 

@@ -14,7 +14,9 @@ from textual.screen import Screen
 from textual.widgets import OptionList, Static
 from textual.widgets.option_list import Option
 
-from pghalab.class_screens.board_widgets import (
+from pghalab.classroom.board import Board, BoardRow
+from pghalab.classroom.board_server import Action, BoardClient, Command
+from pghalab.classroom.screens.board_widgets import (
     Columns,
     render_columns,
     render_details,
@@ -23,9 +25,7 @@ from pghalab.class_screens.board_widgets import (
     render_row,
     render_title,
 )
-from pghalab.class_screens.dialogs import ClassText, JoinAddress, MessageDialog
-from pghalab.classroom.board import Board, BoardRow
-from pghalab.classroom.board_server import Action, BoardClient, Command
+from pghalab.classroom.screens.dialogs import ClassText, JoinAddress, MessageDialog
 from pghalab.lab.types import LabError
 from pghalab.screens.companion_app import CompanionApp
 from pghalab.screens.dialogs import Choose, Confirm, HelpScreen

@@ -16,6 +16,8 @@ from pghalab.cluster.render import describe_writer
 from pghalab.cluster.tables import Cell, format_cell
 from pghalab.codec import from_json, to_json
 from pghalab.lab.host.json_lines import JsonLines
+from pghalab.presenter.audience.entries import PageEntry, add_results, build_entry, open_question, redact_entry
+from pghalab.presenter.audience.redaction import AudienceRedactor, machine_names
 from pghalab.session.events import (
     EstimatesReceived,
     QuestionHidden,
@@ -26,8 +28,6 @@ from pghalab.session.events import (
 )
 from pghalab.session.live_run import hides_solution
 from pghalab.session.step_command import StepCommand
-from pghalab.web.entries import PageEntry, add_results, build_entry, open_question, redact_entry
-from pghalab.web.redaction import AudienceRedactor, machine_names
 
 if TYPE_CHECKING:
     from pghalab.cluster.models import Writes

@@ -13,7 +13,7 @@ from textual.actions import ActionParseResult
 from textual.dom import DOMNode
 
 from pghalab.app import PghalabApp
-from pghalab.class_screens.help import ParticipantHelpScreen
+from pghalab.classroom.screens.help import ParticipantHelpScreen
 from pghalab.classroom.status import NAME
 from pghalab.classroom.status_reporter import StatusReporter
 from pghalab.policy import ConsolePolicy

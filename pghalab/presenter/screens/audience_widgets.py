@@ -20,7 +20,7 @@ from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.steps import EstimateStep, QuestionStep, ReadStep
 from pghalab.lab.types import LabError, Listener, User
 from pghalab.presenter.recorded_playback import StepRecording
-from pghalab.presenter_screens.redaction import OutputRedactor
+from pghalab.presenter.screens.redaction import OutputRedactor
 from pghalab.session.live_run import LiveRun
 from pghalab.session.shells import Shell
 from pghalab.session.state import SessionState
