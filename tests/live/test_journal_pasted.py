@@ -17,7 +17,7 @@ from pghalab.lab.settings import save_settings
 from pghalab.session.session import Session
 from tests.live.course_lab import CourseLab
 from tests.live.test_shells import ShellTester
-from tests.unit.test_journal_export import require_asciicast
+from tests.unit.course.journal.test_export import require_asciicast
 from tests.waiting import until
 
 ETCD = "patroni-config"

@@ -22,7 +22,7 @@ from pghalab.widgets.live_pane import EtcdPane
 from tests.fake_lab.updates import apply
 from tests.ui import views
 from tests.ui.console import Console, at_step, until
-from tests.unit.test_journal_export import ran
+from tests.unit.course.journal.test_export import ran
 
 
 def lines(app):

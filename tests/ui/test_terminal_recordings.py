@@ -10,7 +10,7 @@ from textual.pilot import Pilot
 
 from tests.ui.console import until
 from tests.ui.test_terminal import Alone, alone, drawn, reversed_cells, shown
-from tests.unit.test_terminal_recordings import recording
+from tests.unit.terminal.test_recordings import recording
 
 
 def data(moment: dict[str, Any]) -> bytes:

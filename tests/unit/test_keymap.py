@@ -15,6 +15,7 @@ from pghalab.keymap import NO_KEY, format_key, keys_of, load, normalize_key, par
 from pghalab.lab.host import user_settings
 from pghalab.lab.host.paths import user_settings_file
 from pghalab.lab.host.user_settings import MOST_LINES, InvalidSetting
+from tests.paths import DATA
 
 VITAL = (
     "app.help", "home.continue", "home.lab", "home.doctor", "home.shell", "home.live", "home.stop",
@@ -67,9 +68,7 @@ def test_new_key_yields_to_the_keymap(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_keys_added_after_the_first_release_are_marked() -> None:
-    first = dict(
-        line.split() for line in (Path(__file__).parent / "data/first-release-keys.txt").read_text().splitlines()
-    )
+    first = dict(line.split() for line in (DATA / "first-release-keys.txt").read_text().splitlines())
     for name, action in ACTIONS.items():
         new = set(action.keys.split(",")) - set(first.get(name, "").split(","))
         assert set(action.added) == new, f"{name}: `added` names the keys that it did not have in the first release"

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import random
 import time
-from pathlib import Path
 
 import pytest
 
 from pghalab.redact import LONGEST, MARK, MAX_LINE, OVERLAP, Secrets, StreamRedactor
+from tests.paths import ROOT
 from tests.shipped import shipped_course
 
-SCRIPTS = Path(__file__).parents[2] / "pghalab" / "image" / "rootfs"
+SCRIPTS = ROOT / "pghalab" / "image" / "rootfs"
 OWN = "Tr0ub4dor&3"
 ODD = "o'b:r\\ien"
 BEGIN, END = "-----BEGIN OPENSSH PRIVATE KEY-----", "-----END OPENSSH PRIVATE KEY-----"

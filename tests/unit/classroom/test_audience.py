@@ -1,0 +1,53 @@
+"""The answers of the participants are the votes of the instructor's presentation."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from unittest.mock import AsyncMock
+
+import pytest
+
+from pghalab.classroom.audience import ClassAudience
+from pghalab.classroom.status import Answer, ParticipantStatus
+from pghalab.lab.host import json_lines
+from pghalab.session.events import EstimatesReceived, QuestionHidden, QuestionShown, VotesCounted
+from tests.fake_lab.backend import Bench
+from tests.unit.classroom.test_status import ASKS
+from tests.unit.course.test_estimates import GUESS, MEASURES
+from tests.unit.presenter.audience.test_feed import serve_page
+from tests.unit.session.test_session import opened
+
+
+@pytest.fixture
+def bench(tmp_path, lab, sources, monkeypatch):
+    monkeypatch.setattr(json_lines, "RECONNECT_SECONDS", 0.02)
+    return Bench(tmp_path / "state", lab, sources)
+
+
+async def test_votes_and_estimates_of_the_class_reach_the_presentation(bench):
+    statuses = [
+        ParticipantStatus(answers=(Answer("asks", 1), Answer("guess", estimate=5.0))),
+        ParticipantStatus(answers=(Answer("asks", 1), Answer("guess", measured=30.0))),
+        ParticipantStatus(answers=(Answer("asks", 0), Answer("guess", estimate=2.5))),
+        ParticipantStatus(),
+    ]
+    async with opened(bench, ASKS, GUESS, MEASURES) as (session, published):
+        serve_page(session)
+        on_question = AsyncMock()
+        audience = asyncio.ensure_future(ClassAudience(bench.folder, lambda: statuses, on_question).run())
+        session.progress_actions.open_step("asks")
+        session.bus.publish(QuestionShown("asks", "How many?", ("one", "two"), 1.0))
+        await published.until(lambda: VotesCounted("asks", (1, 2)) in published.events)
+        statuses.append(ParticipantStatus(answers=(Answer("asks", 0),)))
+        await published.until(lambda: VotesCounted("asks", (2, 2)) in published.events)
+        session.bus.publish(QuestionHidden("asks"))
+        session.progress_actions.open_step("guess")
+        session.bus.publish(QuestionShown("guess", "How long?", (), 2.0))
+        await published.until(lambda: EstimatesReceived("guess", (2.5, 5.0)) in published.events)
+        audience.cancel()
+        with suppress(asyncio.CancelledError):
+            await audience
+        presented = [call.args[0] for call in on_question.await_args_list]
+        # The end of one question and the next one may arrive together.
+        assert [step for step in presented if step] == ["asks", "guess"] and presented[-1] == ""

@@ -1,0 +1,313 @@
+"""The labs of a class on an engine in memory: created together, continued after interruptions, moved and removed."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import time
+from collections import Counter
+from dataclasses import replace
+
+import pytest
+
+from pghalab.classroom import disk_guard, labs
+from pghalab.classroom.capacity import NODE_LIMITS
+from pghalab.classroom.engine_labs import EngineLabs
+from pghalab.course.progress.progress import Progress
+from pghalab.course.reading.selection import use_course
+from pghalab.course.running.runner import Runner
+from pghalab.lab.deploy import planning
+from pghalab.lab.docker.client import Engine
+from pghalab.lab.host.paths import lab_folder
+from pghalab.lab.lab_lock import LabLock
+from pghalab.lab.local_lab import LocalLab
+from pghalab.lab.node_pool import NodePool
+from pghalab.lab.settings import default_settings, load_settings
+from pghalab.lab.snapshots import clone, scripts
+from pghalab.lab.snapshots.store import AUTOMATIC, CoursePosition, restore_volume
+from pghalab.lab.types import LabError
+from tests.fake_lab.engine import FakeDocker
+from tests.paths import ROOT
+from tests.unit.lab.test_local_lab import output_of
+
+SOURCE = replace(default_settings("pgha"), password="secret", origin="file")
+DONE = ("leader-start", "replicas-pgha3")
+NAMES = ("class-a1", "class-a2")
+
+
+class Disk:
+    """Answers the scripts of snapshots, and fails when asked to."""
+
+    def __init__(self):
+        self.ran: Counter[str] = Counter()
+        self.fails = ""
+        """The script that fails, by name."""
+        self.password = "secret"
+        """The password in the data that is cloned."""
+        self.size = 1
+
+    def answers(self, node, command):
+        if command[0] == clone.PYTHON:
+            name, printed = "CLONE", json.dumps({"password": self.password, "size": 42}) + "\n"
+        else:
+            known = {**vars(scripts), "SIZE": disk_guard.MEASURE}
+            name = next((key for key, value in known.items() if value == command[2]), "")
+            printed = {
+                "MEASURE": "100\n10000000000\n",
+                "KEEP": "42\n",
+                "SAVE": "etcd patroni",
+                "SIZE": str(self.size),
+            }.get(name, "")
+        self.ran[name] += 1
+        return (1, "interrupted") if self.fails and name == self.fails else (0, printed)
+
+
+@pytest.fixture
+def docker(monkeypatch, tmp_path):
+    made = FakeDocker(SOURCE.image)
+    made.deploy(SOURCE)
+    monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path))
+    monkeypatch.setenv("PGHALAB_MIN_FREE_GB", "0")
+    monkeypatch.setattr(Engine, "connect", classmethod(lambda cls: made.engine()))
+    monkeypatch.setattr(planning, "read_host_routes", tuple)
+
+    async def versions(lab):
+        return {}
+
+    async def reached(nodes, name, found):
+        return found.state == "running"
+
+    monkeypatch.setattr(LocalLab, "image_versions", versions)
+    monkeypatch.setattr(NodePool, "can_log_in", reached)
+    return made
+
+
+@pytest.fixture
+def disk(docker):
+    made = Disk()
+    docker.answers = made.answers
+    return made
+
+
+async def take_snapshot(settings, name, done=DONE):
+    lab = LocalLab(settings)
+    await lab.open(link=False)
+    await output_of(lab.snapshot(name, place=CoursePosition("", done[-1], done)))
+    snapshot = next(each for each in await lab.snapshots() if each.name == name)
+    await lab.close()
+    return snapshot
+
+
+@pytest.fixture
+async def snapshot(disk):
+    return await take_snapshot(SOURCE, "lesson-12")
+
+
+def nodes(docker, lab):
+    return {one.name: one.id for one in docker.held.values() if one.labels.get("pghalab.lab") == lab}
+
+
+def read_progress(lab):
+    return Progress.load(lab_folder(lab) / "progress.json").done()
+
+
+async def test_labs_are_clones_with_addresses_and_limits_of_their_own(docker, snapshot):
+    ready = []
+    await labs.create_labs(NAMES, snapshot, lambda _: None, ready.append)
+    assert sorted(ready) == list(NAMES)
+    settings = [load_settings(name) for name in NAMES]
+    assert [(each.prefix, each.password, each.limits) for each in settings] == [("pgha", "secret", NODE_LIMITS)] * 2
+    assert len({each.subnet for each in (SOURCE, *settings)}) == 3
+    assert nodes(docker, "class-a2").keys() == {f"class-a2-{number}" for number in range(1, 6)}
+    assert [set(read_progress(name)) for name in NAMES] == [set(DONE)] * 2
+
+
+async def test_labs_have_the_nodes_of_their_course(docker, disk):
+    with use_course(str(ROOT / "examples" / "logical-replication")):
+        await labs.create_labs(NAMES[:2], None, lambda _: None)
+    for name in NAMES[:2]:
+        settings = load_settings(name)
+        assert settings.node_names == ("srv1", "srv2")
+        assert set(nodes(docker, name)) == {f"{name}-1", f"{name}-2"}
+
+
+async def test_repeated_creation_changes_nothing(docker, disk, snapshot):
+    await labs.create_labs(NAMES, snapshot, lambda _: None)
+    before, copies = {name: nodes(docker, name) for name in NAMES}, disk.ran["CLONE"]
+    await labs.create_labs(NAMES, snapshot, lambda _: None)
+    assert {name: nodes(docker, name) for name in NAMES} == before
+    assert disk.ran["CLONE"] == copies
+
+
+@pytest.mark.parametrize("script", ["CLONE", "MEASURE", "COPY_BACK", "START"])
+async def test_interrupted_creation_continues(docker, disk, snapshot, script):
+    disk.fails = script
+    with pytest.raises(LabError):
+        await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+    disk.fails = ""
+    await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+    assert len(nodes(docker, NAMES[0])) == 5 and set(read_progress(NAMES[0])) == set(DONE)
+    assert restore_volume(NAMES[0]) not in docker.vols
+    assert {name for name in docker.vols if "snapshot" in name and NAMES[0] in name} == {
+        "pghalab.class-a1.snapshot.lesson-12", "pghalab.class-a1.snapshot.lesson-12.about",
+    }  # fmt: skip
+
+
+async def test_one_failed_lab_does_not_stop_the_others(docker, snapshot):
+    docker.add("class-a1-3")
+    with pytest.raises(LabError, match="class-a1-3 is in use"):
+        await labs.create_labs(NAMES, snapshot, lambda _: None)
+    assert len(nodes(docker, "class-a2")) == 5
+
+
+async def test_moved_lab_keeps_its_state_as_a_snapshot(docker, disk, snapshot):
+    await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+    # Another source may have another password, to which the data is tied.
+    later = await take_snapshot(SOURCE, "lesson-15", (*DONE, "switchover-replicas"))
+    disk.password = "other"
+    later = replace(
+        later, settings={**later.settings, "pghalab.password": ""} | {"pghalab.password": fingerprint("other")}
+    )
+    await EngineLabs().move(NAMES[0], later, lambda _: None)
+    assert load_settings(NAMES[0]).password == "other"
+    assert "switchover-replicas" in read_progress(NAMES[0])
+    assert (await read_snapshots(NAMES[0])).keys() == {"before-move", "lesson-15"}
+
+    disk.password = "secret"
+    for _ in range(2):
+        await EngineLabs().move_back(NAMES[0], 0.0, lambda _: None)
+        assert load_settings(NAMES[0]).password == "secret"
+        assert set(read_progress(NAMES[0])) == set(DONE)
+
+
+async def test_moved_participant_keeps_finished_steps_of_other_lessons(docker, snapshot):
+    await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+    saved = Progress.load(lab_folder(NAMES[0]) / "progress.json")
+    for step in ("switchover-replicas", "failover-kill", "lost-crash"):
+        saved.mark_done(step)
+    saved.record("lost-crash").ran = "psql"
+    saved.save()
+    later = await take_snapshot(SOURCE, "lesson-15")
+    later = replace(later, place=replace(later.place, before="failover"))
+    await EngineLabs().move(NAMES[0], later, lambda _: None)
+    # The lesson of the move begins again, and so does the unfinished one.
+    assert set(read_progress(NAMES[0])) == {*DONE, "switchover-replicas"}
+    await EngineLabs().move_back(NAMES[0], 0.0, lambda _: None)
+    assert set(read_progress(NAMES[0])) == {*DONE, "switchover-replicas", "failover-kill", "lost-crash"}
+
+
+async def test_moves_keep_the_newest_states_and_the_participants_snapshots(docker, snapshot):
+    await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+    await take_snapshot(load_settings(NAMES[0]), "before-move")
+    for _ in range(12):
+        await EngineLabs().move(NAMES[0], snapshot, lambda _: None)
+    kept = await read_snapshots(NAMES[0])
+    assert len(kept) == AUTOMATIC + 2 and kept.keys() >= {"before-move", "lesson-12"}
+
+
+async def test_interrupted_move_does_not_hide_the_earlier_state(docker, snapshot):
+    await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+    await EngineLabs().move(NAMES[0], snapshot, lambda _: None)
+    moved = time.time()
+    for _ in range(2):
+        await EngineLabs().move(NAMES[0], snapshot, lambda _: None)
+    await EngineLabs().move_back(NAMES[0], moved, lambda _: None)
+    journal = "".join(file.read_text() for file in (lab_folder(NAMES[0]) / "journal").glob("*.jsonl"))
+    assert [name for name in ("before-move", "before-move-2", "before-move-3") if f'Restore {name}"' in journal] == [
+        "before-move-2"
+    ]
+
+
+async def test_lab_whose_subnet_was_taken_gets_another(docker, disk, snapshot):
+    disk.fails = "CLONE"
+    with pytest.raises(LabError):
+        await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+    planned, disk.fails = load_settings(NAMES[0]), ""
+    docker.deploy(replace(default_settings("another"), subnet=planned.subnet))
+    await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+    assert load_settings(NAMES[0]).subnet != planned.subnet and nodes(docker, NAMES[0])
+
+
+def fingerprint(password):
+    from pghalab.lab.deploy import recorded_settings
+
+    return recorded_settings.fingerprint(SOURCE.name, password)
+
+
+async def read_snapshots(name):
+    lab = LocalLab(load_settings(name))
+    await lab.open(link=False)
+    found = {each.name: each for each in await lab.snapshots()}
+    await lab.close()
+    return found
+
+
+async def test_removed_lab_leaves_nothing(docker, snapshot):
+    before = set(docker.held), set(docker.vols), set(docker.nets)
+    await labs.create_labs(NAMES, snapshot, lambda _: None)
+    for name in NAMES:
+        await EngineLabs().remove(name, lambda _: None)
+    assert (set(docker.held), set(docker.vols), set(docker.nets)) == before
+
+
+async def test_paused_lab_is_resumed(docker, snapshot):
+    await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+    await EngineLabs().pause(NAMES[0])
+    assert {docker.held[each].state for each in nodes(docker, NAMES[0]).values()} == {"paused"}
+    await EngineLabs().resume(NAMES[0], lambda _: None)
+    assert {docker.held[each].state for each in nodes(docker, NAMES[0]).values()} == {"running"}
+
+
+async def test_services_start_only_in_a_lab_that_had_stopped(docker, snapshot, monkeypatch):
+    """What a lesson has stopped on purpose stays stopped during a pause."""
+    started = []
+
+    async def start(runner, report):
+        started.append(runner.lab.name)
+        if len(started) < labs.ATTEMPTS:
+            raise LabError("etcd does not answer.")
+
+    async def connected(lab):
+        pass
+
+    monkeypatch.setattr(Runner, "start_services", start)
+    monkeypatch.setattr(NodePool, "start", lambda pool: None)
+    monkeypatch.setattr(LocalLab, "wait_for_connections", connected)
+    await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+    await EngineLabs().pause(NAMES[0])
+    await EngineLabs().resume(NAMES[0], lambda _: None)
+    assert started == []
+    for each in nodes(docker, NAMES[0]).values():
+        docker.held[each].state = "exited"
+    await EngineLabs().resume(NAMES[0], lambda _: None)
+    assert started == [NAMES[0]] * labs.ATTEMPTS
+    assert {docker.held[each].state for each in nodes(docker, NAMES[0]).values()} == {"running"}
+
+
+async def test_change_waits_for_the_console_of_a_killed_server(docker, snapshot, monkeypatch):
+    await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+    with LabLock(NAMES[0]):
+        resuming = asyncio.ensure_future(EngineLabs().resume(NAMES[0], lambda _: None))
+        done, _ = await asyncio.wait({resuming}, timeout=0.05)
+        assert not done
+    await resuming
+    monkeypatch.setattr(labs, "CONSOLE_SECONDS", 0)
+    with LabLock(NAMES[0]), pytest.raises(LabError, match="Another console controls the lab"):
+        await EngineLabs().resume(NAMES[0], lambda _: None)
+
+
+async def test_large_lab_is_paused_when_the_disk_is_full(docker, disk, monkeypatch):
+    engine = docker.engine()
+    disk.size = disk_guard.DISK_LIMIT
+    monkeypatch.setattr(disk_guard.disk_space, "measure_engine_disk", lambda info: 1000)
+    assert await disk_guard.pause_large_labs(engine, ["pgha"]) == {}
+    monkeypatch.setenv("PGHALAB_MIN_FREE_GB", "1")
+    assert await disk_guard.pause_large_labs(engine, NAMES) == {}, "the lab is not of the class"
+    assert await disk_guard.pause_large_labs(engine, ["pgha"]) == {"pgha": 5 * disk_guard.DISK_LIMIT}
+    assert {one.state for one in docker.held.values()} == {"paused"}
+
+
+async def test_node_that_cannot_be_measured_does_not_stop_the_check(docker, disk):
+    disk.size = "du: not found"
+    engine = docker.engine()
+    assert set((await disk_guard.measure_labs(engine, await engine.containers())).values()) == {0}

@@ -1,0 +1,218 @@
+"""What the server of a class learns about a participant, over a real socket."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import asynccontextmanager, suppress
+
+import pytest
+
+from pghalab.classroom import status_reporter
+from pghalab.classroom.status import NAME, Answer, LabProblem, ParticipantStatus
+from pghalab.classroom.status_client import StatusClient
+from pghalab.classroom.status_reporter import HelpChanged, StatusReporter
+from pghalab.lab.host import json_lines
+from pghalab.lab.types import CommandResult, LabError
+from pghalab.session.events import Noticed
+from tests.fake_lab.backend import Bench
+from tests.ui import views
+from tests.unit.session.test_session import READ, START, finished, opened
+from tests.waiting import until
+
+ASKS = """id: asks
+kind: question
+question:
+  text: How many?
+  choices:
+    - {text: one, explain: No.}
+    - {text: two, explain: Yes., right: true}"""
+
+
+@pytest.fixture(autouse=True)
+def quick(monkeypatch):
+    monkeypatch.setattr(status_reporter, "UPDATE_INTERVAL", 0.01)
+    monkeypatch.setattr(json_lines, "RECONNECT_SECONDS", 0.02)
+
+
+@pytest.fixture
+def bench(tmp_path, lab, sources):
+    return Bench(tmp_path / "state", lab, sources)
+
+
+class Clock:
+    now = 1000.0
+
+    def __call__(self):
+        return self.now
+
+
+class Server:
+    """The server's view of one participant."""
+
+    def __init__(self, folder, last=None):
+        self.status, self.last = ParticipantStatus(), last
+        self.client = StatusClient(folder, self.receive, lambda: self.last)
+
+    def receive(self, status):
+        self.status = self.last = status
+
+    async def until(self, holds):
+        await until(lambda: holds(self.status))
+
+
+@asynccontextmanager
+async def followed(session, bench, last=None):
+    server = Server(bench.folder, last)
+    task = asyncio.ensure_future(server.client.run())
+    try:
+        yield server
+    finally:
+        task.cancel()
+        with suppress(asyncio.CancelledError):
+            await task
+
+
+def reporting(session):
+    reporter = StatusReporter(session, Clock())
+    session.ipc_server.add_handler(NAME, reporter.serve_client)
+    return reporter
+
+
+async def test_step_failures_and_hints_are_reported(bench):
+    bench.lab.nodes["pgha1"].script = lambda node, command: [CommandResult("exited", 1, 0.1)]
+    async with opened(bench, READ, START) as (session, published):
+        reporter = reporting(session)
+        async with followed(session, bench) as server:
+            session.progress_actions.open_step("start")
+            await server.until(lambda seen: seen.step == "start")
+            assert (server.status.at, server.status.of, server.status.since) == (2, 2, 1000.0)
+            assert server.status.planned > 0 and not server.status.settled
+            assert server.status.headline.startswith("lab pgha")
+            await finished(session, published, "start")
+            session.progress_actions.save_hints("start", 2)
+            await server.until(lambda seen: (seen.failures, seen.hints) == (1, 2))
+            # Another step for a moment does not hide how long this one takes.
+            reporter._clock.now = 1060.0
+            session.progress_actions.open_step("read")
+            session.progress_actions.open_step("start")
+            await server.until(lambda seen: seen.step == "start")
+            assert (server.status.since, server.status.failures) == (1000.0, 1)
+
+
+async def test_finished_step_that_is_opened_later_starts_again(bench):
+    async with opened(bench, READ, START) as (session, _):
+        reporter = reporting(session)
+        session.progress_actions.open_step("read")
+        session.progress_actions.mark_read("read")
+        assert reporter.build_status().settled
+        session.progress_actions.open_step("start")
+        reporter._clock.now = 2000.0
+        session.progress_actions.open_step("read")
+        assert reporter.build_status().since == 2000.0
+
+
+async def test_help_and_messages(bench):
+    async with opened(bench, READ) as (session, published):
+        reporter = reporting(session)
+        async with followed(session, bench) as server:
+            reporter.ask_for_help()
+            reporter.ask_for_help()
+            await server.until(lambda seen: seen.help_since == 1000.0)
+            server.client.send_notice("We continue\x1b[31m at two.")
+            assert server.client.set_help(needed=False)
+            await server.until(lambda seen: not seen.help_since)
+            assert server.client.set_help(needed=True)
+            await server.until(lambda seen: seen.help_since == 1000.0)
+        assert [event for event in published.events if isinstance(event, HelpChanged)] == [
+            HelpChanged(1000.0),
+            HelpChanged(0.0),
+            HelpChanged(1000.0),
+        ]
+        (notice,) = (event for event in published.events if isinstance(event, Noticed) and event.seconds)
+        assert notice.text == "Message from the instructor:\nWe continue at two."
+    assert not server.client.connected and not server.client.set_help(needed=False)
+
+
+async def test_presented_question_is_judged_when_it_ends(bench):
+    async with opened(bench, ASKS) as (session, published):
+        reporting(session)
+        actions = session.progress_actions
+        actions.open_step("asks")
+        async with followed(session, bench) as server:
+            server.client.set_question("asks")
+            await published.until(lambda: session.state.hides_answer("asks"))
+            assert not actions.answer("asks", 0) and not actions.answer("asks", 1)
+            assert not session.state.is_done("asks")
+            await server.until(lambda seen: seen.answers == (Answer("asks", 0),))
+            server.client.set_question("")
+            await published.until(lambda: session.state.is_done("asks"))
+            server.client.set_question("asks")
+            assert not session.state.hides_answer("asks")
+        record = bench.runner.progress.record("asks")
+        assert (record.first_answer, record.choice) == (0, 1)
+
+
+async def test_answer_is_shown_if_the_server_of_the_class_ends(bench):
+    async with opened(bench, ASKS) as (session, published):
+        reporting(session)
+        async with followed(session, bench) as server:
+            server.client.set_question("asks")
+            await published.until(lambda: session.state.hides_answer("asks"))
+            session.progress_actions.answer("asks", 1)
+        await published.until(lambda: session.state.is_done("asks"))
+
+
+async def test_message_waits_for_a_closed_console(bench):
+    async with opened(bench, READ) as (session, published):
+        reporting(session)
+        server = Server(bench.folder)
+        server.client.send_notice("We continue at two.")
+        task = asyncio.ensure_future(server.client.run())
+        await published.until(lambda: any("at two" in notice for notice in published.notices()))
+        task.cancel()
+        await asyncio.gather(task, return_exceptions=True)
+
+
+async def test_first_answers_are_reported(bench):
+    async with opened(bench, ASKS, READ) as (session, _):
+        session.progress_actions.answer("asks", 0)
+        reporter = reporting(session)
+        session.progress_actions.open_step("asks")
+        assert reporter.build_status().answers == (Answer("asks", 0),)
+        session.progress_actions.answer("asks", 1)
+        assert reporter.build_status().answers == (Answer("asks", 0),), "the vote is what they believed at first"
+
+
+async def test_new_console_continues_with_the_last_status(bench):
+    last = ParticipantStatus(step="read", since=500.0, failures=3, hints=1, help_since=600.0)
+    async with opened(bench, READ) as (session, _):
+        reporting(session)
+        session.progress_actions.open_step("read")
+        async with followed(session, bench, last) as server:
+            await server.until(lambda seen: seen.step == "read")
+            assert (server.status.since, server.status.failures, server.status.hints) == (500.0, 3, 1)
+            assert server.status.help_since == 600.0
+        # The console survives a restart of the server, whose status may be older.
+        async with followed(session, bench, last) as server:
+            await server.until(lambda seen: seen.step == "read")
+            assert server.status.failures == 3
+
+
+async def test_console_diagnoses_its_lab(bench, monkeypatch):
+    async with opened(bench, READ, START) as (session, _):
+        reporting(session)
+        session.progress_actions.open_step("start")
+        async with followed(session, bench) as server:
+            with pytest.raises(LabError, match="console is closed"):
+                await server.client.diagnose()
+            await server.until(lambda seen: seen.step == "start")
+            bench.feed(views.nodes(containers=4))
+            problems = await server.client.diagnose()
+            assert LabProblem("pgha5 is down (exited)") in problems
+
+
+async def test_lab_is_diagnosed_before_a_step_is_open(bench):
+    async with opened(bench, READ) as (session, _):
+        reporter = reporting(session)
+        bench.feed(views.nodes(containers=4))
+        assert LabProblem("pgha5 is down (exited)") in await reporter.find_problems()

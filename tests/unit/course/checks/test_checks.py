@@ -1,0 +1,571 @@
+import json
+import re
+from dataclasses import replace
+
+import pytest
+
+from pghalab.course.checks import CHECKS, evaluate, patroni
+from pghalab.course.checks.base import CheckContext, find_param_errors
+from pghalab.course.checks.probe import ClusterProbe, Process, parse_processes
+from pghalab.course.models import CheckSpec
+from pghalab.course.running.patroni_start_order import MemberData, Situation
+from pghalab.course.templating import LabNames
+from pghalab.lab.types import Container
+from tests.fake_lab.sources import MOMENT, cluster_of_three
+from tests.paths import ROOT
+
+PAGE = ROOT / "docs" / "lessons.md"
+TERM = MOMENT.endpoints["pgha1"].raft_term or 0
+"""Of etcd, when it was recorded."""
+
+
+async def look(lab, sources, kind, /, *given, output=None, **params):
+    for more in given:
+        params |= more
+    facts = ClusterProbe(lab, sources)
+    try:
+        names = LabNames(lab.prefix, lab.subnet, lab.auth_method)
+        seen = await evaluate(CheckSpec(kind, params, 1.0, 1), CheckContext(facts, names, output))
+    finally:
+        await facts.aclose()
+    # Each result names its subject, the expected state and the observed one.
+    assert all(isinstance(one.ok, bool) and one.check and one.wanted and one.saw for one in seen)
+    return seen
+
+
+def failed(results):
+    return "; ".join(result.saw for result in results if not result.ok)
+
+
+def test_documentation_has_every_parameter():
+    rows = re.findall(r"^\| `(\w+)` \|[^|]+\|([^|]*)\|$", PAGE.read_text(encoding="utf-8"), re.MULTILINE)
+    documented = {
+        name: set(re.findall(r"(?:^ |, )(?:\*\*)?`(\w+)`", re.sub(r"\([^)]*\)", "", text))) for name, text in rows
+    }
+    required = {name: set(re.findall(r"\*\*`(\w+)`", text)) for name, text in rows}
+    for name, check in CHECKS.items():
+        assert documented.get(name) == set(check.params), name
+        assert required[name] == {one for one, param in check.params.items() if param.required}, name
+
+
+async def test_image(lab, sources):
+    assert failed(await look(lab, sources, "image")) == "not built"
+    lab.versions = {"etcd": "3.5"}
+    assert failed(await look(lab, sources, "image")) == ""
+
+
+async def test_containers(lab, sources):
+    assert failed(await look(lab, sources, "containers")) == ""
+    lab.states["pgha2"] = Container("pgha2", "exited", "192.168.50.11", None)
+    lab.nodes["pgha3"].link = "refused"
+    lab.nodes["pgha3"].link_reason = "the host key changed"
+    seen = await look(lab, sources, "containers")
+    assert failed(seen) == "pgha2 is exited; pgha3 is unreachable: the host key changed"
+    lab.engine_error = "no container engine answers"
+    assert failed(await look(lab, sources, "containers")) == "no container engine answers"
+
+
+@pytest.mark.parametrize(
+    ("container", "saw"),
+    [
+        (Container("pgha2", "absent", "192.168.50.11", None), "no container"),
+        (Container("pgha2", "foreign", "192.168.50.11", 2200), "the container pgha2 does not belong to this lab"),
+        (Container("pgha2", "paused", "192.168.50.11", 2200), "pgha2 is paused"),
+        (Container("pgha2", "running", "192.168.50.99", 2200), "pgha2 has the address 192.168.50.99"),
+        (Container("pgha2", "running", "", 2200), "pgha2 is not on the lab's network"),
+    ],
+)
+async def test_foreign_stopped_or_misplaced_container_fails(lab, sources, container, saw):
+    lab.states["pgha2"] = container
+    seen = await look(lab, sources, "containers")
+    assert failed(seen) == saw
+    assert [result.node for result in seen if not result.ok] == ["pgha2"]
+
+
+async def test_process(lab, sources):
+    etcd = {"on": ["pgha1", "pgha2"], "name": "etcd", "user": "postgres"}
+    lab.nodes["pgha1"].processes["etcd"] = "root"
+    assert failed(await look(lab, sources, "process", etcd)) == (
+        "etcd runs as root on pgha1; etcd is not running on pgha2"
+    )
+    assert failed(await look(lab, sources, "process", on=["pgha1"], name="etcd", running=False)) == (
+        "etcd runs on pgha1"
+    )
+    for name in ("pgha1", "pgha2"):
+        lab.nodes[name].processes["etcd"] = "postgres"
+    assert failed(await look(lab, sources, "process", etcd)) == ""
+    assert failed(await look(lab, sources, "process", on="data", name="patroni", running=False)) == ""
+
+
+def test_process_names_are_parsed_from_ps():
+    listing = """    PID ELAPSED USER     COMMAND
+     17     3 postgres etcd --config-file /pgha/config/etcd.yaml
+    218   904 postgres /opt/patroni/bin/python3 -u /opt/patroni/bin/patroni /pgha/config/patroni.yaml
+    219     0 postgres postgres: checkpointer
+    220     1 postgres bash -c nohup etcd --config-file x
+    221     1 root [etcd] <defunct>
+    222     1 root /usr/bin/python3
+"""
+    assert parse_processes(listing) == [
+        Process("postgres", "etcd", 17, 3, "etcd --config-file /pgha/config/etcd.yaml"),
+        Process(
+            "postgres",
+            "patroni",
+            218,
+            904,
+            "/opt/patroni/bin/python3 -u /opt/patroni/bin/patroni /pgha/config/patroni.yaml",
+        ),
+        Process("postgres", "postgres", 219, 0, "postgres: checkpointer"),
+        Process("postgres", "bash", 220, 1, "bash -c nohup etcd --config-file x"),
+        Process("root", "python3", 222, 1, "/usr/bin/python3"),
+    ]
+
+
+async def test_resolves(lab, sources):
+    node = lab.nodes["pgha1"]
+    node.answers["getent"] = (
+        "pgha2 192.168.50.11  STREAM pgha2\n192.168.50.11  DGRAM  \n192.168.50.11  RAW    \n"
+        "etcd3 192.168.50.99  STREAM pgha3\n192.168.50.99  DGRAM  \n192.168.50.99  RAW    \netcd4 \n"
+    )
+    wanted = {"on": ["pgha1"], "names": ["pgha2", "etcd3", "etcd4"]}
+    assert failed(await look(lab, sources, "resolves", wanted)) == (
+        "etcd3 is 192.168.50.99, not 192.168.50.12; etcd4 does not resolve".replace(";", ",")
+    )
+    assert failed(await look(lab, sources, "resolves", on=["pgha1"], names=["pgha2"])) == ""
+
+
+@pytest.mark.parametrize(
+    ("answer", "params", "saw"),
+    [
+        ("regular file|postgres|644\n0\nname: pgha1\n", {"type": "file", "owner": "postgres", "mode": "644"}, ""),
+        ("regular file|root|600\n0\nx\n", {"owner": "postgres", "mode": "700"},
+         "owned by root; mode 600"),
+        ("regular file|root|600\n0\nx\n", {"type": "directory"}, "is a file"),
+        ("regular file|root|600\n0\nx\n", {"contains": ["x", "y"]}, "does not contain `y`"),
+        ("regular empty file|root|600\n0\n", {"type": "file", "empty": True}, ""),
+        ("directory|postgres|700\n0\n", {"type": "directory", "empty": True, "mode": "0700"}, ""),
+        ("directory|postgres|700\n7\n", {"empty": True}, "contains 7 entries"),
+        ("directory|postgres|700\n7\n", {"absent": True}, "/x exists"),
+        ("", {"absent": True}, ""),
+        ("", {"type": "file"}, "/x does not exist"),
+    ],
+)  # fmt: skip
+async def test_path(lab, sources, answer, params, saw):
+    lab.nodes["pgha1"].answers["stat -L"] = answer
+    assert failed(await look(lab, sources, "path", params, on=["pgha1"], path="/x")) == saw
+
+
+async def test_path_names_an_existing_file(lab, sources):
+    lab.nodes["pgha1"].answers["stat -L"] = "regular file|postgres|644\n0\nx\n"
+    (seen,) = await look(lab, sources, "path", on=["pgha1"], path="/x", type="file")
+    assert (seen.ok, seen.saw) == (True, "/x exists")
+
+
+async def test_emptied_accepts_directory_that_patroni_is_filling(lab, sources):
+    node, wanted = lab.nodes["pgha1"], {"on": ["pgha1"], "path": "/data"}
+    assert failed(await look(lab, sources, "emptied", wanted)) == ""
+    node.answers["p=/data\n"] = "directory|postgres|700\n9\n"
+    assert failed(await look(lab, sources, "emptied", wanted)) == "/data exists"
+    node.processes["patroni"] = "postgres"
+    (seen,) = await look(lab, sources, "emptied", wanted)
+    assert (seen.ok, seen.saw) == (True, "Patroni is filling /data")
+    node.lines["patroni"] = (
+        "/opt/patroni/bin/python3 /usr/local/bin/patroni --validate-config /pgha/config/patroni.yaml"
+    )
+    assert failed(await look(lab, sources, "emptied", wanted)) == "/data exists"
+    node.answers["p=/data/patroni.dynamic.json\n"] = "regular file|postgres|600\n0\n{}"
+    (seen,) = await look(lab, sources, "emptied", wanted)
+    assert (seen.ok, seen.saw) == (True, "Patroni manages /data")
+
+
+async def test_yaml(lab, sources):
+    text = "name: pgha1\nurl: http://192.168.50.10:2380\nbootstrap:\n  dcs:\n    ttl: 30\nmethods: [a, b]\n"
+    lab.nodes["pgha1"].answers["stat -L"] = f"regular file|postgres|644\n0\n{text}"
+    good = {"name": "{{node}}", "url": "http://{{address}}:2380", "bootstrap.dcs.ttl": 30, "methods": ["a", "b"]}
+    assert failed(await look(lab, sources, "yaml", on=["pgha1"], path="/x", values=good)) == ""
+    bad = {"name": "pgha2", "bootstrap.dcs.wait": 1}
+    assert failed(await look(lab, sources, "yaml", on=["pgha1"], path="/x", values=bad)) == (
+        "name is pgha1, bootstrap.dcs.wait is not set"
+    )
+    other = failed(await look(lab, sources, "yaml", on=["pgha1"], path="/x", values={"methods": ["a", "c"]}))
+    assert other == "methods lacks `c` and has the unexpected `b`"
+    either = {"name": {"one_of": ["pgha9", "{{node}}"]}, "url": "http://{{address}}:2380"}
+    (seen,) = await look(lab, sources, "yaml", on=["pgha1"], path="/x", values=either)
+    assert (seen.ok, seen.wanted) == (True, "name: pgha9 or pgha1, url: http://192.168.50.10:2380")
+    neither = {"name": {"one_of": ["pgha8", "pgha9"]}}
+    assert failed(await look(lab, sources, "yaml", on=["pgha1"], path="/x", values=neither)) == "name is pgha1"
+    lab.nodes["pgha1"].answers["stat -L"] = "regular file|postgres|644\n0\nnodes: b=2,a=1\n"
+    for listed, saw in (("a=1,b=2", ""), ("a=1", "nodes is b=2,a=1"), ("a=1,b=2,c=3", "nodes is b=2,a=1")):
+        assert failed(await look(lab, sources, "yaml", on=["pgha1"], path="/x", values={"nodes": listed})) == saw
+    lab.nodes["pgha1"].answers["stat -L"] = "regular file|postgres|644\n0\n{"
+    assert failed(await look(lab, sources, "yaml", on=["pgha1"], path="/x", values=good)) == "/x is not valid YAML"
+
+
+async def test_etcd(lab, sources):
+    none = "etcd is not running on pgha1; etcd is not running on pgha2; etcd is not running on pgha3"
+    assert failed(await look(lab, sources, "etcd", members=5, healthy=5)) == f"{none}; {none}"
+    cluster_of_three(lab, sources)
+    assert failed(await look(lab, sources, "etcd", members=5, healthy=5)) == ""
+    sources.sick = {"pgha4"}
+    assert failed(await look(lab, sources, "etcd", members=5)) == "4 healthy members; etcd on pgha4 cannot commit"
+    assert failed(await look(lab, sources, "etcd", members=5, healthy=4)) == ""
+    del lab.nodes["pgha5"].processes["etcd"]
+    assert failed(await look(lab, sources, "etcd", members=5)) == (
+        "3 healthy members; etcd on pgha4 cannot commit; etcd is not running on pgha5"
+    )
+    sources.sick = set()
+    assert (
+        failed(await look(lab, sources, "etcd", members=3, healthy=3))
+        == "5 started members; etcd is not running on pgha5"
+    )
+
+
+@pytest.mark.parametrize(
+    ("leader", "second", "terms", "saw"),
+    [
+        ("nobody", "", {}, f"no leader, term {TERM}"),
+        ("pgha2", "pgha4", {}, f"pgha2 and pgha4 lead, term {TERM}"),
+        ("pgha2", "", {"pgha3": TERM + 4}, f"pgha2 leads, terms {TERM}, {TERM + 4}"),
+    ],
+)
+async def test_etcd_has_one_leader_and_one_term(lab, sources, leader, second, terms, saw):
+    cluster_of_three(lab, sources)
+    sources.etcd_leader, sources.also_leads, sources.terms = leader, second, terms
+    assert failed(await look(lab, sources, "etcd", members=5)) == saw
+
+
+async def test_member_of_another_cluster_is_not_counted(lab, sources):
+    cluster_of_three(lab, sources)
+    sources.clusters["pgha2"] = "c9"
+    sources.etcd_leader, sources.also_leads = "pgha2", "pgha3"
+    assert failed(await look(lab, sources, "etcd", healthy=4)) == ""
+    assert failed(await look(lab, sources, "etcd", healthy=5)) == (
+        "4 healthy members; etcd on pgha2 belongs to another cluster"
+    )
+    sources.also_leads = ""
+    assert failed(await look(lab, sources, "etcd")) == f"no leader, term {TERM}"
+    sources.waiting = {"pgha5"}
+    words = "3 healthy members; etcd on pgha5 waits for a majority of the members"
+    assert words in failed(await look(lab, sources, "etcd", healthy=5))
+
+
+async def test_dcs_key(lab, sources):
+    assert failed(await look(lab, sources, "dcs_key", key="leader")) == "etcd is not running on any node"
+    cluster_of_three(lab, sources)
+    assert failed(await look(lab, sources, "dcs_key", key="leader", equals="pgha1")) == ""
+    assert failed(await look(lab, sources, "dcs_key", key="leader", equals="pgha2")) == "pgha1"
+    assert failed(await look(lab, sources, "dcs_key", key="failover")) == "no such key"
+    assert failed(await look(lab, sources, "dcs_key", key="failover", present=False)) == ""
+
+
+async def test_patroni(lab, sources):
+    assert "Patroni is not running on pgha1" in failed(await look(lab, sources, "patroni", on=["pgha1"], role="leader"))
+    cluster_of_three(lab, sources)
+    assert failed(await look(lab, sources, "patroni", on="leader", role="leader", state="running")) == ""
+    assert failed(await look(lab, sources, "patroni", on="replicas", role="replica", state="streaming")) == ""
+    assert failed(await look(lab, sources, "patroni", on=["pgha2"], role="replica", state="running")) == ""
+    assert failed(await look(lab, sources, "patroni", on=["pgha2"], role="leader")) == "pgha2 is replica, streaming"
+
+
+async def test_cluster(lab, sources):
+    cluster_of_three(lab, sources)
+    assert failed(await look(lab, sources, "cluster", streaming=2, max_lag=0)) == ""
+    written = sources.patronis["pgha1"]["xlog"]["location"]
+    sources.patronis["pgha3"]["xlog"] = {"replayed_location": written - 100}
+    assert failed(await look(lab, sources, "cluster", streaming=2, max_lag=0)) == (
+        "pgha2 is 0 bytes behind, pgha3 is 100 bytes behind"
+    )
+    del sources.patronis["pgha3"]["xlog"]
+    seen = await look(lab, sources, "cluster", streaming=2, max_lag=1000)
+    assert failed(seen) == "pgha2 is 0 bytes behind, the lag of pgha3 is unknown"
+    sources.patronis["pgha3"]["timeline"] = 2
+    assert "timelines 1, 2" in failed(await look(lab, sources, "cluster", streaming=2))
+    del sources.patronis["pgha3"]["replication_state"]
+    assert "pgha3 is replica, running" in failed(await look(lab, sources, "cluster", streaming=2))
+
+
+async def test_internal_error_leaves_result_unknown(lab, sources, monkeypatch):
+    def breaks():
+        raise ZeroDivisionError("a fault")
+
+    monkeypatch.setattr(lab, "image_versions", breaks)
+    (seen,) = await look(lab, sources, "image")
+    assert (seen.ok, seen.known, seen.check) == (False, False, "image")
+    assert seen.saw == "the check failed to run: a fault"
+
+
+async def test_cluster_with_two_leaders_fails(lab, sources):
+    cluster_of_three(lab, sources)
+    sources.patronis["pgha3"] = {"state": "running", "role": "primary", "timeline": 1, "xlog": {"location": 1000}}
+    seen = await look(lab, sources, "cluster", streaming=1, max_lag=0)
+    assert [result.ok for result in seen] == [False, False]
+    assert seen[0].saw == "pgha1 is leader, running; pgha2 is replica, streaming; pgha3 is leader, running"
+    assert seen[1].saw == "the lag of pgha2 is unknown"
+
+
+@pytest.mark.parametrize(
+    ("truth", "holds"),
+    [
+        ({"role": "primary", "state": "running"}, True),
+        ({"role": "replica", "state": "running", "replication_state": "streaming"}, True),
+        ({"role": "replica", "state": "running"}, False),
+        ({"role": "replica", "state": "running", "replication_state": "in archive recovery"}, False),
+        ({"role": "primary", "state": "starting"}, False),
+        ({"state": "stopped"}, False),
+    ],
+)
+async def test_patroni_role_member_matches_leader_and_streaming_replica(lab, sources, truth, holds):
+    cluster_of_three(lab, sources)
+    sources.patronis["pgha2"] = truth
+    (seen,) = await look(lab, sources, "patroni", on=["pgha2"], role="member")
+    assert seen.ok is holds
+    assert seen.wanted == "leader or streaming replica"
+
+
+async def test_config(lab, sources):
+    cluster_of_three(lab, sources)
+    good = {"ttl": 30, "postgresql.use_slots": True, "postgresql.pg_ident": None}
+    assert failed(await look(lab, sources, "config", values=good)) == ""
+    assert failed(await look(lab, sources, "config", values={"ttl": 31})) == "ttl is 30"
+    rules = ["local all all peer", "host all bubba all md5", "host all postgres all md5"]
+    sources.dcs["config"] = json.dumps({"postgresql": {"pg_hba": rules}})
+    for wanted, said in (
+        (rules, ""),
+        (rules[::2], ""),
+        (rules[::-1], "postgresql.pg_hba has another order or duplicates"),
+        ([rules[0], "host all all all md5"], "postgresql.pg_hba lacks `host all all all md5`"),
+    ):
+        assert failed(await look(lab, sources, "config", values={"postgresql.pg_hba": wanted})) == said
+    del sources.dcs["config"]
+    assert failed(await look(lab, sources, "config", values=good)) == "etcd has no dynamic configuration of Patroni yet"
+
+
+async def test_output(lab, sources):
+    assert "has not printed the expected output yet" in failed(await look(lab, sources, "output", contains=["x"]))
+    text = "\x1b[1mone\x1b[0m two\r\nthree 42\n"
+    assert failed(await look(lab, sources, "output", output=text, contains=["one two"], matches=r"^three \d+$")) == ""
+    assert failed(await look(lab, sources, "output", output=text, contains=["four"])) == "`four` was not printed"
+    (seen,) = await look(lab, sources, "output", output=text, contains=["one"], matches="^t[w]o", words="a line of two")
+    assert (seen.ok, seen.saw) == (False, "a line of two was not printed")
+    assert seen.wanted == "prints `one`, a line of two"
+
+
+ALL = ["pgha1", "pgha2", "pgha3", "pgha4", "pgha5"]
+
+
+@pytest.mark.parametrize(
+    ("kind", "params", "nodes"),
+    [
+        ("patroni", {}, ALL[:3]),
+        ("setting", {"name": "hot_standby", "value": True}, ALL[:3]),
+        ("hba", {}, ALL[:3]),
+        ("database", {"name": "foobar"}, ALL[:3]),
+        ("role", {"name": "bubba"}, ALL[:3]),
+        ("relation", {"database": "foobar", "name": "gaps"}, ALL[:3]),
+        ("containers", {}, ALL),
+        ("resolves", {}, ALL),
+        ("path", {"path": "/x"}, ALL),
+        ("emptied", {"path": "/x"}, ALL),
+        ("yaml", {"path": "/x", "values": {"a": 1}}, ALL),
+        ("process", {"name": "etcd"}, ALL),
+        ("service", {"name": "etcd"}, ALL),
+        ("job", {"command": "bash x"}, ALL),
+    ],
+)
+async def test_checks_have_default_nodes(lab, sources, kind, params, nodes):
+    cluster_of_three(lab, sources)
+    assert [one.node for one in await look(lab, sources, kind, params)] == nodes
+    if "on" in CHECKS[kind].params:
+        (only,) = await look(lab, sources, kind, params, on=["pgha2"])
+        assert only.node == "pgha2"
+
+
+async def test_nodes_are_selected_by_name_or_group(lab, sources):
+    cluster_of_three(lab, sources)
+    sources.dcs["leader"] = "pgha2"
+    for on, nodes in (
+        ("all", ALL), ("data", ALL[:3]), ("leader", ["pgha2"]), ("replicas", ["pgha1", "pgha3"]),
+        ("pgha4", ["pgha4"]), (["pgha5", "pgha1"], ["pgha5", "pgha1"]),
+    ):  # fmt: skip
+        assert [one.node for one in await look(lab, sources, "process", on=on, name="etcd")] == nodes
+    sources.dcs["leader"] = "pgha9"
+    seen = await look(lab, sources, "process", on="leader", name="etcd")
+    assert failed(seen) == "the leader key is held by pgha9, which is not a node of this lab"
+
+
+@pytest.mark.parametrize(
+    ("kind", "params", "message"),
+    [
+        ("path", {"path": "/x", "type": "pipe"}, ["`type` must be one of file, directory, not `pipe`"]),
+        ("path", {"path": 7}, ["`path` must be text"]),
+        ("path", {"path": "/x", "contains": "x"}, ["`contains` must be a list"]),
+        ("path", {"path": "/x", "absent": 1}, ["`absent` must be true or false"]),
+        ("path", {}, ["needs `path`"]),
+        ("etcd", {"members": True}, ["`members` must be a whole number"]),
+        ("etcd", {"members": 5, "size": 1}, ["unknown parameter `size`; known are members, healthy, quorum"]),
+        ("containers", {"on": "all"}, ["unknown parameter `on`; known are none"]),
+        ("setting", {"name": "a", "value": []},
+         ["`value` must be text or a whole number or a number or true or false"]),
+        ("config", {"values": "a"}, ["`values` must be a mapping"]),
+        ("process", {"name": "etcd", "on": ["pgha1", "pgha9"]}, ["`on`: unknown node `pgha9`"]),
+        ("process", {"name": "etcd", "on": ["data"]}, ["`on`: unknown node `data`"]),
+        ("process", {"name": "etcd", "on": "data"}, []),
+        ("process", {"name": "etcd", "on": "pgha9"}, ["`on`: unknown node `pgha9`"]),
+        ("service", {"name": "nginx"}, ["`name` must be one of etcd, patroni, postgres, not `nginx`"]),
+        ("login", {"from": "leader", "to": "pgha2"}, []),
+    ],
+)  # fmt: skip
+def test_invalid_check_parameters(kind, params, message):
+    assert find_param_errors(params, CHECKS[kind], ALL) == message
+
+
+KEY = {"key": "/lesson/members", "equals": "three of five"}
+
+
+async def test_etcd_key_is_read_from_every_running_member(lab, sources):
+    for node in ("pgha1", "pgha2", "pgha3"):
+        lab.nodes[node].processes["etcd"] = "postgres"
+    assert failed(await look(lab, sources, "etcd_key", KEY)) == "no etcd member answers"
+    sources.own["pgha1"] = {"/lesson/members": "three of five", "/other/members": "six"}
+    assert failed(await look(lab, sources, "etcd_key", KEY)) == ""
+    sources.own["pgha3"] = {"/lesson/members": "five of five"}
+    assert failed(await look(lab, sources, "etcd_key", KEY)) == "five of five and three of five"
+    # It would let its clients wait.
+    sources.waiting = {"pgha3"}
+    assert failed(await look(lab, sources, "etcd_key", KEY)) == ""
+
+
+@pytest.mark.parametrize("key", ["/lesson/members", "members"])
+async def test_etcd_key_ignores_trailing_newline(lab, sources, key):
+    lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    sources.own["pgha1"] = {key: "three of five\n"}
+    assert failed(await look(lab, sources, "etcd_key", KEY | {"key": key})) == ""
+
+
+async def test_job_matches_start_of_command_line(lab, sources):
+    job = {"on": ["pgha4"], "command": "bash writer.sh"}
+    node = lab.nodes["pgha4"]
+    for line, user in (("bash writer.sh", "root"), ("bash -c bash writer.sh", "postgres")):
+        node.lines["bash"], node.processes["bash"] = line, user
+        assert failed(await look(lab, sources, "job", job)) == "`bash writer.sh` is not running on pgha4"
+        assert failed(await look(lab, sources, "job", job, running=False)) == ""
+    node.lines["bash"] = "bash writer.sh 1"
+    assert failed(await look(lab, sources, "job", job)) == ""
+    assert failed(await look(lab, sources, "job", job, running=False)) == "`bash writer.sh` runs on pgha4"
+    assert all(command.startswith("ps ") for command in node.ran), "the list of processes is enough"
+
+
+async def test_relation_is_checked_on_each_node(lab, sources, monkeypatch):
+    cluster_of_three(lab, sources)
+    asked = []
+
+    async def query(lab, node, sql, database):
+        asked.append((node.name, database))
+        return [("gaps",)] if node.name != "pgha3" else [("gap",)]
+
+    monkeypatch.setattr(sources, "query", query)
+    seen = await look(lab, sources, "relation", database="foobar", name="gaps", on="data")
+    assert failed(seen) == "gaps is missing in foobar"
+    assert [result.node for result in seen if not result.ok] == ["pgha3"]
+    assert sorted(asked) == [("pgha1", "foobar"), ("pgha2", "foobar"), ("pgha3", "foobar")]
+
+
+async def test_etcd_member_outside_of_the_cluster(lab, sources):
+    cluster_of_three(lab, sources)
+    assert failed(await look(lab, sources, "etcd_member", on=["pgha5"], state="outside")) == (
+        "etcd on pgha5 has joined the cluster"
+    )
+    sources.waiting = {"pgha5"}
+    assert failed(await look(lab, sources, "etcd_member", on=["pgha5"], state="outside")) == ""
+
+
+async def test_etcd_space(lab, sources):
+    cluster_of_three(lab, sources)
+    for node in lab.nodes.values():
+        node.answers["/metrics"] = (
+            "etcd_mvcc_db_total_size_in_bytes 9000000\netcd_server_quota_backend_bytes 20000000\n"
+        )
+    assert failed(await look(lab, sources, "etcd_space")) == ""
+    assert failed(await look(lab, sources, "etcd_space", full=True)) == "no alarm"
+    lab.nodes["pgha4"].answers["/metrics"] = (
+        "etcd_mvcc_db_total_size_in_bytes 17000000\netcd_server_quota_backend_bytes 20000000\n"
+    )
+    assert failed(await look(lab, sources, "etcd_space")) == "17 MB of 20 MB", (
+        "the alarm is gone, but the database is still full"
+    )
+    sources.errors["pgha4"] = "memberID:1 alarm:NOSPACE"
+    assert failed(await look(lab, sources, "etcd_space", full=True)) == ""
+    lab.nodes["pgha4"].answers["/metrics"] = ""
+    assert "reports no size" in failed(await look(lab, sources, "etcd_space"))
+
+
+async def test_etcd_member_state_comes_from_other_members(lab, sources, monkeypatch):
+    cluster_of_three(lab, sources)
+    listed = list(MOMENT.members["pgha1"])
+    at = next(number for number, member in enumerate(listed) if member.name == "pgha5")
+    found = listed[at]
+
+    async def members(node):
+        return listed
+
+    async def there(self, node, paths):
+        return set(paths) if data else set()
+
+    monkeypatch.setattr(sources, "members", members)
+    monkeypatch.setattr(ClusterProbe, "find_existing", there)
+
+    async def states():
+        kinds = ("stopped", "empty", "expected", "replaced", "encrypted")
+        seen = {kind: await look(lab, sources, "etcd_member", on=["pgha5"], state=kind) for kind in kinds}
+        return [kind for kind, results in seen.items() if not failed(results)]
+
+    data = True
+    assert await states() == [], "it runs since the cluster was founded"
+    del lab.nodes["pgha5"].processes["etcd"]
+    assert await states() == ["stopped"]
+    data = False
+    assert await states() == ["stopped", "empty"]
+    listed[at] = replace(found, client_urls=())
+    assert await states() == [], "it was never started"
+    listed[at] = replace(found, member_id="fe18", name="", peer_urls=("http://pgha5:2380",), client_urls=())
+    assert await states() == ["expected"]
+    listed[at] = replace(found, member_id="fe18")
+    lab.nodes["pgha5"].processes["etcd"] = "postgres"
+    assert await states() == ["replaced"]
+    listed[at] = replace(found, peer_urls=("https://pgha5:2380",))
+    assert await states() == [], "its clients have no TLS"
+    listed[at] = replace(listed[at], client_urls=("https://pgha5:2379",))
+    assert await states() == ["encrypted"]
+    del listed[at]
+    assert await states() == []
+
+
+async def test_quorum_is_lost_below_majority(lab, sources):
+    cluster_of_three(lab, sources)
+    for node, lost in (("pgha5", False), ("pgha4", False), ("pgha3", True)):
+        del lab.nodes[node].processes["etcd"]
+        (result,) = await look(lab, sources, "etcd", quorum=False)
+        assert result.ok is lost, result.saw
+    lab.nodes["pgha2"].link = "down"
+    lab.nodes["pgha3"].processes["etcd"] = "postgres"
+    (result,) = await look(lab, sources, "etcd", quorum=False)
+    assert (result.ok, result.known) == (False, False), "pgha2 may run"
+
+
+@pytest.mark.parametrize(
+    ("old", "leads", "ok"),
+    [
+        (MemberData("pgha1", "primary", 1), "pgha2", True),
+        (MemberData("pgha1", "primary", 1), "", False),
+        (MemberData("pgha1", "primary", 1, patroni_runs=True), "pgha2", False),
+        (MemberData("pgha1", "replica", 1), "pgha2", False),
+        (MemberData("pgha1", "unknown", reason="pgha1 is unreachable"), "pgha2", False),
+    ],
+)
+async def test_failover_needs_stopped_and_new_leader(lab, sources, monkeypatch, old, leads, ok):
+    async def situation(facts):
+        return Situation((old, MemberData("pgha2", "primary", 2, patroni_runs=True)), leads)
+
+    monkeypatch.setattr(patroni, "read_situation", situation)
+    (result,) = await look(lab, sources, "failover")
+    assert (result.ok, result.known) == (ok, old.data != "unknown"), result.saw

@@ -1,0 +1,91 @@
+"""Routes through the course, and the first failure before it."""
+
+import pytest
+
+from pghalab.course.progress.course_progress import list_lessons, next_step
+from pghalab.course.progress.step_status import StepStatus, StepStatuses
+from pghalab.course.reading.loader import load_course
+from pghalab.course.running.preparation import find_condition
+from pghalab.session.first_failure import find_building_lessons, has_ready_made_cluster
+from pghalab.session.state import SessionState
+from tests.shipped import shipped_course
+from tests.unit.course.reading.test_selection import DEFINITION, write_folder
+
+COURSE = shipped_course()
+ROUTE = "evening"
+
+
+@pytest.fixture
+def state():
+    state = SessionState("pgha")
+    state.course = COURSE
+    state.use_statuses(StepStatuses(COURSE))
+    return state
+
+
+def complete(state, steps):
+    state.statuses.update({step.id: StepStatus("done") for step in steps})
+
+
+def ids(steps):
+    return {step.id: "done" for step in steps}
+
+
+def test_continue_follows_the_route_into_optional_lessons():
+    lessons = COURSE.find_route(ROUTE)
+    done = {}
+    for lesson in lessons:
+        assert next_step(COURSE, done, "", (), ROUTE) == (lesson, lesson.steps[0])
+        done |= ids(lesson.steps)
+    assert next_step(COURSE, done, lessons[-1].steps[-1].id, (), ROUTE) is None
+
+
+@pytest.mark.parametrize("route", COURSE.definition.routes)
+def test_route_needs_no_lesson_that_it_leaves_out(route):
+    before = set()
+    for lesson in COURSE.find_route(route):
+        # pghalab prepares the cluster that a lesson begins with.
+        assert find_condition(COURSE, lesson) is not None or set(lesson.needs) <= before, lesson.id
+        before.add(lesson.id)
+
+
+def test_lesson_beside_the_route_is_finished_first(state):
+    state.route = ROUTE
+    beside = next(lesson for lesson in COURSE.lessons if lesson not in COURSE.find_route(ROUTE))
+    assert next_step(COURSE, {}, beside.steps[1].id, (), ROUTE) == (beside, beside.steps[1])
+    assert state.find_neighbour(beside.steps[0], 1) == beside.steps[1]
+    assert state.find_neighbour(beside.steps[0], -1) is None
+    assert state.find_neighbour(beside.steps[-1], 1) == COURSE.find_route(ROUTE)[0].steps[0]
+
+
+def test_first_failure_leads_to_lesson_1_and_follows_none(state):
+    first = COURSE.first_failure
+    assert state.find_neighbour(first.steps[-1], 1) == COURSE.lessons[0].steps[0]
+    whole = COURSE.find_route("")
+    assert first not in whole and state.find_neighbour(whole[-1].steps[-1], 1) is None
+
+
+def test_first_failure_is_listed_until_the_user_begins_without_it():
+    first = COURSE.first_failure
+    begun = ids(COURSE.lessons[0].steps)
+    assert first in list_lessons(COURSE, {}, "") and first not in list_lessons(COURSE, begun, "")
+    assert list_lessons(COURSE, begun, ROUTE) == list_lessons(COURSE, begun | ids(first.steps), "") == COURSE.lessons
+
+
+def test_ready_made_cluster_is_known_until_the_user_builds_one(state):
+    first = COURSE.first_failure
+    building = [step for lesson in find_building_lessons(COURSE) for step in lesson.steps]
+    complete(state, [step for step in building if step.kind.acts])
+    assert not has_ready_made_cluster(state), "built with `goto`"
+    complete(state, first.steps)
+    assert has_ready_made_cluster(state)
+    complete(state, [next(step for step in building if not step.kind.acts)])
+    assert not has_ready_made_cluster(state)
+
+
+def test_questions_and_routes_lose_hidden_lessons(tmp_path):
+    course = load_course(write_folder(tmp_path, DEFINITION + "hide: [faults, two-servers]\n"))
+    assert ROUTE in COURSE.definition.routes and ROUTE not in course.definition.routes
+    assert "teach" not in course.definition.routes and "inherit" in course.definition.routes
+    left = COURSE.definition.questions.items() - course.definition.questions.items()
+    assert {place for _, place in left} == {"faults", "two-servers"}

@@ -1,0 +1,214 @@
+"""Estimates: the learner's value, the measured one, and the places that show both."""
+
+import json
+
+import pytest
+
+from pghalab.course.audience_answers import ValueCount, compare_estimates
+from pghalab.course.estimates import Prediction, format_value, list_predictions, measure, read_estimate
+from pghalab.course.journal.reader import GivenEstimate, read_journal
+from pghalab.course.progress.progress import Progress
+from pghalab.course.reading.lint import lint
+from pghalab.course.reading.timing import THINKING, talk_time
+from pghalab.course.running.reporting import SilentReporter, run_step
+from pghalab.lab.types import CommandResult, Output
+from pghalab.session.events import EstimatesReceived, QuestionHidden, QuestionShown
+from tests.fake_lab.backend import Bench, runner_on
+from tests.fake_lab.course import write_course
+from tests.shipped import shipped_course
+from tests.unit.presenter.audience.test_feed import following
+from tests.unit.presenter.test_presentation import bench as bench_with_shells
+from tests.unit.presenter.test_presentation import presentation
+from tests.unit.session.test_session import READ, opened
+
+__all__ = ["bench_with_shells"]
+
+GUESS = """id: guess
+kind: estimate
+estimate:
+  text: How long is the outage?
+  unit: seconds
+  measured_by: measures
+  pattern: '^gap ([\\d:.]+)'
+  explain: That is the lease."""
+MEASURES = """id: measures
+kind: command
+node: pgha1
+command: measure
+expect: gap 00:00:30.6
+checks:
+  - output: {contains: [gap]}
+    within: 0.1"""
+
+
+def predict(runner):
+    """Return the first prediction of the lesson."""
+    return list_predictions(runner.course.lessons[0], runner.progress, runner.get_output)[0]
+
+
+def gap(value):
+    return lambda node, command: [Output("stdout", f"gap {value}\n"), CommandResult("exited", 0, 0.1)]
+
+
+@pytest.fixture
+def make(lab, sources, tmp_path):
+    def made(*steps):
+        return runner_on(lab, sources, tmp_path / "state", write_course(tmp_path / "lessons", *steps))
+
+    return made
+
+
+@pytest.mark.parametrize(
+    ("typed", "seconds", "rows"),
+    [
+        ("5", 5.0, 5.0),
+        (" 30,5 ", 30.5, None),
+        ("0.25", 0.25, None),
+        (".5", 0.5, None),
+        # As a number of rows, this would be one.
+        ("1,000", 1.0, None),
+        *((text, None, None) for text in ("", " ", ".", "5.", "-5", "1e3", "five", "30 s", "1.2.3", "٣", "1" * 10)),
+    ],
+)
+def test_typed_number(typed, seconds, rows):
+    assert (read_estimate(typed, "seconds"), read_estimate(typed, "rows")) == (seconds, rows)
+
+
+def test_values_have_their_unit():
+    values = [format_value(value, "seconds") for value in (0, 0.25, 5, 30.64, 31.04, 1200)]
+    assert values == ["0 s", "0.25 s", "5 s", "30.6 s", "31 s", "1200 s"]
+    assert [format_value(value, "rows") for value in (0, 1, 1200000)] == ["0 rows", "1 row", "1200000 rows"]
+
+
+@pytest.mark.parametrize(
+    ("pattern", "value"),
+    [
+        (r"lost +(\d+)", 703.0),
+        (r"^ ([\d:.]+) \|", 3690.5),
+        (r"lost +(\w+ )", None),
+        (r"found (\d+)", None),
+        (r"lost", None),
+        (r"lost|(x)", None),
+        (r"(", None),
+        (r"(?:a|a)*(b)$", None),
+    ],
+)
+def test_value_is_measured(pattern, value):
+    assert measure(pattern, f"\x1b[1mlost\x1b[0m   703\r\n 01:01:30.5 |\n{'a' * 5000}!\n") == value
+
+
+async def test_estimate_is_shown_with_the_measured_value(make, lab, tmp_path):
+    runner = make(GUESS, MEASURES)
+    assert (await runner.evaluate("guess")).state == "todo"
+    runner.progress.record("guess").estimate = 5.0
+    runner.complete("guess")
+    assert runner.statuses["guess"].state == "done"
+    assert predict(runner).describe() == "You said 5 s. It was not measured."
+    lab.nodes["pgha1"].script = gap("00:00:30.6")
+    await run_step(runner, runner.course.step("measures"), SilentReporter())
+    assert predict(runner).describe() == "You said 5 s. It was 30.6 s. That is the lease."
+    # Restoring a snapshot keeps the answer; the measurement belongs to a step that is to do again.
+    runner.reset_to([], "guess")
+    again = make(GUESS, MEASURES)
+    assert (await again.evaluate("guess")).state == "done"
+    assert predict(again) == Prediction("guess", again.course.step("guess").kind, 5.0, None)
+
+
+async def test_run_leaves_the_estimate_empty(make):
+    runner = make(GUESS, MEASURES)
+    reports = [await run_step(runner, runner.course.step("guess"), SilentReporter()) for _ in range(2)]
+    assert [report.outcome for report in reports] == ["done", "already"]
+    assert predict(runner).estimate is None
+
+
+def test_progress_with_estimates_opens_in_every_release(tmp_path):
+    path = tmp_path / "progress.json"
+    progress = Progress.load(path)
+    progress.record("guess").estimate = 2.5
+    progress.save()
+    saved = json.loads(path.read_text())
+    assert (saved["version"], saved["steps"]["guess"]["estimate"]) == (1, 2.5)
+    # An earlier release ignores the new key as this one ignores a later one.
+    saved["steps"]["guess"]["from_the_future"] = [1]
+    path.write_text(json.dumps(saved))
+    assert Progress.load(path).record("guess").estimate == 2.5
+    del saved["steps"]["guess"]["estimate"]
+    path.write_text(json.dumps(saved))
+    progress = Progress.load(path)
+    assert progress.record("guess").estimate is None and not progress.notices
+
+
+@pytest.mark.parametrize(("right", "state"), [(True, "done"), (False, "todo")])
+def test_answered_choice_becomes_an_estimate(lab, sources, tmp_path, right, state):
+    saved = Progress.load(tmp_path / "progress.json")
+    saved.record("lost-question").choice, saved.record("lost-question").right = 2, right
+    saved.save()
+    runner = runner_on(lab, sources, tmp_path, shipped_course())
+    assert runner.statuses["lost-estimate"].state == state
+    assert runner.progress.record("lost-estimate").estimate is None
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "words"),
+    [
+        ("measured_by: measures", "measured_by: guess", "the lesson has no later step `guess`"),
+        ("([\\d:.]+)", "[\\d:.]+", "`pattern` needs one group"),
+        ("([\\d:.]+)", "(", "`pattern` cannot be used"),
+        ("^gap", "lag", "`pattern` finds no number in the expected output of `measures`"),
+        ("- output: {contains: [gap]}", "- containers: {}", "step `measures` needs an `output` check"),
+    ],
+)
+def test_lint_reports_problems_of_estimates(tmp_path, old, new, words):
+    steps = [step.replace(old, new) for step in (GUESS, MEASURES)]
+    problems = [str(problem) for problem in lint(write_course(tmp_path, *steps))]
+    assert any(words in problem for problem in problems), problems
+
+
+async def test_audience_sees_its_estimates_beside_the_measured_value(lab, sources, tmp_path):
+    bench = Bench(tmp_path / "state", lab, sources)
+    lab.nodes["pgha1"].script = gap(31)
+    async with opened(bench, GUESS, MEASURES) as (session, published), following(session, bench) as page:
+        session.progress_actions.open_step("guess")
+        session.bus.publish(QuestionShown("guess", "How long is the outage?", (), 5.0))
+        await page.until(lambda: page.entry("guess") and page.entries["guess"]["estimate"]["open"])
+        assert page.entries["guess"]["estimate"]["text"] == "How long is the outage?"
+        page.send({"estimates": {"step": "guess", "values": [30.0, 5.0, 30.0]}})
+        await published.until(lambda: EstimatesReceived("guess", (5.0, 30.0, 30.0)) in published.events)
+        session.bus.publish(QuestionHidden("guess"))
+        session.progress_actions.estimate("guess", 5.0)
+        (given,) = [one for one in read_journal(bench.runner.journal).entries if isinstance(one, GivenEstimate)]
+        assert (given.step, given.value) == ("guess", 5.0)
+        session.progress_actions.open_step("measures")
+        await page.until(lambda: page.entry("measures") and not page.entries["guess"]["estimate"]["open"])
+        assert not page.entries["measures"]["measurements"]
+        assert session.task_runner.run_step("measures")
+        await page.until(lambda: page.entries["measures"]["measurements"])
+        (measured,) = page.entries["measures"]["measurements"]
+        assert measured["result"] == "It was 31 s. That is the lease.", "the audience sees no estimate of the presenter"
+        assert [(one["text"], one["count"]) for one in measured["values"]] == [("5 s", 1), ("30 s", 2), ("31 s", 0)]
+
+
+def test_closest_estimates_are_listed():
+    assert compare_estimates((), 30.5, "seconds") == ()
+    compared = compare_estimates([*range(100), 1e8], 30.5, "rows")
+    assert (compared[0], compared[1]) == (ValueCount("less", 19), ValueCount("19 rows", 1))
+    assert (compared[-2], compared[-1]) == (ValueCount("42 rows", 1), ValueCount("more", 58))
+    assert compared[13] == ValueCount("30 rows", 0)
+
+
+async def test_presentation_asks_for_estimates_and_keeps_them(bench_with_shells):
+    async with presentation(bench_with_shells, GUESS, READ, MEASURES) as tester:
+        await tester.wait_for("say", "guess")
+        assert tester.status.question is None and tester.status.does == "next step"
+        assert talk_time(tester.show.step) > THINKING
+        (asked,) = [event for event in tester.published.events if isinstance(event, QuestionShown)]
+        assert (asked.step, asked.text, asked.options) == ("guess", "How long is the outage?", ())
+        tester.session.bus.publish(EstimatesReceived("guess", (5.0, 30.0)))
+        assert QuestionHidden("guess") not in tester.published.events
+        tester.show.next()
+        await tester.wait_for("say", "read")
+        assert tester.session.state.steps["guess"] == "done" and QuestionHidden("guess") in tester.published.events
+        assert tester.show.estimates == {"guess": (5.0, 30.0)}, "a later step shows them"
+        tester.show.jump("guess")
+        await tester.wait_for("say", "guess")
+        assert not tester.show.estimates

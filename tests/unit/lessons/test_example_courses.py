@@ -1,0 +1,34 @@
+"""The example courses have no problems. `tests/live/test_example_courses.py` proves one on a lab."""
+
+import tomllib
+
+import pytest
+
+from pghalab.course.node_files import list_node_files
+from pghalab.course.reading.lint import lint
+from pghalab.course.reading.loader import load_course
+from pghalab.course.reading.selection import GROUP
+from tests.paths import ROOT
+
+EXAMPLES = ROOT / "examples"
+PACKAGED = EXAMPLES / "acme-backup" / "src" / "acme_backup"
+
+
+@pytest.mark.parametrize("folder", [EXAMPLES / "acme-rules", EXAMPLES / "logical-replication", PACKAGED])
+def test_example_has_no_problems(folder):
+    course = load_course(folder, strict=False)
+    assert lint(course) == [] and course.own_lessons
+
+
+def test_every_example_is_documented():
+    manual = (EXAMPLES.parent / "docs" / "lessons.md").read_text(encoding="utf-8")
+    assert all(f"(../examples/{folder.name})" in manual for folder in EXAMPLES.iterdir())
+
+
+def test_package_names_its_course():
+    project = tomllib.loads((EXAMPLES / "acme-backup" / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+    assert project["entry-points"][GROUP] == {load_course(PACKAGED).definition.id: PACKAGED.name}
+
+
+def test_example_has_files_for_the_nodes():
+    assert list(list_node_files(EXAMPLES / "acme-rules")) == ["usr/local/bin/on-call"]

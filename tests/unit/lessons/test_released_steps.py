@@ -1,0 +1,66 @@
+import hashlib
+
+import pytest
+
+from pghalab.course.progress.progress import Progress
+from pghalab.course.reading.loader import load_course
+from pghalab.course.running.preparation import find_goal
+from pghalab.course.running.reporting import select_steps
+from pghalab.course.steps import QuestionStep
+from tests.fake_lab.backend import runner_on
+from tests.fake_lab.sources import FakeSources
+from tests.paths import DATA
+
+RELEASED = DATA / "released_steps.txt"
+"""Every step id of every release; a release adds its new ones. A question has a digest of its choices beside it."""
+
+
+@pytest.fixture(scope="module")
+def course():
+    return load_course()
+
+
+def choices(question):
+    return hashlib.sha256("\n".join(question.choices).encode()).hexdigest()[:12]
+
+
+def test_released_step_ids_still_resolve(course):
+    for line in RELEASED.read_text(encoding="utf-8").splitlines():
+        name, _, digest = line.partition(" ")
+        step = course.step(name)
+        assert find_goal(course, name) == step
+        assert select_steps(course, to=name)[-1] == step
+        if digest and step.id == name:
+            assert isinstance(step.kind, QuestionStep)
+            # Saved answers are numbers. For a corrected typing error, put the new digest into the file.
+            assert choices(step.kind) == digest, f"`{name}` has other choices: give it a new id, with this one as alias"
+
+
+def test_progress_moves_to_the_current_step_id(course, lab, tmp_path):
+    folders = "700 postgres:postgres /var/log/etcd\n755 postgres:postgres /pgha/data/etcd\n"
+    saved = Progress.load(tmp_path / "progress.json")
+    saved.last = "back-history"
+    saved.mark_done("back-history")
+    saved.record("back-history").output = "printed"
+    for number in range(2, 6):
+        saved.record(f"folders-pgha{number}").output = folders
+    saved.record("hba-question-refusal").choice, saved.record("hba-question-refusal").right = 1, True
+    saved.record("quorum-question-two").choice, saved.record("quorum-question-two").right = 0, True
+    saved.save()
+
+    runner = runner_on(lab, FakeSources(), tmp_path, course)
+    assert runner.progress.last == "switchover-history"
+    record = runner.progress.record("switchover-history")
+    assert record.done and record.output == "printed"
+    assert runner.progress.record("folders-rest").output == folders * 4
+    assert runner.statuses["quorum-question-room"].state == "done"
+    assert runner.statuses["hba-question-password"].state == "todo", "the second choice is another one now"
+    runner.progress.save()
+    assert "back-history" not in (tmp_path / "progress.json").read_text()
+
+
+def test_progress_of_the_current_id_wins(course, lab, tmp_path):
+    saved = Progress.load(tmp_path / "progress.json")
+    saved.record("back-history").output, saved.record("switchover-history").output = "old", "new"
+    saved.save()
+    assert runner_on(lab, FakeSources(), tmp_path, course).progress.record("switchover-history").output == "new"

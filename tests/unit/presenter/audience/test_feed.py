@@ -1,0 +1,282 @@
+"""The content of the audience's page, from the session to `pghalab serve`."""
+
+import asyncio
+import json
+from contextlib import asynccontextmanager
+
+import pytest
+
+from pghalab.cluster.models import ClusterState
+from pghalab.lab.host import ipc
+from pghalab.presenter.audience.feed import NAME, PageFeed
+from pghalab.presenter.audience.feed_client import FeedClient
+from pghalab.presenter.audience.page_state import PageState
+from pghalab.session.events import QuestionHidden, QuestionShown, VotesCounted
+from tests.fake_lab.backend import Bench
+from tests.fake_lab.board import BashTerminal
+from tests.ui import views
+from tests.unit.presenter.test_presentation import bench as bench_with_shells
+from tests.unit.presenter.test_presentation import presentation
+from tests.unit.session.test_session import START, opened
+from tests.unit.session.test_shells import PRINTS, shell_tester
+from tests.waiting import until
+
+__all__ = ["bench_with_shells"]
+
+ASKS = """id: asks
+kind: question
+question:
+  text: How many?
+  choices:
+    - {text: one, explain: No.}
+    - {text: two, explain: Yes., right: true}"""
+
+
+@pytest.fixture
+def bench(tmp_path, lab, sources):
+    return Bench(tmp_path / "state", lab, sources)
+
+
+class Reader:
+    """Keeps the last message of each kind, and the last entry of each step."""
+
+    def __init__(self, reader, writer):
+        self.reader, self.writer = reader, writer
+        self.page, self.entries = {}, {}
+
+    def send(self, message):
+        self.writer.write(json.dumps(message).encode() + b"\n")
+
+    async def until(self, condition):
+        async with asyncio.timeout(5):
+            while not condition():
+                message = json.loads(await self.reader.readline())
+                self.page = message.get("page", self.page)
+                if "entry" in message:
+                    self.entries[message["entry"]["step"]] = message["entry"]
+
+    def entry(self, step, **expected):
+        found = self.entries.get(step, {})
+        return bool(found) and all(found[name] == value for name, value in expected.items())
+
+
+def serve_page(session):
+    """Serve the page's content, as the app does."""
+    feed = PageFeed(session)
+    session.ipc_server.add_handler(NAME, feed.serve_client)
+    return feed
+
+
+@asynccontextmanager
+async def following(session, bench):
+    serve_page(session)
+    async with connected(bench) as page:
+        yield page
+
+
+@asynccontextmanager
+async def connected(bench):
+    async with asyncio.timeout(5):
+        while (connection := await ipc.connect(bench.folder)) is None:
+            await asyncio.sleep(0.01)
+    reader = Reader(*connection)
+    reader.send({"iam": NAME})
+    try:
+        yield reader
+    finally:
+        reader.writer.close()
+
+
+async def test_step_is_an_entry_with_command_output_and_checks(bench):
+    async with opened(bench, START) as (session, _), following(session, bench) as page:
+        session.progress_actions.open_step("start")
+        await page.until(lambda: page.entry("start", command="start etcd", where="postgres@pgha1", output=""))
+        assert page.entries["start"]["text"].endswith("Prose.")
+        bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        assert session.task_runner.run_step("start", again=True)
+        await page.until(lambda: page.entry("start", status="done") and page.entries["start"]["checks"])
+        assert {check["result"] for check in page.entries["start"]["checks"]} == {"holds"}
+        assert page.page["current"] == "start"
+        session.task_runner.runs["start"].command = "start etcd as it ran"
+        session.bus.notice("the leader has changed")
+        await page.until(lambda: page.entry("start", command="start etcd as it ran", where="postgres@pgha1"))
+
+
+async def test_page_shows_the_writers_after_the_headline(bench):
+    async with opened(bench, START) as (session, _), following(session, bench) as page:
+        session.state.cluster = ClusterState(writes=views.writes()[1])
+        await page.until(lambda: " · writer: ● pgha2 accepts rows · ✗ 471 rows lost" in page.page.get("cluster", ""))
+
+
+async def test_server_that_starts_later_shows_earlier_steps(bench):
+    async with opened(bench, ASKS, START) as (session, _):
+        serve_page(session)
+        for step in ("asks", "start"):
+            session.progress_actions.open_step(step)
+            session.bus.notice("something happened")
+        async with connected(bench) as page:
+            await page.until(lambda: len(page.entries) == 2)
+            assert page.page["current"] == "start"
+
+
+async def test_output_of_a_typed_command_arrives_without_secrets(bench):
+    async with shell_tester(bench, PRINTS) as tester, following(tester.session, bench) as page:
+        tester.session.progress_actions.open_step("prints")
+        _, terminal = await tester.open()
+        terminal.begin("etcdctl member list")
+        terminal.say(b"first\r\npassword=hunter2222\r\n")
+        await page.until(lambda: page.entry("prints", status="running") and page.entries["prints"]["output"])
+        assert page.entries["prints"]["output"] == "first\npassword=(removed)"
+        terminal.finish()
+
+
+async def test_running_command_names_the_leader_of_its_start(bench):
+    bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    async with (
+        shell_tester(bench, PRINTS.replace("member list", "--leader {{leader}}")) as tester,
+        following(tester.session, bench) as page,
+    ):
+        session = tester.session
+        session.progress_actions.open_step("prints")
+        _, terminal = await tester.open()
+        for leader in ("pgha2", "pgha3"):
+            bench.feed_leader(leader)
+            if leader == "pgha2":
+                terminal.begin("etcdctl --leader pgha2")
+                await tester.published.until(session.command_tracker.running_command)
+        terminal.say(b"switching\r\n")
+        await page.until(lambda: page.entry("prints", command="etcdctl --leader pgha2", output="switching"))
+        terminal.finish()
+
+
+async def test_other_commands_of_the_presenter_are_not_shown(bench):
+    async with shell_tester(bench, PRINTS) as tester, connected(bench) as page:
+        feed = serve_page(tester.session)
+        tester.session.progress_actions.open_step("prints")
+        _, terminal = await tester.open()
+        terminal.begin("cat diary")
+        terminal.say(b"dear diary\r\n")
+        await page.until(lambda: page.entry("prints"))
+        await tester.published.until(tester.session.command_tracker.running_command)
+        feed.update()
+        assert "diary" not in json.dumps(page.entries) + str(feed._entries)
+        terminal.finish()
+
+
+async def test_votes_are_hidden_until_the_question_is_answered(bench):
+    async with opened(bench, ASKS) as (session, published), following(session, bench) as page:
+        session.bus.publish(QuestionShown("asks", "How many?", ("one", "two"), 5.0))
+        await page.until(lambda: page.entry("asks") and page.entries["asks"]["question"]["open"])
+        page.send({"votes": {"step": "early", "counts": [9, 9]}})
+        page.send({"votes": {"step": "asks", "counts": [1, 2]}})
+        page.send({"viewers": 3})
+        page.send({"address": "http://127.0.0.1:1/abcd2345/"})
+        await published.until(lambda: session.state.viewers == 3 and session.state.page_address)
+        assert [event.counts for event in published.events if isinstance(event, VotesCounted)] == [(1, 2)]
+        assert page.entries["asks"]["question"]["votes"] == []
+        session.bus.publish(QuestionHidden("asks"))
+        session.progress_actions.answer("asks", 1)
+        await page.until(lambda: page.entries["asks"]["question"]["votes"] == [1, 2])
+        assert page.entries["asks"]["question"]["right"] == 1 and page.entries["asks"]["explanation"] == "Yes."
+
+
+async def test_failure_in_a_presentation_is_not_shown(bench_with_shells, monkeypatch):
+    bench = bench_with_shells
+    monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: "permission denied\n"))
+    async with presentation(bench, START) as tester:
+        feed = serve_page(tester.session)
+        feed.presentation = tester.show
+        async with connected(bench) as page:
+            await tester.wait_for("say")
+            # etcd does not start, so the check fails.
+            await tester.run_command()
+            await tester.wait_for("stopped")
+            await tester.published.until(lambda: tester.session.task_runner.runs["start"].outcome == "failed")
+            feed.update()
+            assert [result.ok for result in tester.session.state.statuses["start"].results] == [False]
+            await page.until(lambda: page.entry("start", output="permission denied", status=""))
+            assert [check["result"] for check in page.entries["start"]["checks"]] == ["pending"]
+            assert "not running" not in json.dumps(page.entries["start"])
+            feed.presentation = None
+            await page.until(lambda: page.entry("start", status="failed"))
+            assert [check["result"] for check in page.entries["start"]["checks"]] == ["fails"]
+
+
+async def test_explanation_follows_the_result_of_a_presented_step(bench_with_shells):
+    bench = bench_with_shells
+    bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    async with presentation(bench, START) as tester:
+        feed = serve_page(tester.session)
+        feed.presentation = tester.show
+        async with connected(bench) as page:
+            await tester.wait_for("say")
+            await page.until(lambda: page.entry("start", explanation=""))
+            tester.show.next()
+            await tester.wait_for("seen")
+            await page.until(lambda: page.entry("start", explanation="After."))
+
+
+async def test_votes_of_two_servers_count_together(bench):
+    async with (
+        opened(bench, ASKS) as (session, published),
+        following(session, bench) as first,
+        connected(bench) as second,
+    ):
+        session.bus.publish(QuestionShown("asks", "How many?", ("one", "two"), 5.0))
+        for page, counts in ((first, [1, 2]), (second, [3, 0])):
+            await page.until(lambda page=page: page.entry("asks"))
+            page.send({"votes": {"step": "asks", "counts": counts}})
+        await published.until(lambda: VotesCounted("asks", (4, 2)) in published.events)
+
+
+async def test_address_of_a_stopped_server_is_forgotten(bench):
+    async with opened(bench, START) as (session, published), following(session, bench) as first:
+        first.send({"address": "http://127.0.0.1:1/abcd2345/"})
+        await published.until(lambda: session.state.page_address)
+        async with connected(bench) as second:
+            second.send({"address": "http://127.0.0.1:2/abcd2345/"})
+            await published.until(lambda: ":2/" in session.state.page_address)
+        await published.until(lambda: ":1/" in session.state.page_address)
+
+
+@pytest.mark.parametrize(
+    "message", [{"do": "next"}, {"viewers": -1}, {"votes": {"step": "x", "counts": ["1"]}}, {"address": "x" * 1000}]
+)
+async def test_unexpected_messages_end_the_connection(bench, message):
+    async with opened(bench, START) as (session, _), following(session, bench) as page:
+        page.send(message)
+        async with asyncio.timeout(5):
+            while await page.reader.readline():
+                pass
+
+
+async def test_failed_update_ends_the_connection(bench, monkeypatch, caplog):
+    def fails():
+        raise RuntimeError("a fault of ours")
+
+    async with opened(bench, START) as (session, _):
+        feed = serve_page(session)
+        async with connected(bench) as page:
+            await page.until(lambda: page.page)
+            monkeypatch.setattr(feed, "update", fails)
+            async with asyncio.timeout(5):
+                while await page.reader.readline():
+                    pass
+    assert "a fault of ours" in caplog.text
+
+
+async def test_client_keeps_the_page_and_reports_to_the_console(bench):
+    page = PageState()
+    client = FeedClient(bench.folder, page, "http://127.0.0.1:1/abcd2345/")
+    running = asyncio.ensure_future(client.run())
+    try:
+        async with opened(bench, START) as (session, published):
+            serve_page(session)
+            session.progress_actions.open_step("start")
+            await published.until(lambda: b'"step": "start"' in page.changes_since(0)[1])
+            with page.viewer():
+                await published.until(lambda: session.state.viewers == 1)
+            assert session.state.page_address == "http://127.0.0.1:1/abcd2345/"
+        await until(lambda: page.notice)
+    finally:
+        running.cancel()

@@ -1,0 +1,240 @@
+"""The server of the presenter's notes: clients follow and control a presentation, and reconnect after restarts."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from contextlib import asynccontextmanager, suppress
+from dataclasses import replace
+
+import pytest
+
+from pghalab.lab.host import ipc, json_lines
+from pghalab.presenter.notes_server import (
+    LONGEST_TEXT,
+    MAX_CLIENTS,
+    NAME,
+    ORDERS,
+    NotesClient,
+    NotesServer,
+    NotesUpdate,
+)
+from pghalab.presenter.presentation import Presentation
+from pghalab.presenter.status import CheckStatus, CommandStatus, PresentationStatus, QuestionStatus
+from tests.fake_lab.backend import Bench
+from tests.notes_host import notes_host
+from tests.unit.presenter.test_presentation import presentation
+from tests.unit.session.test_session import READ
+from tests.waiting import until
+
+STATUS = PresentationStatus(
+    "leader",
+    10,
+    "The first leader",
+    "leader-start",
+    "Start Patroni on pgha1",
+    2,
+    9,
+    "ready",
+    "Enter",
+    command=CommandStatus("leader-start", "postgres@pgha1", "nohup patroni &"),
+    elapsed=61.0,
+    planned=600.0,
+    remaining=540.0,
+    headline="lab pgha",
+    checks=(CheckStatus("patroni runs", False, True, "it does not run", "pgha1"),),
+    notes="Say: a word.",
+)
+
+
+@pytest.fixture(autouse=True)
+def quick_reconnection(monkeypatch):
+    monkeypatch.setattr(json_lines, "RECONNECT_SECONDS", 0.02)
+
+
+@asynccontextmanager
+async def reads(folder):
+    heard: list[NotesUpdate] = []
+    reader = NotesClient(folder, heard.append)
+    task = asyncio.ensure_future(reader.follow())
+    try:
+        yield reader, heard
+    finally:
+        task.cancel()
+        with suppress(asyncio.CancelledError):
+            await task
+
+
+@asynccontextmanager
+async def visits(folder):
+    async with asyncio.timeout(5):
+        while (found := await ipc.connect(folder)) is None:
+            await asyncio.sleep(0.01)
+    found[1].write(json.dumps({"iam": NAME}).encode() + b"\n")
+    try:
+        yield found
+    finally:
+        found[1].close()
+
+
+async def read_status(reader):
+    async with asyncio.timeout(5):
+        return json.loads(await reader.readline())["standing"]
+
+
+async def gone(reader):
+    async with asyncio.timeout(5):
+        with suppress(ConnectionError):
+            while await reader.read(65536):
+                pass
+
+
+async def test_notes_follow_a_presentation_from_start_to_end(tmp_path):
+    async with notes_host(tmp_path) as host, reads(tmp_path) as (_, heard):
+        await until(lambda: NotesUpdate("idle") in heard)
+        host.shows(STATUS)
+        await until(lambda: heard[-1] == NotesUpdate("shows", STATUS))
+        moved = replace(STATUS, phase="running", elapsed=62.0)
+        host.shows(moved)
+        await until(lambda: heard[-1] == NotesUpdate("shows", moved))
+        host.notes_server.set_presentation(None)
+        await until(lambda: heard[-1] == NotesUpdate("idle"))
+
+
+async def test_commands_reach_the_presentation(tmp_path):
+    async with notes_host(tmp_path) as host, reads(tmp_path) as (reader, heard):
+        await until(lambda: NotesUpdate("idle") in heard)
+        async with visits(tmp_path) as (early, writer):
+            assert await read_status(early) is None
+            writer.writelines([b'{"do": "next"}\n', b"bye\n"])
+            await gone(early)
+        host.shows(STATUS)
+        await until(lambda: heard[-1].console == "shows")
+        for order in ORDERS:
+            assert reader.order(order)
+        await until(lambda: host.presentation.done[-1:] == ["toggle_recorded"])
+        assert host.presentation.done == list(ORDERS.values())
+
+
+def test_every_command_is_a_method():
+    assert all(callable(getattr(Presentation, method)) for method in ORDERS.values())
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        b"next\n",
+        b'{"do": "close"}\n',
+        b"[" * 100_000 + b"\n",
+        b"x" * (ipc.LONGEST_LINE + 10),
+    ],
+    ids=["no JSON", "no command", "deep", "endless"],
+)
+async def test_invalid_message_disconnects_only_its_sender(tmp_path, line):
+    async with notes_host(tmp_path) as host, reads(tmp_path) as (_, heard):
+        host.shows(STATUS)
+        await until(lambda: heard and heard[-1].console == "shows")
+        async with visits(tmp_path) as (reader, writer):
+            await read_status(reader)
+            writer.write(line)
+            await gone(reader)
+        assert host.presentation.done == []
+        moved = replace(STATUS, elapsed=99.0)
+        host.shows(moved)
+        await until(lambda: heard[-1] == NotesUpdate("shows", moved))
+
+
+async def test_number_of_clients_is_limited(tmp_path):
+    async with notes_host(tmp_path) as host:
+        host.shows(STATUS)
+        async with visits(tmp_path) as one, visits(tmp_path) as two, visits(tmp_path) as three:
+            async with visits(tmp_path) as four, visits(tmp_path) as five:
+                for reader, _ in (one, two, three, four):
+                    await read_status(reader)
+                assert MAX_CLIENTS == 4
+                await gone(five[0])
+            async with visits(tmp_path) as (again, _):
+                assert await read_status(again), "a closed connection makes room for another"
+
+
+async def test_client_reconnects_to_the_next_console(tmp_path):
+    async with reads(tmp_path) as (reader, heard):
+        await until(lambda: NotesUpdate("away") in heard)
+        assert not reader.order("next")
+        async with notes_host(tmp_path) as host:
+            host.shows(STATUS)
+            await until(lambda: heard[-1] == NotesUpdate("shows", STATUS))
+        await until(lambda: heard[-1] == NotesUpdate("away", STATUS))
+        assert not reader.order("next"), "an order without a listener is reported as lost"
+        async with notes_host(tmp_path) as host:
+            await until(lambda: heard[-1] == NotesUpdate("idle"))
+            host.shows(STATUS)
+            await until(lambda: heard[-1] == NotesUpdate("shows", STATUS))
+            reader.order("next")
+            await until(lambda: host.presentation.done == ["next"])
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        b'{"standing": 7}\n',
+        b'{"standing": {"lesson": "x"}}\n',
+        json.dumps({"standing": {**{"lesson": 3}}}).encode() + b"\n",
+        json.dumps({"show": "aGk="}).encode() + b"\n",
+    ],
+)
+async def test_client_reports_an_unreadable_message(tmp_path, line):
+    lines = [line, b'{"standing": null}\n']
+
+    async def strange(reader, writer):
+        writer.writelines(lines)
+        await reader.read()
+        writer.close()
+
+    async with ipc.serve(tmp_path, strange), reads(tmp_path) as (_, heard):
+        await until(lambda: NotesUpdate("idle") in heard)
+        assert [one.console for one in heard[:2]] == ["strange", "idle"], "the next line is understood"
+
+
+HUGE = "\U0001f600" * 90_000
+
+
+@pytest.mark.parametrize(
+    "status",
+    [
+        replace(STATUS, commands=tuple(CommandStatus("s", "postgres@pgha1", HUGE) for _ in range(100))),
+        replace(STATUS, warnings=(HUGE,) * 100, question=QuestionStatus(HUGE, (HUGE,) * 4, 0, (HUGE,) * 4, False)),
+        replace(STATUS, notes="half a pair \ud83d, an escape \x1b[31m"),
+    ],
+    ids=["commands", "warnings", "half a pair"],
+)
+async def test_long_status_is_shortened(tmp_path, status):
+    async with notes_host(tmp_path) as host, reads(tmp_path) as (_, heard):
+        host.shows(status)
+        await until(lambda: heard and heard[-1].console in ("shows", "strange"))
+        (now,) = (one.status for one in heard[-1:])
+        assert now is not None and heard[-1].console == "shows"
+        assert (now.lesson, now.phase, now.title) == (STATUS.lesson, STATUS.phase, STATUS.title)
+        assert len(now.notes) <= LONGEST_TEXT and status.notes.startswith(now.notes)
+
+
+async def test_client_controls_a_real_presentation(tmp_path, lab, sources):
+    bench = Bench(tmp_path / "state", lab, sources)
+    async with (
+        presentation(bench, READ, READ.replace("id: read", "id: more")) as tester,
+        reads(bench.folder) as (reader, heard),
+    ):
+        notes_server = NotesServer(tester.session.bus)
+        tester.session.ipc_server.add_handler(NAME, notes_server.serve_client)
+        notes_server.set_presentation(tester.show)
+        await tester.wait_for("say")
+        await until(lambda: heard and heard[-1].console == "shows")
+        first = heard[-1].status
+        assert first.step == "read" and 0 < first.for_step < first.planned
+        reader.order("next")
+        await until(lambda: heard[-1].status is not None and heard[-1].status.step == "more")
+        assert tester.show.step.id == "more"
+        reader.order("darken")
+        await until(lambda: heard[-1].status is not None and heard[-1].status.black)
+        notes_server.set_presentation(None)
+        await until(lambda: heard[-1] == NotesUpdate("idle"))

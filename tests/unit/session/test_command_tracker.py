@@ -1,0 +1,126 @@
+"""Mistakes in typed commands, and typed commands that complete a step."""
+
+import pytest
+
+from pghalab.session.events import Noticed
+from tests.fake_lab.backend import Bench
+from tests.fake_lab.sources import cluster_of_three
+from tests.substitution import substitute
+from tests.unit.session.test_session import START
+from tests.unit.session.test_shells import PRINTS, shell_tester
+
+
+@pytest.fixture
+def bench(tmp_path, lab, sources):
+    return Bench(tmp_path / "state", lab, sources)
+
+
+@pytest.mark.parametrize(("node", "user"), [("pgha1", "postgres"), ("pgha2", "root")])
+async def test_command_typed_on_wrong_node_is_reported(bench, node, user):
+    async with shell_tester(bench, PRINTS) as tester:
+        tester.session.progress_actions.open_step("prints")
+        _, wrong = await tester.open(node, user)
+        await tester.type(wrong, "ls", "")
+        assert await tester.session.diagnose("prints") == ()
+        await tester.type(wrong, " etcdctl   member list", "refused\n", 1)
+        (found,) = await tester.session.diagnose("prints")
+        assert found.problem == f"Your command ran as {user} on {node}; this step needs postgres on pgha2."
+        assert found.todo == "Run it as postgres on pgha2."
+        _, right = await tester.open("pgha2", "postgres")
+        await tester.type(right, "etcdctl member list", "refused\n", 1)
+        assert await tester.session.diagnose("prints") == (), "it was typed where it belongs"
+
+
+async def test_patronictl_without_configuration_is_reported(bench):
+    async with shell_tester(bench, PRINTS) as tester:
+        tester.session.progress_actions.open_step("prints")
+        _, shell = await tester.open("pgha2", "postgres")
+        refused = "Error: Can not find suitable configuration of distributed configuration store\n"
+        await tester.type(shell, "patronictl pause --wait", refused, 1)
+        (found,) = await tester.session.diagnose("prints")
+        assert found.todo == "Run: patronictl -c /pgha/config/patroni.yaml pause --wait"
+        await tester.type(shell, "patronictl -c /wrong.yaml list", refused, 1)
+        assert await tester.session.diagnose("prints") == ()
+
+
+async def test_systemctl_is_reported(bench):
+    async with shell_tester(bench, PRINTS) as tester:
+        tester.session.progress_actions.open_step("prints")
+        _, shell = await tester.open("pgha2", "postgres")
+        published = []
+        tester.session.bus.listen(published.append)
+        await tester.type(shell, "systemctl start patroni", "ERROR:systemctl:Unit patroni.service not found.\n", 5)
+        (found,) = await tester.session.diagnose("prints")
+        assert "run this as postgres on pgha2: nohup patroni" in found.todo.lower()
+        assert Noticed(f"{found.problem} {found.todo}", "warning") in published
+
+
+async def test_wrong_node_does_not_matter_once_the_step_is_done(bench):
+    step = substitute(START, {"command: start etcd": "command: |\n  cd /tmp\n  start etcd"})
+    async with shell_tester(bench, step) as tester:
+        tester.session.progress_actions.open_step("start")
+        _, terminal = await tester.open("pgha2", "root")
+        await tester.type(terminal, "start etcd", "")
+        (found,) = await tester.session.diagnose("start")
+        assert found.name == "typed-elsewhere"
+        bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        await tester.type(terminal, "start etcd", "")
+        assert tester.session.state.steps["start"] == "done"
+        assert await tester.session.diagnose("start") == (), "the effect counts, not the terminal"
+
+
+async def test_command_with_another_replica_counts(bench, lab, sources):
+    cluster_of_three(lab, sources)
+    step = substitute(PRINTS, {"etcdctl member list": 'psql -h {{replica}} -c "select 1"', "pgha2": "pgha1"})
+    async with shell_tester(bench, step) as tester:
+        tester.session.progress_actions.open_step("prints")
+        _, terminal = await tester.open("pgha1")
+        await tester.type(terminal, 'psql -h {{replica}} -c "select 1"', "could not translate host name\n", 2)
+        before = dict(tester.session.state.steps)
+        await tester.type(terminal, 'psql -h pgha3 -c "select 1" # the other one', "pgha1 started\n")
+        assert (before["prints"], tester.session.state.steps["prints"]) == ("todo", "done")
+        assert await tester.session.diagnose("prints") == ()
+
+
+CRASH = """id: crash
+kind: command
+drill: true
+node: pgha1
+command: measure a crash
+checks:
+  - output: {contains: [lost rows]}
+  - process: {on: [pgha1], name: etcd}"""
+
+
+async def test_crash_by_hand_completes_only_the_step_on_the_screen(bench):
+    """The next step measures the same crash with other settings, so it must not be skipped."""
+    processes = bench.lab.nodes["pgha1"].processes
+    processes["etcd"] = "postgres"
+    async with shell_tester(bench, CRASH, CRASH.replace("id: crash", "id: again")) as tester:
+        steps = tester.session.state.steps
+        tester.session.progress_actions.open_step("crash")
+        _, terminal = await tester.open("pgha1")
+        await tester.type(terminal, "ls")
+        assert not tester.session.state.is_done("crash"), "nothing has failed yet"
+        terminal.begin("pkill etcd")
+        del processes["etcd"]
+        tester.session.step_watcher.check_soon()
+        await tester.published.until(lambda: not tester.session.state.statuses["crash"].results[-1].ok)
+        processes["etcd"] = "postgres"
+        await tester.published.until(lambda: tester.session.state.is_done("crash"))
+        tester.session.progress_actions.open_step("again")
+        await tester.type(terminal, "ls")
+        await tester.session.step_watcher.check_now("again")
+        assert not tester.session.state.is_done("again") and steps["again"] == "todo"
+
+
+async def test_output_of_all_lines_is_kept_if_one_is_a_loop(bench):
+    """bash stores a loop of several lines as one line."""
+    lines = "|\n  etcdctl version\n  for n in 1 2; do\n    sleep $n\n  done\n  etcdctl member list"
+    async with shell_tester(bench, substitute(PRINTS, {"etcdctl member list": lines})) as tester:
+        tester.session.progress_actions.open_step("prints")
+        _, terminal = await tester.open("pgha2", "postgres")
+        await tester.type(terminal, "etcdctl version", "3.5\n")
+        await tester.type(terminal, "for n in 1 2; do   sleep $n; done", "")
+        await tester.type(terminal, "etcdctl member list", "pgha1 started\n")
+        assert tester.session.state.backend.runner.get_output("prints").split() == ["3.5", "pgha1", "started"]

@@ -1,0 +1,74 @@
+"""Running the prerequisites of the shown step from the console."""
+
+from __future__ import annotations
+
+import pytest
+
+from pghalab.screens.menu_entries import find_entry, start_entry
+from tests.fake_lab.backend import Bench
+from tests.fake_lab.lab import FakeLab
+from tests.fake_lab.sources import FakeSources
+from tests.unit.course.running.test_preparation import starts, starts_etcd
+from tests.unit.session.test_session import READ, opened
+
+STEPS = (READ, starts("pgha1"), starts("pgha2"), starts("pgha3"))
+
+
+@pytest.fixture
+def bench(tmp_path, monkeypatch):
+    lab = FakeLab()
+    for node in lab.nodes.values():
+        node.script = starts_etcd
+    return Bench(tmp_path / "state", lab, FakeSources())
+
+
+async def jumped(session):
+    assert start_entry(session, find_entry("Run prerequisites"))
+    await session.task_runner.wait()
+    return session.task_runner.lab_output.lines
+
+
+async def test_missing_steps_are_run(bench):
+    async with opened(bench, *STEPS) as (session, published):
+        session.progress_actions.open_step("pgha3")
+        assert await jumped(session) == ["2 steps are missing before “Step 4”", "1/2  Step 2", "2/2  Step 3"]
+        part = session.task_runner.lab_progress
+        assert (part.number, part.of, part.words) == (2, 2, "Step 3")
+        assert session.task_runner.lab_outcome()[1] is False
+        await published.until(lambda: session.state.steps["pgha2"] == "done")
+        assert session.state.steps == {"read": "todo", "pgha1": "done", "pgha2": "done", "pgha3": "todo"}
+        assert await jumped(session) == []
+
+
+async def test_waiting_steps_are_not_counted(bench):
+    # Whether it has to be run shows only once the step before it is done: etcd comes up on pgha2 while it waits.
+    later = "id: later\nkind: wait\nchecks:\n  - process: {on: [pgha2], name: etcd}\n    within: 5"
+    steps = (starts("pgha1"), later, starts("pgha3"), starts("pgha4"))
+    async with opened(bench, *steps) as (session, published):
+        session.progress_actions.open_step("pgha4")
+        assert start_entry(session, find_entry("Run prerequisites"))
+        await published.until(lambda: (part := session.task_runner.lab_progress) is not None and part.words == "Step 2")
+        part = session.task_runner.lab_progress
+        assert (part.number, part.of) == (1, 2)
+        bench.lab.nodes["pgha2"].processes["etcd"] = "postgres"
+        await session.task_runner.wait()
+        assert session.task_runner.lab_output.lines == [
+            "2 steps are missing before “Step 4”", "1/2  Step 1", "    Step 2", "2/2  Step 3",
+        ]  # fmt: skip
+
+
+async def test_failed_step_ends_the_jump(bench):
+    bench.lab.nodes["pgha1"].script = lambda node, command: []
+    async with opened(bench, *STEPS) as (session, _):
+        session.progress_actions.open_step("pgha3")
+        lines = await jumped(session)
+        assert lines[1] == "1/2  Step 2" and lines[2].startswith("    Step 2: failed: ")
+        assert lines[3:] == ["Run the step again."]
+        assert session.task_runner.lab_outcome()[1] is True
+        assert bench.lab.nodes["pgha2"].ran.count("start etcd") == 0
+
+
+async def test_jump_needs_an_open_step(bench):
+    async with opened(bench, *STEPS) as (session, published):
+        assert not start_entry(session, find_entry("Run prerequisites"))
+        assert published.notices() == ["No step is open. Open the step for which to prepare the lab."]

@@ -1,0 +1,478 @@
+"""Snapshots and progress: restore, restart of a lesson, and automatic snapshots."""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import io
+import sys
+from dataclasses import replace
+
+import pytest
+
+from pghalab.commands import run as run_command
+from pghalab.commands import snapshots as snapshots_verb
+from pghalab.course.journal import Journal
+from pghalab.course.progress.progress import Progress
+from pghalab.course.reading.selection import use_course
+from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
+from pghalab.lab.types import CommandResult, LabError
+from pghalab.session.snapshots import DISABLE_VARIABLE, plan_restart, restore_without_console, save_without_console
+from tests.fake_lab.backend import Bench
+from tests.fake_lab.lab import FakeLab
+from tests.fake_lab.shell import FakeTerminal, mark
+from tests.fake_lab.sources import FakeSources
+from tests.paths import ROOT
+from tests.shipped import shipped_course
+from tests.unit.course.running.test_cluster_identity import new_containers
+from tests.unit.course.running.test_preparation import starts, starts_etcd
+from tests.unit.session.test_session import READ, finished, opened
+from tests.unit.session.test_shells import shell_tester
+
+STEPS = (READ, starts("pgha1"), starts("pgha2"))
+COURSE = shipped_course()
+
+
+@pytest.fixture
+def bench(tmp_path, monkeypatch):
+    monkeypatch.setenv("PGHALAB_NO_SNAPSHOTS", "1")
+    lab = FakeLab()
+    for node in lab.nodes.values():
+        node.script = starts_etcd
+    return Bench(tmp_path / "state", lab, FakeSources())
+
+
+def etcd_is_gone(bench, *nodes):
+    for name in nodes:
+        bench.lab.nodes[name].processes.pop("etcd", None)
+
+
+async def restored(session, name):
+    assert session.snapshot_controller.restore(name)
+    await session.task_runner.wait()
+    return session.task_runner.lab_output.lines
+
+
+async def test_restore_resets_the_progress(bench):
+    async with opened(bench, *STEPS) as (session, published):
+        await finished(session, published, "pgha1")
+        session.progress_actions.open_step("pgha1")
+        assert session.snapshot_controller.save("mine")
+        await session.task_runner.wait()
+        assert bench.lab.kept[-1].place == CoursePosition("", "pgha1", ("pgha1",))
+        await finished(session, published, "pgha2")
+        session.progress_actions.mark_read("read")
+        etcd_is_gone(bench, "pgha2")
+        lines = await restored(session, "mine")
+        assert lines[-1] == ("1 step is marked as not done")
+        assert session.state.steps == {"read": "done", "pgha1": "done", "pgha2": "todo"}
+        assert set(session.task_runner.runs) == {"pgha1"}
+        assert Progress.load(bench.folder / "progress.json").record("pgha2").done is False
+
+
+async def test_evaluation_before_a_restore_is_ignored(bench, monkeypatch):
+    async with opened(bench, *STEPS) as (session, published):
+        await finished(session, published, "pgha1")
+        runner, node = session.state.backend.runner, bench.lab.nodes["pgha1"]
+        run, looking, go_on = node.run, asyncio.Event(), asyncio.Event()
+
+        async def slow(command, **options):
+            seen = await run(command, **options)
+            looking.set()
+            await go_on.wait()
+            return seen
+
+        monkeypatch.setattr(node, "run", slow)
+        look = asyncio.create_task(runner.evaluate("pgha1"))
+        await looking.wait()
+        assert runner.reset_to((), "") == ["pgha1"]
+        etcd_is_gone(bench, "pgha1")
+        go_on.set()
+        assert not (await look).done and runner.progress.done() == ()
+
+
+async def test_restarted_lesson_has_one_snapshot(bench, monkeypatch):
+    monkeypatch.delenv("PGHALAB_NO_SNAPSHOTS", raising=False)
+    async with opened(bench, *STEPS) as (session, published):
+        await finished(session, published, "pgha1")
+        assert [each.name for each in bench.lab.kept] == ["before-one"]
+        etcd_is_gone(bench, "pgha1")
+        plan = await session.snapshot_controller.plan_restart()
+        assert plan.snapshot is not None and plan.lesson.id == "one" and plan.others == ()
+        await restored(session, plan.snapshot.name)
+        assert session.state.steps["pgha1"] == "todo"
+        await finished(session, published, "pgha1")
+        assert [each.name for each in bench.lab.kept] == ["before-one"]
+
+
+async def test_lesson_without_a_snapshot_resets_only_progress(bench):
+    async with opened(bench, *STEPS) as (session, published):
+        await finished(session, published, "pgha1")
+        plan = await session.snapshot_controller.plan_restart()
+        assert plan.snapshot is None and "the changes that “A lesson” made in the lab remain" in plan.describe(str)
+        etcd_is_gone(bench, "pgha1")
+        assert session.progress_actions.reset_progress(plan.lesson)
+        assert set(session.state.steps.values()) == {"todo"} and bench.lab.acted == []
+
+
+@pytest.mark.parametrize("has_snapshot", [True, False])
+async def test_restart_forgets_typed_commands_and_failed_runs(bench, has_snapshot):
+    async with shell_tester(bench, *STEPS) as tester:
+        session = tester.session
+        assert session.snapshot_controller.save("mine")
+        await session.task_runner.wait()
+        session.progress_actions.open_step("pgha1")
+        _, wrong = await tester.open("pgha2")
+        await tester.type(wrong, "start etcd")
+        assert [found.name for found in await session.diagnose("pgha1")] == ["typed-elsewhere"]
+        bench.lab.nodes["pgha2"].script = lambda node, command: [CommandResult("exited", 1, 0.1)]
+        assert (await finished(session, tester.published, "pgha2")).outcome == "failed"
+        if has_snapshot:
+            await restored(session, "mine")
+        else:
+            assert session.progress_actions.reset_progress(session.state.course.lessons[0])
+        assert await session.diagnose("pgha1") == () and session.task_runner.runs == {}
+
+
+async def test_no_snapshot_or_restore_while_a_step_runs(bench):
+    until = asyncio.Event()
+
+    async def runs():
+        await until.wait()
+        yield CommandResult("exited", 0, 0.1)
+
+    async with opened(bench, *STEPS) as (session, published):
+        assert session.task_runner.run_lab_command("Something", lambda _: runs())
+        assert (
+            not session.snapshot_controller.save("mine")
+            and not session.snapshot_controller.restore("mine")
+            and not session.snapshot_controller.remove("mine")
+        )
+        assert len(published.notices()) == 3 and all(
+            "is still running. Stop it first" in said for said in published.notices()
+        )
+        with pytest.raises(LabError, match="is still running"):
+            await session.snapshot_controller.plan_restart()
+        until.set()
+        await session.task_runner.wait()
+        assert bench.lab.acted == []
+
+
+async def test_refused_restore_keeps_the_progress(bench):
+    async with opened(bench, *STEPS) as (session, published):
+        await finished(session, published, "pgha1")
+        lines = await restored(session, "nothing")
+        assert "The lab has no snapshot nothing." in lines[-1] and session.state.steps["pgha1"] == "done"
+
+
+# Commands
+
+
+async def drained(stream):
+    return "".join([getattr(piece, "text", "") async for piece in stream])
+
+
+@pytest.fixture
+def progress(tmp_path, monkeypatch):
+    monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path))
+    made = Progress(tmp_path / "labs" / "pgha" / "progress.json")
+    made.mark_done("etcd-start-pgha1")
+    made.save()
+    return made.path
+
+
+async def test_commands_save_and_restore_the_progress(progress):
+    lab = FakeLab()
+    await drained(save_without_console(lab, name="mine"))
+    since = Progress.load(progress)
+    since.mark_done("etcd-alone")
+    since.record("welcome").read = True
+    since.mark_done("welcome")
+    since.save()
+    assert "1 step is marked as not done" in await drained(restore_without_console(lab))
+    noted = list(Journal(progress.parent / "journal").entries())
+    assert [(entry["event"], entry["title"], entry["well"]) for entry in noted] == [("VerbRan", "Restore mine", True)]
+    assert set(Progress.load(progress).done()) == {"etcd-start-pgha1", "welcome"}
+    await drained(save_without_console(lab, name="mine", remove=True))
+    assert lab.kept == []
+
+
+async def test_position_in_another_course_is_saved(progress):
+    since = Progress.load(progress)
+    since.course, since.last = "acme-rules", "idle-limit"
+    since.save()
+    lab = FakeLab()
+    with use_course(str(ROOT / "examples" / "acme-rules")):
+        await drained(save_without_console(lab))
+    assert lab.kept[-1].place.last == "idle-limit"
+
+
+async def test_unreadable_progress_is_not_saved(progress):
+    progress.write_text("{")
+    lab = FakeLab()
+    await drained(save_without_console(lab))
+    assert lab.kept[-1].place.done is None
+    since = Progress.load(progress)
+    since.mark_done("etcd-alone")
+    since.save()
+    await drained(restore_without_console(lab))
+    assert Progress.load(progress).done() == ("etcd-alone",)
+
+
+def about(name, before, *done):
+    made = {"a": 1e9, "b": 2e9}.get(name, 3e9)
+    return SnapshotInfo(
+        name, "pgha", 1, True, made, 1.0, 1, "", {}, "", {}, (), (), (), "", place=CoursePosition(before, "", done)
+    )
+
+
+def test_restart_names_the_lessons_that_lose_changes():
+    kept = [about("a", "etcd-start"), about("b", "etcd-start", "deploy-up"), about("c", "leader")]
+    done = ["deploy-up", "etcd-start-pgha1", "leader-start", "welcome"]
+    lesson = COURSE.lesson_of("etcd-start-pgha1")
+    plan = plan_restart(COURSE, lesson, done, kept)
+    assert plan.snapshot.name == "b"
+    (other,) = plan.others
+    assert other.id == COURSE.lesson_of("leader-start").id
+    words = plan.describe(str)
+    assert (
+        f"including those of “{other.title}”. Texts you read and questions you answered still count." in words
+        and "(snapshot b)" in words
+    )
+    # Without the completed steps of a snapshot, every later lesson may lose changes.
+    unknown = [replace(kept[0], place=CoursePosition("etcd-start"))]
+    assert len(plan_restart(COURSE, lesson, done, unknown).others) == 2
+
+
+class Asked:
+    def __init__(self, monkeypatch, answer, *kept):
+        self.driven: list[str] = []
+
+        async def snapshots(_):
+            return list(kept)
+
+        def drive(arguments):
+            self.driven.append(f"restore {arguments.name}")
+            return 0
+
+        monkeypatch.setattr(snapshots_verb, "read_snapshots", snapshots)
+        monkeypatch.setattr(snapshots_verb, "restore", drive)
+        stdin = io.StringIO(answer or "")
+        monkeypatch.setattr(stdin, "isatty", lambda: answer is not None)
+        monkeypatch.setattr(sys, "stdin", stdin)
+
+    def reset(self, lesson, *, yes=False):
+        options = {"lesson": None, "all": False, "yes": yes, "lab": "pgha"}
+        return run_command.reset(argparse.Namespace(start_over=lesson, **options))
+
+
+@pytest.mark.parametrize(("answer", "status"), [("y\n", 0), ("\n", 1), ("no\n", 1), ("", 1)])
+def test_reset_asks_before_it_restores(progress, monkeypatch, capsys, answer, status):
+    asked = Asked(monkeypatch, answer, about("b", "etcd-start"))
+    assert asked.reset("etcd-start") == status
+    assert asked.driven == (["restore b"] if status == 0 else [])
+    assert "(snapshot b). Later changes in the lab are lost." in capsys.readouterr().out
+    assert Progress.load(progress).done() == ("etcd-start-pgha1",)
+
+
+def test_reset_without_a_terminal_needs_yes(progress, monkeypatch):
+    asked = Asked(monkeypatch, None, about("b", "etcd-start"))
+    with pytest.raises(LabError, match="without a terminal"):
+        asked.reset("etcd-start")
+    assert asked.driven == []
+    assert asked.reset("etcd-start", yes=True) == 0 and asked.driven == ["restore b"]
+    with pytest.raises(LabError, match="no step `x`"):
+        asked.reset("x", yes=True)
+
+
+def test_reset_without_a_snapshot_resets_progress(progress, monkeypatch, capsys):
+    asked = Asked(monkeypatch, "n\n", about("c", "leader"))
+    assert asked.reset("etcd-start") == 1 and Progress.load(progress).done()
+    assert asked.reset("etcd-start", yes=True) == 0
+    assert asked.driven == [] and Progress.load(progress).done() == ()
+    assert "There is no snapshot from before this lesson" in capsys.readouterr().out
+
+
+KEPT = "snapshot before one"
+
+
+@pytest.fixture
+def saving_bench(tmp_path, monkeypatch):
+    monkeypatch.delenv(DISABLE_VARIABLE, raising=False)
+    lab = FakeLab()
+    for node in lab.nodes.values():
+        node.script = starts_etcd
+    yield Bench(tmp_path / "state", lab, FakeSources())
+
+
+async def test_snapshot_before_the_first_command_of_a_lesson(saving_bench):
+    async with opened(saving_bench, *STEPS) as (session, published):
+        await finished(session, published, "read")
+        assert saving_bench.lab.acted == []
+        assert (await finished(session, published, "pgha1")).outcome == "done"
+        assert saving_bench.lab.acted == [KEPT]
+        await finished(session, published, "pgha2")
+        assert saving_bench.lab.acted == [KEPT]
+
+
+async def test_rebuilt_lab_has_a_snapshot_again(saving_bench):
+    new_containers(saving_bench.lab, 1, "ssh-ed25519 first")
+    async with opened(saving_bench, *STEPS) as (session, published):
+        await finished(session, published, "pgha1")
+        saving_bench.lab.kept.clear()
+        assert session.task_runner.run_lab_command("Remove all", lambda backend: backend.lab.down(volumes=True))
+        await session.task_runner.wait()
+        saving_bench.lab.put("running")
+        new_containers(saving_bench.lab, 2, "ssh-ed25519 second")
+        await session.state.backend.runner.recognise_cluster()
+        assert (await finished(session, published, "pgha1")).outcome == "done"
+        assert saving_bench.lab.acted == [KEPT, "down volumes", KEPT]
+
+
+async def test_no_snapshot_of_a_started_lesson(saving_bench):
+    saving_bench.done = ["pgha1"]
+    async with opened(saving_bench, *STEPS) as (session, published):
+        await finished(session, published, "pgha2")
+        assert saving_bench.lab.acted == []
+
+
+async def test_snapshot_when_a_shell_is_entered(saving_bench):
+    async with opened(saving_bench, *STEPS) as (session, published):
+        session.auto_snapshots.shell_entered("read")
+        assert saving_bench.lab.acted == [], "the shell does not wait for the snapshot"
+        await published.until(lambda: saving_bench.lab.acted == [KEPT])
+        session.auto_snapshots.shell_entered("pgha1")
+        assert (await finished(session, published, "pgha1")).outcome == "done"
+        assert saving_bench.lab.acted == [KEPT]
+        assert [text for text in published.notices() if "nodes pause" in text]
+
+
+async def test_step_waits_for_the_snapshot(saving_bench, monkeypatch):
+    may, order = asyncio.Event(), []
+
+    async def slow(**_):
+        await may.wait()
+        order.append("kept")
+        yield CommandResult("exited", 0, 0.1)
+
+    monkeypatch.setattr(saving_bench.lab, "snapshot", slow)
+    async with opened(saving_bench, *STEPS) as (session, published):
+        session.auto_snapshots.shell_entered("pgha1")
+        session.task_runner.run_step("pgha1")
+        await published.until(lambda: session.task_runner.runs["pgha1"].preparation == "saving a snapshot")
+        assert saving_bench.runner.ran == []
+        may.set()
+        await published.until(lambda: saving_bench.runner.ran)
+        assert order == ["kept"]
+
+
+@pytest.mark.parametrize("state", ["absent", "paused"])
+async def test_no_snapshot_unless_all_nodes_run(saving_bench, state):
+    async with opened(saving_bench, *STEPS) as (session, published):
+        saving_bench.lab.put(state, "pgha3")
+        await finished(session, published, "pgha1")
+        assert saving_bench.lab.acted == []
+
+
+async def test_snapshot_is_saved_once_all_nodes_run(saving_bench):
+    async with opened(saving_bench, *STEPS) as (session, published):
+        saving_bench.lab.put("exited", "pgha3")
+        session.auto_snapshots.shell_entered("pgha1")
+        await session.auto_snapshots.wait()
+        saving_bench.lab.put("running", "pgha3")
+        await finished(session, published, "pgha1")
+        assert saving_bench.lab.acted == [KEPT]
+
+
+async def test_snapshot_that_was_stopped_is_saved_before_the_next_run(saving_bench, monkeypatch):
+    async def slow(**_):
+        await asyncio.Event().wait()
+        yield CommandResult("exited", 0, 0.1)
+
+    async with opened(saving_bench, *STEPS) as (session, published):
+        with monkeypatch.context() as patch:
+            patch.setattr(saving_bench.lab, "snapshot", slow)
+            session.task_runner.run_step("pgha1")
+            await published.until(lambda: session.task_runner.runs["pgha1"].preparation)
+            session.task_runner.stop()
+            await session.task_runner.wait()
+        assert (await finished(session, published, "pgha1")).outcome == "done"
+        assert saving_bench.lab.acted == [KEPT]
+
+
+async def test_snapshots_can_be_turned_off(saving_bench, monkeypatch):
+    monkeypatch.setenv(DISABLE_VARIABLE, "1")
+    async with opened(saving_bench, *STEPS) as (session, published):
+        await finished(session, published, "pgha1")
+        assert saving_bench.lab.acted == []
+
+
+async def test_lab_that_was_moved_to_the_lesson_needs_no_snapshot(saving_bench):
+    lab = saving_bench.lab
+    async for _ in lab.snapshot("lesson", place=CoursePosition(KEPT.rpartition(" ")[2])):
+        pass
+    lab.kept, lab.acted = [replace(each, origin="class-lesson") for each in lab.kept], []
+    async with opened(saving_bench, *STEPS) as (session, published):
+        assert (await finished(session, published, "pgha1")).outcome == "done"
+        assert lab.acted == []
+
+
+async def test_failed_snapshot_does_not_stop_the_step(saving_bench, monkeypatch):
+    async def full(**_):
+        raise LabError("The disk is full.", kind="no-space")
+        yield
+
+    monkeypatch.setattr(saving_bench.lab, "snapshot", full)
+    async with opened(saving_bench, *STEPS) as (session, published):
+        assert (await finished(session, published, "pgha1")).outcome == "done"
+        assert published.notices() == ["No snapshot was saved before this lesson: The disk is full."]
+        assert session.task_runner.runs["pgha1"].preparation == ""
+
+
+async def test_no_snapshot_while_a_typed_command_runs(saving_bench):
+    async with shell_tester(saving_bench, *STEPS) as tester:
+        _, terminal = await tester.open("pgha2")
+        terminal.begin("dd if=/dev/zero of=big")
+        await tester.published.until(lambda: tester.session.command_tracker.describe_running_command())
+        assert not tester.session.snapshot_controller.save("half")
+        why = "`dd if=/dev/zero of=big` runs in the shell postgres@pgha2. Wait for it to end."
+        assert tester.published.notices()[-1] == why == tester.session.snapshot_controller.refusal_to_save()
+        assert (await finished(tester.session, tester.published, "pgha1")).outcome == "done"
+        assert tester.published.notices()[-1] == f"No snapshot was saved before this lesson: {why}"
+        assert saving_bench.lab.acted == []
+        terminal.finish()
+        await tester.published.until(lambda: not tester.session.command_tracker.describe_running_command())
+        assert tester.session.snapshot_controller.save("whole")
+        await tester.session.task_runner.wait()
+        assert saving_bench.lab.acted == ["snapshot whole"]
+
+
+async def test_snapshot_is_made_up_for_after_the_command(saving_bench):
+    async with shell_tester(saving_bench, *STEPS) as tester:
+        _, terminal = await tester.open("pgha2")
+        terminal.begin("top")
+        await tester.published.until(lambda: tester.session.command_tracker.describe_running_command())
+        tester.session.auto_snapshots.shell_entered("pgha1")
+        await tester.published.until(
+            lambda: [text for text in tester.published.notices() if "Wait for it to end" in text]
+        )
+        terminal.finish()
+        await tester.published.until(lambda: not tester.session.command_tracker.describe_running_command())
+        tester.session.auto_snapshots.shell_entered("pgha1")
+        await tester.published.until(lambda: saving_bench.lab.acted == [KEPT])
+
+
+async def test_idle_nested_shell_allows_a_snapshot(saving_bench):
+    async with shell_tester(saving_bench, *STEPS) as tester:
+        _, outer = await tester.open("pgha2", "root")
+        outer.begin("ssh pgha3")
+        within = FakeTerminal("postgres", "pgha3", (80, 24), 99)
+        outer.say(mark("A", *within.who) + b"$ ")
+        await tester.published.until(lambda: tester.drawn.count(b"$ ") == 2)
+        assert tester.session.snapshot_controller.save("")
+        await tester.session.task_runner.wait()
+        outer.say(mark("C", *within.who, 0, ""))
+        await tester.published.until(lambda: tester.session.command_tracker.describe_running_command())
+        assert tester.session.command_tracker.describe_running_command() == "a command runs in the shell postgres@pgha3"
+        outer.end(None)
+        await tester.published.until(lambda: not tester.session.command_tracker.describe_running_command())
