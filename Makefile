@@ -66,11 +66,12 @@ mutants:
 
 COMPILE = uv pip compile --universal --python-version 3.11 --generate-hashes --no-header --no-emit-index-url --no-annotate
 
-# Updates the lock files from pyproject.toml.
+# Updates the lock files from pyproject.toml, and the record of their wheels.
 lock:
 	$(COMPILE) --upgrade scripts/build-backend.in -o scripts/build-backend.lock
 	$(COMPILE) --upgrade pyproject.toml -c scripts/build-backend.lock -o requirements.lock
 	$(COMPILE) pyproject.toml --group dev -c requirements.lock -c scripts/build-backend.lock -o requirements-dev.lock
+	uv run --no-project --python '>=3.11' scripts/wheel_tags.py
 
 clean:
 	rm -rf .venv build dist .mypy_cache .ruff_cache .pytest_cache .import_linter_cache mutants mutants.log
