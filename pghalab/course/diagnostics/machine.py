@@ -110,7 +110,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     "filter-broken": MistakeType(
         on_nodes(filter_broken, all_nodes),
         "`iptables` does not work on {nodes}: {detail}",
-        "Lessons 18, 20 and 22 need it to cut connections. If the kernel lacks the packet filter, load it on the "
+        "Lessons and nights that cut the network need it. If the kernel lacks the packet filter, load it on the "
         "machine of the container engine: sudo modprobe -a nf_tables nft_compat",
         scope=nodes_with_patroni,
     ),

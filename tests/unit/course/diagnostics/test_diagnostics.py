@@ -529,7 +529,7 @@ async def test_full_disk_and_broken_packet_filter(lab, sources):
     node.answers["iptables"] = CommandOutput(3, "no table filter\n", "", 0.0)
     disk, broken = await problems(lab, sources, "disk-full", "filter-broken")
     assert disk.startswith("The disk is full on pgha2: /wal disk.")
-    assert broken.startswith("`iptables` does not work on pgha2: no table filter Lessons 18, 20 and 22")
+    assert broken.startswith("`iptables` does not work on pgha2: no table filter Lessons and nights that cut")
 
 
 async def test_firewall_rule_of_a_test(lab, sources):
