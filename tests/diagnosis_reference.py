@@ -1,4 +1,4 @@
-"""Write docs/diagnoses.md from the diagnoses of pghalab: `python -m tests.diagnosis_reference`."""
+"""Write the diagnoses of pghalab into docs/course-reference.md: `python -m tests.diagnosis_reference`."""
 
 from __future__ import annotations
 
@@ -6,7 +6,9 @@ from pathlib import Path
 
 from pghalab.course.diagnostics import etcd, machine, nodes, patroni, patroni_yaml, postgres, settings
 
-PAGE = Path(__file__).parents[1] / "docs/diagnoses.md"
+PAGE = Path(__file__).parents[1] / "docs/course-reference.md"
+HEADING = "\n## Diagnoses\n"
+"""The last section of the page. The text before it is not generated."""
 MODULES = {
     "Nodes": machine,
     "Files and shells": nodes,
@@ -20,16 +22,16 @@ VALUES = {"nodes": "pgha2", "detail": "…", "command": "…", "members": "pgha2
 
 
 def to_markdown():
-    """Return the page."""
+    """Return the page with the current diagnoses."""
+    before, _ = PAGE.read_text(encoding="utf-8").split(HEADING)
     lines = [
-        "# Diagnoses",
-        "",
+        before + HEADING,
         "pghalab detects these mistakes. The step of a [course](lessons.md#diagnoses) can name those that are likely "
         "there: `diagnoses: [paused, disk-full]`. `pghalab doctor --lab` checks a lab for most of them. If "
         "one follows from another, only the cause is reported.",
     ]
     for heading, module in MODULES.items():
-        lines += ["", f"## {heading}", "", "| Name | Mistake |", "|---|---|"]
+        lines += ["", f"### {heading}", "", "| Name | Mistake |", "|---|---|"]
         for name, mistake in module.MISTAKES.items():
             lines.append(f"| `{name}` | {mistake.problem.format(**VALUES).replace('….', '…')} |")
     return "\n".join(lines) + "\n"

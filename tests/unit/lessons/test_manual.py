@@ -1,4 +1,4 @@
-"""docs/lessons.md shows a valid lesson, and lists every check; docs/diagnoses.md lists every diagnosis."""
+"""The pages for authors show valid lessons, and docs/course-reference.md lists every check and diagnosis."""
 
 import re
 
@@ -10,13 +10,18 @@ from pghalab.course.reading.loader import load_course
 from tests import diagnosis_reference
 from tests.paths import ROOT
 
-PAGE = ROOT / "docs/lessons.md"
+PAGE = ROOT / "docs/course-reference.md"
+EXAMPLES = [
+    example
+    for page in (PAGE.with_name("lessons.md"), PAGE)
+    for example in re.findall(r"^````markdown\n(.*?)^````$", page.read_text(encoding="utf-8"), re.DOTALL | re.MULTILINE)
+]
 
 
-@pytest.mark.parametrize("page", [PAGE, PAGE.with_name("lab-for-authors.md"), PAGE.with_name("nights.md")])
-def test_example_has_no_problems(tmp_path, page):
-    example = re.search(r"^````markdown\n(.*?)^````$", page.read_text(encoding="utf-8"), re.DOTALL | re.MULTILINE)
-    (tmp_path / "01-example.md").write_text(example[1], encoding="utf-8")
+@pytest.mark.parametrize("number", range(3), ids=["lesson", "repair", "night"])
+def test_example_has_no_problems(tmp_path, number):
+    assert len(EXAMPLES) == 3
+    (tmp_path / "01-example.md").write_text(EXAMPLES[number], encoding="utf-8")
     (tmp_path / "course.yaml").write_text("id: acme\ntitle: Acme\ncredit: Acme\nextends: builtin\n", encoding="utf-8")
     course = load_course(tmp_path)
     assert lint(course) == [] and len(course.own_lessons) == 1
@@ -32,4 +37,4 @@ def test_every_check_is_listed():
 
 def test_every_diagnosis_is_listed():
     current = diagnosis_reference.PAGE.read_text(encoding="utf-8") == diagnosis_reference.to_markdown()
-    assert current, "docs/diagnoses.md is out of date. Write it again: .venv/bin/python -m tests.diagnosis_reference"
+    assert current, "The list is out of date. Write it again: .venv/bin/python -m tests.diagnosis_reference"

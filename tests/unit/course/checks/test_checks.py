@@ -14,7 +14,7 @@ from pghalab.lab.types import Container
 from tests.fake_lab.sources import MOMENT, cluster_of_three
 from tests.paths import ROOT
 
-PAGE = ROOT / "docs" / "lessons.md"
+PAGE = ROOT / "docs" / "course-reference.md"
 TERM = MOMENT.endpoints["pgha1"].raft_term or 0
 """Of etcd, when it was recorded."""
 
