@@ -9,12 +9,20 @@ from pghalab import cli
 from pghalab.commands import COMMAND_GROUPS
 
 PAGE = Path(__file__).parents[1] / "docs/commands.md"
+FORCE = "run even if a console controls this lab"
+"""The help of the `--force` that many commands share. The page states it once."""
 
 
 def to_markdown():
     """Return the page."""
     parser = cli.parser()
     (subparsers,) = (action for action in parser._actions if isinstance(action, argparse._SubParsersAction))
+    forcing = [
+        f"`{command.name}`"
+        for commands in COMMAND_GROUPS.values()
+        for command in commands
+        if any(action.help == FORCE for action in subparsers.choices[command.name]._actions)
+    ]
     lines = [
         "# Commands",
         "",
@@ -29,6 +37,8 @@ def to_markdown():
         "",
         "Every command accepts `--help` and, to use another lab than `pgha`, `--lab NAME`. `pghalab --course COURSE "
         "COMMAND` uses another course: a folder, or the name of an installed one.",
+        "",
+        f"With `--force`, these commands {FORCE}: {', '.join(forcing)}.",
         "",
         *_exit_statuses(parser),
         "",
@@ -52,9 +62,9 @@ def _section(parser):
     positional = [action for action in arguments if not action.option_strings]
     usage = [parser.prog, *(["[options]"] if len(positional) < len(arguments) else []), *map(_usage, positional)]
     lines = [parser.summary, *(["", parser.details] if parser.details else []), "", f"    {' '.join(usage)}"]
-    if arguments:
+    if listed := [action for action in arguments if action.help != FORCE]:
         lines += ["", "| Option | Description |", "|---|---|"]
-        lines += [f"| `{_name(action)}` | {action.help} |" for action in arguments]
+        lines += [f"| `{_name(action)}` | {action.help} |" for action in listed]
     if parser.exit_statuses:
         lines += ["", *_exit_statuses(parser)]
     if parser.example != parser.prog:
