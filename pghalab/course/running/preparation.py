@@ -51,9 +51,36 @@ def find_condition(course: Course, lesson: Lesson) -> ClusterCondition | None:
     return next((later.begins_with for later in course.lessons[last + 1 :] if later.begins_with), None)
 
 
+def needs_lab(lesson: Lesson) -> bool:
+    """Return whether a lesson needs a lab. The first lessons do not, and work without an engine."""
+    return bool(lesson.begins_with or lesson.needs)
+
+
 def is_passive(step: Step) -> bool:
     """Return whether a step only prints something, or waits for the result of others."""
     return isinstance(step.kind, WaitStep) or step.reads_output
+
+
+async def has_effect(runner: Runner, step: Step) -> bool:
+    """Return whether the checks of a step pass, apart from its output."""
+    specs = [spec for spec in step.checks if spec.name != "output"]
+    return all(result.ok for group in await runner.run_checks(specs) for result in group)
+
+
+async def wait_for_condition(runner: Runner, condition: ClusterCondition, patience: float) -> str:
+    """Return what the cluster lacks, or an empty string, after at most `patience` seconds."""
+    until = time.monotonic() + patience
+    while True:
+        missing = await runner.find_missing(condition)
+        if not missing or time.monotonic() > until:
+            return missing
+        await asyncio.sleep(RETRY_EVERY)
+
+
+def describe_unready(missing: str) -> str:
+    """Return the message for a cluster that lacks something which no step brings back."""
+    todo = complete_commands("Go back to the newest snapshot with `pghalab restore`, or run `pghalab doctor`.")
+    return f"The cluster is not ready: {missing}. {todo}"
 
 
 class Preparation:
@@ -67,17 +94,19 @@ class Preparation:
         report: Callable[[str], object],
         *,
         report_total: Callable[[int], object] = lambda steps: None,
+        report_problem: Callable[[str], object] | None = None,
         ends_any: bool = False,
         without: Collection[str] = (),
     ) -> None:
-        """`report_total` is called with the number of steps that change something.
+        """`report_total` is called with the number of steps that change something, and `report_problem`, by default
+        `report`, with the reason why the lab is not ready.
 
         The last step of an unfinished lesson of another course may delete data that the user needs, so it runs only
         with `ends_any`. `without` is as in `Runner.run`. Raises KeyError for an unknown place.
         """
         self._runner, self._run, self._report = runner, run, report
         self._report_total, self._ends_any = report_total, ends_any
-        self._without = without
+        self._report_problem, self._without = report_problem or report, without
         self.goal = find_goal(runner.course, place)
         """The step at which the user continues."""
         self._lesson = runner.course.lesson_of(self.goal.id)
@@ -86,13 +115,11 @@ class Preparation:
 
     async def prepare(self) -> bool:
         """Return whether the lab is ready. If not, the reason was reported."""
-        # The first lessons need nothing, and work without an engine.
-        needs_lab = self._condition is not None or bool(self._lesson.needs)
         runner, earlier = self._runner, self._list_earlier_steps()
         try:
-            if needs_lab:
+            if needs_lab(self._lesson):
                 await runner.forget_removed_cluster()
-            started = needs_lab and await runner.start_services(self._report, self._without)
+            started = needs_lab(self._lesson) and await runner.start_services(self._report, self._without)
             # What was never built does not appear by waiting.
             restarts = started and all(map(self._is_done, self._building))
             patience = RECOVERY_SECONDS if restarts or self._was_complete() else 0.0
@@ -102,7 +129,7 @@ class Preparation:
             ready = continues or (await self._end_lesson(unfinished) and await self._build(patience))
             return ready and await self._run_missing(earlier)
         except LabError as error:
-            self._report(str(error))
+            self._report_problem(str(error))
             return False
 
     async def _end_lesson(self, unfinished: Lesson | None) -> bool:
@@ -111,41 +138,38 @@ class Preparation:
         text, end = self._runner.names.adapt_text, self._runner.course.step(unfinished.end)
         title = f"Lesson {unfinished.number}, “{text(unfinished.title)}”, is unfinished."
         if not self._ends_any and get_course_id(unfinished.id) != BUILTIN:
-            self._report(f"{title} Run its last step first, “{text(end.title)}” ({end.id}). It may delete data.")
+            todo = f"Run its last step first, “{text(end.title)}” ({end.id}). It may delete data."
+            self._report_problem(f"{title} {todo}")
             return False
         self._report(f"{title} Running its last step, “{text(end.title)}”.")
         return await self._run(end, False)
 
     async def _build(self, patience: float) -> bool:
         """Run the building steps that were never done, then those whose result is gone, until the cluster is there."""
-        if not await self._find_missing(patience):
-            return True
-        if await self._runner.remove_incomplete_cluster(self._report):
+        runner, condition = self._runner, self._condition
+        if condition is None:
+            is_built = all(self._is_done(step) or step.reads_output for step in self._building)
+        else:
+            is_built = not await wait_for_condition(runner, condition, patience)
+        if is_built:
+            # A condition knows nothing of what the lessons of another course add to the cluster.
+            return await self._run_missing([step for step in self._building if get_course_id(step.id) != BUILTIN])
+        if await runner.remove_incomplete_cluster(self._report):
             # The steps that had begun to create it have to run again.
-            self._runner.reset([step.id for step in self._building if not await self._has_effect(step)])
+            runner.reset([step.id for step in self._building if not await has_effect(runner, step)])
         if not await self._run_missing(self._building):
             return False
-        missing = await self._find_missing(RECOVERY_SECONDS)
+        if condition is None:
+            return True
+        missing = await wait_for_condition(runner, condition, RECOVERY_SECONDS)
         for step in self._building if missing else ():
-            if not await self._has_effect(step):
+            if not await has_effect(runner, step):
                 await self._run(step, True)
-                if not (missing := await self._find_missing(0.0)):
+                if not (missing := await runner.find_missing(condition)):
                     break
         if missing:
-            todo = complete_commands("Go back to the newest snapshot with `pghalab restore`, or run `pghalab doctor`.")
-            self._report(f"The cluster is not ready: {missing}. {todo}")
+            self._report_problem(describe_unready(missing))
         return not missing
-
-    async def _find_missing(self, patience: float) -> str:
-        """Return what the lesson lacks, or an empty string, after at most `patience` seconds."""
-        if self._condition is None:
-            return "" if all(map(self._is_done, self._building)) else "earlier steps are missing"
-        until = time.monotonic() + patience
-        while True:
-            missing = await self._runner.find_missing(self._condition)
-            if not missing or time.monotonic() > until:
-                return missing
-            await asyncio.sleep(RETRY_EVERY)
 
     def _list_earlier_steps(self) -> list[Step]:
         """Return the steps of the lesson before the goal."""
@@ -159,11 +183,6 @@ class Preparation:
 
     def _is_done(self, step: Step) -> bool:
         return self._runner.progress.record(step.id).done
-
-    async def _has_effect(self, step: Step) -> bool:
-        """Return whether the checks of a step pass, apart from its output."""
-        specs = [spec for spec in step.checks if spec.name != "output"]
-        return all(result.ok for group in await self._runner.run_checks(specs) for result in group)
 
     async def _run_missing(self, steps: Sequence[Step]) -> bool:
         """Run the steps that are not done until one fails, those that do not need each other at the same time."""
@@ -201,4 +220,4 @@ class Preparation:
 
     async def _run_if_needed(self, step: Step) -> bool:
         # A missing output does no harm.
-        return (step.reads_output and await self._has_effect(step)) or await self._run(step, False)
+        return (step.reads_output and await has_effect(self._runner, step)) or await self._run(step, False)

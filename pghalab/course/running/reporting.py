@@ -26,7 +26,8 @@ from pghalab.course.output_diff.compare import compare_step, describe_difference
 from pghalab.course.output_diff.models import Comparison, summarize
 from pghalab.course.run import Run
 from pghalab.course.running.failure_causes import find_causes
-from pghalab.course.running.preparation import Preparation
+from pghalab.course.running.preparation import Preparation, needs_lab
+from pghalab.course.running.restart import restart_cluster
 from pghalab.course.running.runner import Runner
 from pghalab.out import ProgressBar, say_error, say_json
 from pghalab.text import HeadTailBuffer, clean, one_line
@@ -77,6 +78,9 @@ class Reporter(Protocol):
     def on_step_end(self, report: StepReport) -> None:
         """Handle the result of a step."""
 
+    def print_line(self, line: str) -> None:
+        """Handle a message that belongs to no step, such as which service was started."""
+
 
 @dataclass(slots=True)
 class JsonReporter:
@@ -91,6 +95,10 @@ class JsonReporter:
     def on_step_end(self, report: StepReport) -> None:
         """Do nothing: the step's last event has the result."""
 
+    def print_line(self, line: str) -> None:
+        """Print a message on standard error, because it is no event."""
+        say_error(line)
+
 
 class SilentReporter:
     """Reports nothing."""
@@ -99,6 +107,9 @@ class SilentReporter:
         """Do nothing."""
 
     def on_step_end(self, report: StepReport) -> None:
+        """Do nothing."""
+
+    def print_line(self, line: str) -> None:
         """Do nothing."""
 
 
@@ -203,13 +214,14 @@ async def prepare(
     report: Callable[[str], object],
     *,
     report_total: Callable[[int], object] = lambda steps: None,
+    report_problem: Callable[[str], object] | None = None,
     without: Collection[str] = (),
     free_subnet: bool = False,
 ) -> bool:
     """Prepare the lab for a lesson or a step, and return whether it is ready.
 
-    The result of each step that ran is added to `reports`, and `report` is called with everything else. `without` and
-    `free_subnet` are as in `Runner.run`.
+    The result of each step that ran is added to `reports`, and `report` is called with everything else. The other
+    arguments are as in `Preparation` and `Runner.run`.
     """
 
     async def run(step: Step, again: bool) -> bool:
@@ -218,8 +230,9 @@ async def prepare(
         )
         return reports[-1].ok
 
-    preparation = Preparation(runner, place, run, report, report_total=report_total, without=without)
-    return await preparation.prepare()
+    return await Preparation(
+        runner, place, run, report, report_total=report_total, report_problem=report_problem, without=without
+    ).prepare()
 
 
 async def run_steps(
@@ -231,17 +244,25 @@ async def run_steps(
 ) -> None:
     """Run steps in order until one fails, and add the result of each to `reports`.
 
-    Before the first missing step of each lesson, the lab is prepared for it. `without` is as in `Runner.run`.
+    Before the first missing step of each lesson, the lab is prepared for it. If no step is missing, what has stopped
+    is started again. `without` is as in `Runner.run`.
     """
     printed_notices = len(runner.progress.notices)
     prepared = ""
     if any(step.kind.acts for step in steps):
         await runner.forget_removed_cluster()
+    on_lab = [step for step in steps if step.kind.acts and needs_lab(runner.course.lesson_of(step.id))]
+    is_finished = on_lab and all(runner.statuses[step.id].done for step in on_lab)
+    if is_finished and (problem := await restart_cluster(runner, reporter.print_line, without)):
+        reports.append(_report_unprepared(runner, on_lab[-1], [problem], reporter))
+        return
     for step in steps:
         lesson = runner.course.lesson_of(step.id).id
         if lesson != prepared and step.kind.acts and not runner.statuses[step.id].done:
             prepared, lines = lesson, list[str]()
-            if not await prepare(runner, lesson, reporter, reports, lines.append, without=without):
+            if not await prepare(
+                runner, lesson, reporter, reports, reporter.print_line, report_problem=lines.append, without=without
+            ):
                 if not reports or reports[-1].ok:
                     reports.append(_report_unprepared(runner, step, lines, reporter))
                 return

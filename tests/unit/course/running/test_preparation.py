@@ -282,3 +282,29 @@ async def test_interrupted_creation_of_the_cluster_is_repeated(tmp_path, lab, so
     ready, ran, lines = await prepare(runner, "a")
     assert (ready, ran[0]) == (False, "pgha1"), "the step whose effect is lost"
     assert "pgha1: removed an incomplete database" in lines
+
+
+@pytest.fixture
+def own_course(tmp_path):
+    """A course whose second lesson needs the first one. A step of the first one only prints."""
+    folder = tmp_path / "lessons"
+    folder.mkdir()
+    (folder / "course.yaml").write_text("id: acme\ntitle: Rules\ncredit: Acme\n")
+    shows = SHOWS.replace("id: pgha1", "id: shows")
+    (folder / "01-one.md").write_text(lesson("one", starts("pgha1"), shows, starts("pgha2")))
+    (folder / "02-two.md").write_text(lesson("two", starts("pgha3"), head="needs: [one]\n"))
+    return folder
+
+
+async def test_own_lesson_can_need_an_own_lesson(tmp_path, lab, own_course):
+    runner = runner_on(lab, FakeSources(), tmp_path / "state", load_course(own_course, strict=False))
+    assert (await prepare(runner, "acme/two"))[:2] == (True, ["acme/pgha1", "acme/pgha2"])
+    assert await prepare(runner, "acme/two") == (True, [], [])
+
+
+async def test_condition_does_not_replace_the_own_lessons_in_needs(tmp_path, lab, own_course):
+    """A condition describes the built-in cluster, and knows nothing of what an own lesson adds to it."""
+    (own_course / "03-three.md").write_text(lesson("three", starts("pgha4"), head="begins_with: nodes\n"))
+    runner = runner_on(lab, FakeSources(), tmp_path / "state", load_course(own_course, strict=False))
+    assert not await runner.find_missing("nodes")
+    assert (await prepare(runner, "acme/two"))[:2] == (True, ["acme/pgha1", "acme/pgha2"])

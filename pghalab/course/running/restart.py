@@ -1,0 +1,86 @@
+"""Start the cluster again for a run whose steps are all done."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from typing import Final
+
+from pghalab.advice import complete_commands
+from pghalab.course.definition import BUILTIN, get_course_id
+from pghalab.course.models import CheckSpec, ClusterCondition, Lesson
+from pghalab.course.progress.lesson_progress import has_ended
+from pghalab.course.running.preparation import (
+    RECOVERY_SECONDS,
+    describe_unready,
+    find_building_steps,
+    has_effect,
+    wait_for_condition,
+)
+from pghalab.course.running.runner import Runner
+from pghalab.lab.types import LabError
+
+_LASTING: Final[tuple[ClusterCondition, ...]] = ("cluster", "replicas", "leader", "etcd", "nodes")
+"""The conditions that later lessons keep, the most complete one first."""
+_SERVICES: Final = tuple(CheckSpec("process", {"name": name}, within=0.0, line=0) for name in ("etcd", "patroni"))
+
+
+async def restart_cluster(runner: Runner, report: Callable[[str], object], without: Collection[str] = ()) -> str:
+    """Start what has stopped and wait for it. Return why the cluster is not back, or an empty string.
+
+    A fault that a lesson has caused on purpose stays. `without` is as in `Runner.run`.
+    """
+    condition, faulty = _find_built_condition(runner), _find_lesson_with_fault(runner)
+    try:
+        if faulty is not None and not await _was_restarted(runner, faulty):
+            if condition is not None and await runner.find_missing(condition):
+                text = f"Lesson {faulty.number} has changed the cluster on purpose, so nothing was started."
+                report(complete_commands(f"{text} To start what has stopped: pghalab goto {faulty.id}"))
+            return ""
+        if not await runner.start_services(report, without) or condition is None or without:
+            return ""
+        missing = await wait_for_condition(runner, condition, RECOVERY_SECONDS)
+    except LabError as error:
+        return str(error)
+    if missing and (faulty is not None or _has_own_changes(runner)):
+        report(f"The cluster differs from the one that was built: {missing}.")
+        return ""
+    return missing and describe_unready(missing)
+
+
+def _find_built_condition(runner: Runner) -> ClusterCondition | None:
+    """Return the most complete condition whose building steps are done."""
+    for condition in _LASTING:
+        lesson = next((lesson for lesson in runner.course.lessons if lesson.begins_with == condition), None)
+        steps = [] if lesson is None else find_building_steps(runner.course, lesson)
+        if steps and all(runner.statuses[step.id].done or step.reads_output for step in steps):
+            return condition
+    return None
+
+
+def _find_lesson_with_fault(runner: Runner) -> Lesson | None:
+    """Return the unfinished lesson, or the one that ran last if it may not have repaired its drill."""
+    if unfinished := runner.find_unfinished_lesson():
+        return unfinished
+    done = [step for step in runner.course.steps if step.kind.acts and runner.statuses[step.id].done]
+    latest = max(reversed(done), key=lambda step: runner.progress.record(step.id).at, default=None)
+    if latest is None or has_ended(runner.progress, lesson := runner.course.lesson_of(latest.id)):
+        return None
+    steps = [step for step in lesson.steps if step.kind.acts]
+    is_midway = latest is not steps[-1] and any(step.drill and step in done for step in steps)
+    return lesson if latest.drill or is_midway else None
+
+
+async def _was_restarted(runner: Runner, lesson: Lesson) -> bool:
+    """Return whether no service runs on any node, and the last drill of the lesson is not the reason."""
+    if any(result.ok for group in await runner.run_checks(_SERVICES) for result in group):
+        return False
+    drills = [step for step in lesson.steps if step.drill and runner.statuses[step.id].done]
+    return not drills or not await has_effect(runner, drills[-1])
+
+
+def _has_own_changes(runner: Runner) -> bool:
+    """Return whether a lesson of another course may have changed the cluster for good, as with a third replica."""
+    return any(
+        get_course_id(step.id) != BUILTIN and step.kind.acts and runner.statuses[step.id].done
+        for step in runner.course.steps
+    )

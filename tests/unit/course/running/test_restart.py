@@ -1,0 +1,152 @@
+"""A run whose steps are all done starts what has stopped."""
+
+import io
+import json
+
+import pytest
+
+from pghalab.course.running import restart
+from pghalab.course.running.reporting import JsonReporter, TextReporter, run_steps, select_steps
+from pghalab.lab.types import LabError
+from tests.fake_lab.backend import runner_on
+from tests.fake_lab.lab import FakeLab
+from tests.fake_lab.sources import cluster_of_three
+from tests.shipped import shipped_course
+
+COURSE = shipped_course()
+
+
+class Services:
+    """A runner on a healthy cluster whose services can stop. `starts` has the `without` of each start."""
+
+    def __init__(self, runner, sources):
+        self.runner, self.sources = runner, sources
+        self.starts, self.stopped, self.returns = [], {}, True
+        self.processes = {node: dict(node.processes) for node in runner.lab.nodes.values()}
+
+    def finish(self, step):
+        for earlier in select_steps(COURSE, to=step):
+            self.runner.mark_done(earlier.id)
+
+    def kill(self, node):
+        self.stopped[node] = self.sources.patronis.pop(node)
+
+    def stop_all(self):
+        for name in list(self.sources.patronis):
+            self.kill(name)
+        for node in self.runner.lab.nodes.values():
+            node.processes.clear()
+
+    async def start(self, report, without=()):
+        self.starts.append(tuple(without))
+        stopped, self.stopped = self.stopped, {}
+        for name in stopped:
+            report(f"{name}: started Patroni")
+        if self.returns:
+            self.sources.patronis.update(stopped)
+            for node, processes in self.processes.items():
+                node.processes.update(processes)
+        return bool(stopped)
+
+    async def run(self, without=(), **selection):
+        """Return the reports of the failed steps, and the output."""
+        out, reports = io.StringIO(), []
+        with TextReporter(0, out) as reporter:
+            await run_steps(self.runner, select_steps(COURSE, **selection), reporter, reports, without)
+        return [report for report in reports if not report.ok], out.getvalue()
+
+
+@pytest.fixture
+def services(tmp_path, lab, sources, monkeypatch):
+    monkeypatch.setattr(restart, "RECOVERY_SECONDS", 0.0)
+    cluster_of_three(lab, sources)
+    sources.logins["pgha4", "pgha1"] = (True, "")
+    made = Services(runner_on(lab, sources, tmp_path / "state", COURSE), sources)
+    monkeypatch.setattr(made.runner, "start_services", made.start)
+    made.finish("replication-create")
+    return made
+
+
+@pytest.mark.parametrize("selection", [{"to": "replication-stat"}, {"to": "leader-list"}, {"lessons": ["pg-hba"]}])
+async def test_finished_run_starts_the_cluster(services, selection):
+    services.stop_all()
+    failed, printed = await services.run(**selection)
+    assert not failed and printed.startswith("pgha1: started Patroni\n")
+    assert not await services.runner.find_missing("cluster")
+
+
+async def test_single_stopped_server_is_started(services):
+    services.kill("pgha3")
+    failed, printed = await services.run(to="replication-stat")
+    assert not failed and printed.startswith("pgha3: started Patroni\n")
+
+
+async def test_healthy_lab_prints_only_its_steps(services):
+    failed, printed = await services.run(lessons=["pg-hba"])
+    assert not failed and all(" already " in line for line in printed.splitlines())
+
+
+async def test_cluster_that_does_not_return_fails_the_run(services):
+    services.stop_all()
+    services.returns = False
+    (failed,), printed = await services.run(to="etcd-status")
+    assert failed.run.reason.startswith("The cluster is not ready: ") and printed.count("is not ready") == 1
+
+
+async def test_refused_start_fails_the_run(services, monkeypatch):
+    async def refuse(report, without):
+        raise LabError("pgha3 is unreachable.")
+
+    monkeypatch.setattr(services.runner, "start_services", refuse)
+    (failed,), _ = await services.run(to="replication-stat")
+    assert failed.run.reason == "pgha3 is unreachable."
+
+
+async def test_run_without_a_node_does_not_expect_it(services):
+    services.stop_all()
+    del services.stopped["pgha3"]
+    failed, _ = await services.run(["pgha3"], to="replication-stat")
+    assert not failed and services.starts == [("pgha3",)]
+
+
+async def test_json_has_only_events(services, capsys):
+    services.stop_all()
+    out = io.StringIO()
+    await run_steps(services.runner, select_steps(COURSE, lessons=["pg-hba"]), JsonReporter(out), [])
+    assert all("event" in json.loads(line) for line in out.getvalue().splitlines())
+    assert "pgha1: started Patroni" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("step", "lesson"), [("failover-list", 15), ("member-empty", 16), ("first-kill", 36)])
+async def test_fault_of_a_lesson_stays(services, step, lesson):
+    services.finish(step)
+    services.kill("pgha1")
+    for finished in (COURSE.lesson_of(step).id, "replication"):
+        failed, printed = await services.run(lessons=[finished], to=step)
+        assert not failed and not services.starts
+        assert printed.startswith(f"Lesson {lesson} has changed the cluster on purpose")
+
+
+async def test_restart_of_all_nodes_has_ended_the_fault(services):
+    services.finish("failover-kill")
+    services.stop_all()
+    failed, _ = await services.run(to="replication-stat")
+    assert not failed and not await services.runner.find_missing("cluster")
+
+
+async def test_drill_that_stops_everything_stays(services):
+    services.finish("lost-all-gone")
+    services.stop_all()
+    for node in services.runner.lab.nodes.values():
+        node.recorded, node.answers = {}, {}
+    failed, _ = await services.run(lessons=["replication"])
+    assert not failed and not services.starts
+
+
+async def test_first_lessons_need_no_engine(tmp_path, sources):
+    runner = runner_on(FakeLab(engine_error="No engine answers."), sources, tmp_path / "state", COURSE)
+    services = Services(runner, sources)
+    services.finish("replication-stat")
+    assert (await services.run(to="image-build"))[0] == []
+    (failed,), _ = await services.run(to="replication-stat")
+    assert failed.run.reason == "No engine answers."
