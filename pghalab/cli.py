@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
-import gc
 import importlib
-import os
 import sys
 
 from pghalab import __version__, advice, out
@@ -19,9 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
     from typing import Any
 
-    from pghalab.app import PghalabApp
     from pghalab.lab.types import LabError
-    from pghalab.session.backend import Connect, RecordingInfo
 
 EXIT_STATUSES = {
     0: "success",
@@ -49,7 +45,7 @@ def parser(argv: list[str] | None = None) -> CommandParser:
     for command in COMMANDS if argv is None else _find_commands(argv):
         summary = command.summary
         command_parser = commands.add_parser(command.name, help=summary, summary=f"{summary[0].upper()}{summary[1:]}.")
-        _load_function(command, f"define_{command.name}")(command_parser)
+        _load_function("arguments", f"define_{command.name}")(command_parser)
         # `doctor` has a --lab of its own.
         with contextlib.suppress(argparse.ArgumentError):
             # Without a default, it keeps the name given before the command.
@@ -73,8 +69,9 @@ def _find_commands(argv: list[str]) -> Sequence[Command]:
     return [command for command in COMMANDS if command.name == name] or COMMANDS
 
 
-def _load_function(command: Command, function: str) -> Callable[[Any], Any]:
-    loaded: Callable[[Any], Any] = getattr(importlib.import_module(f"pghalab.commands.{command.module}"), function)
+def _load_function(module: str, function: str) -> Callable[[Any], Any]:
+    """Import a module of the commands only now, because `--help` and the other commands would wait for it."""
+    loaded: Callable[[Any], Any] = getattr(importlib.import_module(f"pghalab.commands.{module}"), function)
     return loaded
 
 
@@ -111,8 +108,9 @@ def _run(argv: list[str]) -> int:
     lab = getattr(arguments, "lab_to_check", None) or arguments.lab
     with advice.use_lab(lab, advice.find_program(), arguments.course or ""), _use_course(arguments.course):
         if command is None:
-            return console(arguments.lab)
-        status: int = _load_function(command, command.function)(arguments)
+            status: int = _load_function("console", "console")(arguments.lab)
+        else:
+            status = _load_function(command.module, command.function)(arguments)
         return status
 
 
@@ -123,64 +121,6 @@ def _use_course(name: str | None) -> contextlib.AbstractContextManager[None]:
     from pghalab.course.reading.selection import use_course
 
     return use_course(name)
-
-
-def console(
-    lab: str,
-    on_open: Callable[[PghalabApp], object] | None = None,
-    *,
-    connect: Connect | None = None,
-    recorded: RecordingInfo | None = None,
-) -> int:
-    """Open the console of a lab and return its exit status; raises LabError.
-
-    `on_open` is called once the lab is open. `recorded` describes the recording that `connect` opens, if any.
-    """
-    require_terminal()
-    if lab == advice.NIGHT_LAB:
-        from pghalab.commands.night import refuse_during_night
-
-        refuse_during_night(lab)
-    # Exported sizes would override the terminal's, also after it is resized.
-    for name in ("COLUMNS", "LINES"):
-        os.environ.pop(name, None)
-    # Garbage collection would take a tenth of the start. The app turns it on again.
-    gc.disable()
-    from pghalab.app import PghalabApp
-    from pghalab.course.reading.selection import find_chosen_course
-
-    # A missing course is reported here, where the message stays visible.
-    find_chosen_course()
-    app = PghalabApp(lab, on_open=on_open, connect=connect, recorded=recorded)
-    app.run()
-    if app.next_console == "replay":
-        from pghalab.commands.present import open_recording
-
-        return open_recording()
-    if app.next_course:
-        from pghalab.course.reading.selection import use_course
-
-        with use_course(app.next_course), advice.use_lab(lab, advice.find_program(), app.next_course):
-            return console(lab)
-    return app.return_code or 0
-
-
-def require_terminal() -> None:
-    """Raise LabError if the console cannot be drawn here."""
-    from pghalab.lab.types import LabError
-
-    if not out.has_terminal():
-        raise LabError(
-            "The console needs a terminal.",
-            todo="To use pghalab without one, see the commands: pghalab --help",
-            kind="bad-value",
-        )
-    if not out.supports_utf8():
-        raise LabError(
-            "The console needs a terminal with UTF-8.",
-            todo="If yours supports it, try: LC_ALL=C.UTF-8 pghalab",
-            kind="bad-value",
-        )
 
 
 def _to_lab_error(error: OSError) -> LabError | None:

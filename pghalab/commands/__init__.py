@@ -1,8 +1,7 @@
 """The commands of `pghalab`.
 
-Each command has a function of its own name in one of these modules, and beside it `define_NAME`, which defines its
-arguments. Modules are imported when their command runs, because `pghalab --help` and the console start without them.
-Their functions import pghalab's other modules themselves, so that the help of a command appears at once.
+Each command has a function of its own name in one of these modules, and `define_NAME` in `arguments.py`. A module is
+imported only when one of its commands runs, so the help and the other commands do not wait for its imports.
 """
 
 from __future__ import annotations
@@ -16,7 +15,7 @@ class Command(NamedTuple):
 
     name: str
     module: str
-    """The module of this package that defines it."""
+    """The module of this package that has its function."""
     summary: str
     read_only: bool = False
     """It creates no state folder, key or settings, and changes nothing on the nodes."""
@@ -41,8 +40,8 @@ COMMAND_GROUPS = {
         Command("rmvolumes", "lab", "delete the data of removed nodes"),
         Command("down", "lab", "remove the nodes and their network"),
         Command("ls", "lab", "list the lab's containers, networks and volumes", read_only=True),
-        Command("shell", "lab", "open a shell on a node"),
-        Command("export", "lab", "write files for this lab or your machines", read_only=True),
+        Command("shell", "shell", "open a shell on a node"),
+        Command("export", "export", "write files for this lab or your machines", read_only=True),
     ),
     "Snapshots": (
         Command("snapshot", "snapshots", "save a snapshot of the lab"),
@@ -64,12 +63,12 @@ COMMAND_GROUPS = {
         Command("keys", "keys", "list the console's actions and their keys", read_only=True),
     ),
     "Presenting": (
-        Command("demo", "present", "present lessons on the live lab", takes_course=True),
-        Command("notes", "present", "show the presenter's notes in a second terminal", read_only=True),
-        Command("rehearse", "present", "time a presentation and check its setup", takes_course=True),
+        Command("demo", "demo", "present lessons on the live lab", takes_course=True),
+        Command("notes", "notes", "show the presenter's notes in a second terminal", read_only=True),
+        Command("rehearse", "rehearse", "time a presentation and check its setup", takes_course=True),
         Command("serve", "serve", "share the lesson with browsers"),
         Command("class", "classroom", "run a class in the browser", takes_course=True),
-        Command("replay", "present", "replay a recording of the course, without Docker"),
+        Command("replay", "console", "replay a recording of the course, without Docker"),
     ),
 }
 """The commands by subject, as the help and the manual list them."""

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from pghalab.classroom import swarm
 from pghalab.classroom.board_server import Command
-from pghalab.classroom.capacity import estimate_capacity, measure_capacity
+from pghalab.classroom.capacity import PARALLEL, estimate_capacity, measure_capacity
 from pghalab.classroom.engine_labs import EngineLabs, list_class_labs
 from pghalab.classroom.handouts import save_handout
 from pghalab.classroom.lesson_snapshots import build_nodes_image, name_lab
@@ -21,13 +21,12 @@ from pghalab.classroom.server import serve_class
 from pghalab.classroom.server_process import lock_server
 from pghalab.classroom.store import delete_classroom, load_classroom, save_classroom
 from pghalab.classroom.swarm_image import COURSE_FOLDER, build_class_image
-from pghalab.commands.classroom import remove_labs
 from pghalab.course.definition import BUILTIN
 from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import use_course
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.types import LabError
-from pghalab.out import say, say_error
+from pghalab.out import ProgressBar, say, say_error
 from pghalab.presenter.audience.address import new_code
 from pghalab.text import one_line
 
@@ -179,3 +178,23 @@ async def _wait_for_end(engine: Engine, ending: dict[str, Machine]) -> Iterable[
 
 def _report_remaining(machine: Machine) -> None:
     say_error(f"Labs may remain on {machine.name}. The next class on that machine deletes them.")
+
+
+async def remove_labs(labs: Sequence[str]) -> list[str]:
+    """Remove labs, print the errors, and return those that remain."""
+    slots = asyncio.Semaphore(PARALLEL)
+    failed: list[str] = []
+    with ProgressBar(len(labs)) as bar:
+        bar.set_text("removing the labs")
+
+        async def remove(lab: str) -> None:
+            async with slots:
+                try:
+                    await EngineLabs().remove(lab, lambda _: None)
+                except LabError as error:
+                    failed.append(lab)
+                    bar.print_line(f"{lab}: {error}")
+            bar.advance()
+
+        await asyncio.gather(*map(remove, labs))
+    return failed

@@ -3,15 +3,45 @@
 from __future__ import annotations
 
 import argparse
-import os
+import asyncio
 import sys
 import time
 from contextlib import closing
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
+from pghalab.advice import complete_commands
+from pghalab.classroom.address import (
+    board_address,
+    is_encrypted,
+    join_address,
+    list_addresses,
+    load_certificate,
+    machine_address,
+    read_certificate_url,
+    require_public_url,
+)
+from pghalab.classroom.board import Board
+from pghalab.classroom.board_server import BoardClient, Command
+from pghalab.classroom.capacity import Capacity, measure_capacity
+from pghalab.classroom.engine_labs import EngineLabs, choose_group, list_class_labs, list_other_labs
+from pghalab.classroom.handouts import name_folder, save_handouts
+from pghalab.classroom.labs import create_instructor_lab
+from pghalab.classroom.lesson_snapshots import prepare_lesson
+from pghalab.classroom.models import MOST_PARTICIPANTS, Classroom, create_participant
+from pghalab.classroom.server import serve_class
+from pghalab.classroom.server_process import end_server, ensure_server, lock_server, send_command
+from pghalab.classroom.store import class_folder, copy_course, delete_classroom, load_classroom, save_classroom
+from pghalab.codec import to_json
+from pghalab.commands.class_lessons import prepare_lessons, print_plan
+from pghalab.commands.class_machines import end_machines, remove_labs, serve_machine, share_places, start_machines
+from pghalab.commands.console import console, forget_exported_size
 from pghalab.commands.course_access import open_course
+from pghalab.course.definition import BUILTIN
+from pghalab.course.places import find_lesson
+from pghalab.course.reading.loader import load_course
+from pghalab.course.reading.selection import find_chosen_course, use_course
+from pghalab.lab.docker.client import Engine
 from pghalab.lab.types import LabError
 from pghalab.out import (
     ProgressBar,
@@ -22,64 +52,19 @@ from pghalab.out import (
     say_black_on_white,
     say_error,
     say_json,
+    say_table,
     supports_utf8,
 )
+from pghalab.presenter.audience.address import new_code, open_socket
+from pghalab.qr_code import draw_qr_code
+from pghalab.session.backend import connect
 
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from pghalab.classroom.board import Board
-    from pghalab.classroom.capacity import Capacity
-    from pghalab.classroom.models import Classroom
-    from pghalab.commands.parser import CommandParser
-
-ACTIONS = ("plan", "prepare", "start", "add", "watch", "stop")
 _OPTIONS = ("lesson", "listen", "port", "cert", "key", "public_url", "swarm")
 """The options of `class start`."""
 
 
-def define_class(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab class`."""
-    parser.describe(
-        "`pghalab class start N` prepares N labs and prints the address that participants open. The server runs in "
-        "the background. `pghalab class` shows the board: who needs help, who is stuck, and keys to move all labs to "
-        "a lesson. `pghalab class add N` creates N more labs. `pghalab class watch N` opens the console of "
-        "participant N read-only. `pghalab class stop` ends the class and deletes its labs. "
-        "`pghalab class prepare 15 18` prepares lessons, before the class or during it, so that labs move there "
-        "within seconds. `pghalab class plan` prints the lessons of a day with breaks. Anyone on the network who "
-        "has the address can take a free place. Without `--cert` or a proxy, the connection is not encrypted.",
-        example="pghalab class start 15 --lesson 8",
-    )
-    # Only `prepare` has lessons instead of a number, which argparse cannot check.
-    parser.set_defaults(refuse=parser.error)
-    parser.add_argument(
-        "action",
-        nargs="?",
-        choices=(*ACTIONS, "serve", "serve-machine"),
-        metavar="|".join(ACTIONS),
-        help="what to do (default: show the board)",
-    )
-    parser.add_argument("number", nargs="?", metavar="N", help="number of labs, of the participant, or of a lesson")
-    parser.add_argument("lessons", nargs="*", metavar="LESSON", help="more lessons to prepare")
-    parser.add_argument("--lesson", metavar="LESSON", help="lesson to begin with (default: the first)")
-    parser.add_argument("--start", metavar="TIME", help="time at which the day of `plan` begins (default: 9:00)")
-    parser.add_argument(
-        "--listen", metavar="ADDRESS", help="address to listen on (default: all, or 127.0.0.1 behind a proxy)"
-    )
-    parser.add_argument("--port", type=int, metavar="NUMBER", help="port (default: any free)")
-    parser.add_argument("--cert", metavar="FILE", help="certificate for HTTPS")
-    parser.add_argument("--key", metavar="FILE", help="private key of the certificate")
-    parser.add_argument("--public-url", metavar="URL", help="address of a proxy that participants use")
-    parser.add_argument("--swarm", action="store_true", help="use all machines of Docker's Swarm")
-    parser.add_argument("--json", action="store_true", help="print the board as JSON")
-    parser.add_argument("--yes", action="store_true", help="do not ask for confirmation")
-    parser.add_argument("--force", action="store_true", help="continue despite low disk space or missing handouts")
-
-
 def class_(arguments: argparse.Namespace) -> int:
     """Start, show or stop the class."""
-    import asyncio
-
     _check_arguments(arguments)
     match arguments.action:
         case "start":
@@ -89,18 +74,12 @@ def class_(arguments: argparse.Namespace) -> int:
         case "stop":
             return asyncio.run(_stop(arguments))
         case "prepare":
-            from pghalab.commands.class_lessons import prepare_lessons
-
             return asyncio.run(prepare_lessons((arguments.number, *arguments.lessons)))
         case "plan":
-            from pghalab.commands.class_lessons import print_plan
-
             return print_plan(arguments.start or "9:00", arguments.lesson or "")
         case "serve":
             return asyncio.run(_serve())
         case "serve-machine":
-            from pghalab.commands.class_machines import serve_machine
-
             return asyncio.run(serve_machine())
         case "watch":
             return _watch(arguments.number)
@@ -134,10 +113,6 @@ def _check_arguments(arguments: argparse.Namespace) -> None:
 
 
 async def _start(arguments: argparse.Namespace) -> int:
-    from pghalab.classroom.engine_labs import choose_group
-    from pghalab.classroom.server_process import ensure_server
-    from pghalab.classroom.store import copy_course, delete_classroom, load_classroom, save_classroom
-
     if load_classroom() is not None:
         raise LabError("There is a class already.", todo="Show it: pghalab class\nEnd it: pghalab class stop")
     classroom = _plan_classroom(arguments)
@@ -145,8 +120,6 @@ async def _start(arguments: argparse.Namespace) -> int:
         await _require_capacity(arguments.number, force=arguments.force)
     classroom = classroom.with_group(await choose_group())
     if arguments.swarm:
-        from pghalab.commands.class_machines import share_places, start_machines
-
         classroom = await share_places(classroom, force=arguments.force)
         # First, so that `pghalab class stop` ends the other machines after an interruption.
         save_classroom(classroom)
@@ -167,10 +140,6 @@ async def _start(arguments: argparse.Namespace) -> int:
 
 async def _create_own_lab(classroom: Classroom) -> None:
     """Create the lab in which the instructor presents, from the copy for the class. A lab with data stays as it is."""
-    from pghalab.advice import complete_commands
-    from pghalab.classroom.labs import create_instructor_lab
-    from pghalab.classroom.lesson_snapshots import prepare_lesson
-
     lab = classroom.instructor_lab
     try:
         snapshot = await prepare_lesson(classroom.lesson, lambda _: None, classroom.group)
@@ -183,13 +152,6 @@ async def _create_own_lab(classroom: Classroom) -> None:
 
 def _plan_classroom(arguments: argparse.Namespace) -> Classroom:
     """Return the class that the arguments describe; raises LabError."""
-    from pghalab.classroom.address import load_certificate, read_certificate_url, require_public_url
-    from pghalab.classroom.models import MOST_PARTICIPANTS, Classroom, create_participant
-    from pghalab.course.definition import BUILTIN
-    from pghalab.course.places import find_lesson
-    from pghalab.course.reading.selection import find_chosen_course
-    from pghalab.presenter.audience.address import new_code, open_socket
-
     if not 1 <= arguments.number <= MOST_PARTICIPANTS:
         raise LabError(
             f"A class cannot have {arguments.number} labs.", todo=f"Choose 1 to {MOST_PARTICIPANTS}.", kind="bad-value"
@@ -221,10 +183,6 @@ def _plan_classroom(arguments: argparse.Namespace) -> Classroom:
 
 async def _add(arguments: argparse.Namespace) -> int:
     """Create more labs for the class."""
-    from pghalab.classroom.board_server import Command
-    from pghalab.classroom.server_process import ensure_server, send_command
-    from pghalab.classroom.store import load_classroom
-
     if load_classroom() is None:
         raise LabError("There is no class.", todo="Start one: pghalab class start 15", kind="not-found")
     await _require_capacity(arguments.number, force=arguments.force)
@@ -235,11 +193,6 @@ async def _add(arguments: argparse.Namespace) -> int:
 
 async def _require_capacity(count: int, *, force: bool) -> None:
     """Print how many labs fit; raises LabError if there are too few."""
-    import asyncio
-
-    from pghalab.classroom.capacity import measure_capacity
-    from pghalab.lab.docker.client import Engine
-
     with closing(await asyncio.to_thread(Engine.connect)) as engine:
         capacity = measure_capacity(await engine.info())
     print_capacity(capacity, count, force)
@@ -256,9 +209,6 @@ def print_capacity(capacity: Capacity, count: int, force: bool) -> None:
 
 
 def _print_addresses(classroom: Classroom) -> None:
-    from pghalab.classroom.address import board_address, is_encrypted, join_address, list_addresses
-    from pghalab.qr_code import draw_qr_code
-
     address = join_address(classroom)
     say(f"\nParticipants open\n  {address}\nYour board\n  {board_address(classroom)}")
     if others := list_addresses(classroom)[1:]:
@@ -277,11 +227,6 @@ def _print_addresses(classroom: Classroom) -> None:
 
 async def _follow_start(count: int) -> int:
     """Show the progress until all labs are ready or have failed. The server continues without this command."""
-    import asyncio
-
-    from pghalab.classroom.board_server import BoardClient
-    from pghalab.classroom.store import class_folder
-
     boards: asyncio.Queue[Board | None] = asyncio.Queue()
     following = asyncio.ensure_future(BoardClient(class_folder(), boards.put_nowait).run())
     try:
@@ -309,13 +254,6 @@ async def _follow_start(count: int) -> int:
 
 async def _serve() -> int:
     """Be the server of the class until it ends."""
-    from pghalab.classroom.engine_labs import EngineLabs
-    from pghalab.classroom.server import serve_class
-    from pghalab.classroom.server_process import lock_server
-    from pghalab.classroom.store import load_classroom
-    from pghalab.course.reading.loader import load_course
-    from pghalab.course.reading.selection import use_course
-
     with lock_server():
         if (classroom := load_classroom()) is None:
             raise LabError("There is no class.", todo="Start one: pghalab class start 15", kind="not-found")
@@ -330,14 +268,6 @@ async def _serve() -> int:
 
 def _show(arguments: argparse.Namespace) -> int:
     """Show the board in the terminal, or print it."""
-    import asyncio
-
-    from pghalab.classroom.server_process import ensure_server
-    from pghalab.classroom.store import class_folder, load_classroom
-    from pghalab.codec import to_json
-    from pghalab.course.reading.loader import load_course
-    from pghalab.course.reading.selection import use_course
-
     if (classroom := load_classroom()) is None:
         raise LabError("There is no class.", todo="Start one: pghalab class start 15", kind="not-found")
     board = asyncio.run(ensure_server())
@@ -347,9 +277,8 @@ def _show(arguments: argparse.Namespace) -> int:
     if not has_terminal() or not supports_utf8():
         _print_board(board)
         return 0
-    # Exported sizes would override the terminal's.
-    for name in ("COLUMNS", "LINES"):
-        os.environ.pop(name, None)
+    forget_exported_size()
+    # Only the board needs Textual, and the server would keep it in memory.
     from pghalab.classroom.screens.board import BoardApp
 
     with use_course(classroom.course or None):
@@ -360,8 +289,6 @@ def _show(arguments: argparse.Namespace) -> int:
 
 def _print_board(board: Board) -> None:
     """Print a line for each participant."""
-    from pghalab.out import say_table
-
     say(f"participants: {len(board.rows)}, free places: {board.free}, address: {board.address}")
     if board.rows:
         rows = [
@@ -378,8 +305,6 @@ def _print_board(board: Board) -> None:
 
 async def _watch_lab(number: int) -> None:
     """Open a participant's console in this terminal until it is closed."""
-    import asyncio
-
     process = await asyncio.create_subprocess_exec(sys.executable, "-m", "pghalab", "class", "watch", str(number))
     if await process.wait():
         # The board would cover the error.
@@ -388,12 +313,6 @@ async def _watch_lab(number: int) -> None:
 
 def _watch(number: int) -> int:
     """Open a participant's console, which can change nothing."""
-    from pghalab.classroom.address import machine_address
-    from pghalab.classroom.store import load_classroom
-    from pghalab.cli import console
-    from pghalab.course.reading.selection import use_course
-    from pghalab.session.backend import connect
-
     classroom = load_classroom()
     if classroom is not None and (machine := classroom.find_machine(number=number)):
         page = machine_address(classroom, machine, classroom.board_code)
@@ -419,11 +338,6 @@ def _watch(number: int) -> int:
 
 async def _stop(arguments: argparse.Namespace) -> int:
     """End the class, save its handouts, and remove its labs."""
-    from pghalab.classroom.engine_labs import list_class_labs, list_other_labs
-    from pghalab.classroom.handouts import name_folder, save_handouts
-    from pghalab.classroom.server_process import end_server
-    from pghalab.classroom.store import delete_classroom, load_classroom
-
     try:
         classroom = load_classroom()
     except LabError as error:
@@ -443,8 +357,6 @@ async def _stop(arguments: argparse.Namespace) -> int:
         return 1
     handouts = name_folder(classroom)
     if classroom is not None and classroom.machines:
-        from pghalab.commands.class_machines import end_machines
-
         await end_machines(classroom, handouts)
     await end_server()
     # The server may have created more meanwhile.
@@ -465,28 +377,3 @@ async def _stop(arguments: argparse.Namespace) -> int:
     delete_classroom()
     say("The class has ended, and its labs are deleted." if classroom is not None else "The labs are deleted.")
     return 0
-
-
-async def remove_labs(labs: Sequence[str]) -> list[str]:
-    """Remove labs, print the errors, and return those that remain."""
-    import asyncio
-
-    from pghalab.classroom.capacity import PARALLEL
-    from pghalab.classroom.engine_labs import EngineLabs
-
-    slots = asyncio.Semaphore(PARALLEL)
-    failed: list[str] = []
-    with ProgressBar(len(labs)) as bar:
-        bar.set_text("removing the labs")
-
-        async def remove(lab: str) -> None:
-            async with slots:
-                try:
-                    await EngineLabs().remove(lab, lambda _: None)
-                except LabError as error:
-                    failed.append(lab)
-                    bar.print_line(f"{lab}: {error}")
-            bar.advance()
-
-        await asyncio.gather(*map(remove, labs))
-    return failed

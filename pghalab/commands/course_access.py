@@ -2,19 +2,14 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
+from pghalab.course.models import Course
+from pghalab.course.reading.loader import load_course
 from pghalab.lab.types import LabError
 from pghalab.out import say_error
-
-if TYPE_CHECKING:
-    from pghalab.course.models import Course
 
 
 def open_course() -> Course:
     """Return the chosen course, and print which lessons have errors; raises LabError if none can be used."""
-    from pghalab.course.reading.loader import load_course
-
     course = load_course()
     if not course.lessons:
         raise LabError("\n".join(["Cannot use the course:", *map(str, course.problems)]), kind="bad-value")

@@ -7,45 +7,38 @@ import shutil
 import time
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
+from pghalab import __version__
+from pghalab.advice import DEFAULT_LAB, use_lab
+from pghalab.commands.lab_access import open_lab, open_lab_for_course, run_quietly, run_until_signal
+from pghalab.commands.night import prove_night
+from pghalab.commands.run import write_report
+from pghalab.commands.try_lesson import TRY_LAB, try_lesson
+from pghalab.course.authoring.new_course import write_course
+from pghalab.course.authoring.self_test import prove_course, to_tap
+from pghalab.course.definition import BUILTIN
+from pghalab.course.models import Course, Lesson
+from pghalab.course.nights.night import list_nights
+from pghalab.course.places import find_lesson
+from pghalab.course.reading.lint import lint
+from pghalab.course.reading.loader import load_course
+from pghalab.course.reading.selection import (
+    LESSONS_FOLDER,
+    find_authored_course,
+    find_chosen_course,
+    list_installed_courses,
+    read_title,
+    use_course,
+)
+from pghalab.course.running.reporting import StepReport, to_junit
+from pghalab.course.running.runner import Runner
+from pghalab.lab.host.paths import lab_folder, state_dir
+from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.types import LabError
 from pghalab.out import say, table
 
-if TYPE_CHECKING:
-    from pghalab.commands.parser import CommandParser
-    from pghalab.course.models import Course, Lesson
-
-
-ACTIONS = ("new", "try", "test")
 TEST_LAB = "pgct"
 """The lab for tests. Its name is as long as that in the lessons, so that tables stay aligned."""
-
-
-def define_course(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab course`."""
-    parser.describe(
-        "Without an action, it lists the installed courses. `pghalab course new FOLDER` creates a small course that "
-        "works, to change. `pghalab course try LESSON` runs a lesson from its start until a step fails, and writes the "
-        "outputs into its file. The lab is kept, so the next try begins at once. `pghalab course test FOLDER` checks "
-        "the files, then creates a lab of its own and proves each step on it (TAP): its checks fail before the step "
-        "and pass after it, a second run does nothing, and the output is as expected. To open a course: "
-        "pghalab --course FOLDER",
-        example="pghalab course test ./acme --junit report.xml",
-        exit_statuses={0: "success", 1: "failed, or the course has a fault"},
-    )
-    parser.add_argument(
-        "action", nargs="?", choices=ACTIONS, metavar="|".join(ACTIONS), help="what to do (default: list the courses)"
-    )
-    parser.add_argument(
-        "folder", nargs="?", metavar="FOLDER|LESSON", help="folder of the course (default for `test`: the current one)"
-    )
-    parser.add_argument("--lesson", nargs="+", default=[], metavar="ID", help="test only these lessons")
-    parser.add_argument("--junit", metavar="FILE", help="write a JUnit report of the test")
-    parser.add_argument("--keep", action="store_true", help="keep the lab after the test")
-    parser.add_argument(
-        "--lab", default=argparse.SUPPRESS, metavar="NAME", help="lab to use (default: pgct, or pgtr for `try`)"
-    )
 
 
 def course(arguments: argparse.Namespace) -> int:
@@ -62,15 +55,6 @@ def course(arguments: argparse.Namespace) -> int:
 
 
 def _list() -> int:
-    from pghalab import __version__
-    from pghalab.course.definition import BUILTIN
-    from pghalab.course.reading.selection import (
-        LESSONS_FOLDER,
-        find_chosen_course,
-        list_installed_courses,
-        read_title,
-    )
-
     current = find_chosen_course()
     rows: list[tuple[str, ...]] = [("", "course", "title", "version", "author", "source")]
     courses: list[tuple[str, Path | None, str, str, Path | None]] = [
@@ -91,12 +75,6 @@ def _list() -> int:
 
 def _try(arguments: argparse.Namespace) -> int:
     """Run a lesson from its start; a signal first cancels the current step."""
-    from pghalab.advice import DEFAULT_LAB, use_lab
-    from pghalab.commands.lab_access import run_until_signal
-    from pghalab.commands.try_lesson import TRY_LAB, try_lesson
-    from pghalab.course.reading.loader import load_course
-    from pghalab.course.reading.selection import find_authored_course, use_course
-
     if not arguments.folder:
         raise LabError(
             "The lesson is missing.", todo="For example: pghalab course try forgotten-transactions", kind="bad-value"
@@ -113,8 +91,6 @@ def _try(arguments: argparse.Namespace) -> int:
 
 def _find_own_lesson(course: Course, name: str) -> Lesson:
     """Return a lesson by its id or number; raises LabError if the course does not have it itself."""
-    from pghalab.course.places import find_lesson
-
     lesson = find_lesson(course, name)
     if lesson not in course.own_lessons:
         raise LabError(f"`{lesson.id}` is a built-in lesson.", todo="Name lessons of your course.", kind="bad-value")
@@ -123,12 +99,6 @@ def _find_own_lesson(course: Course, name: str) -> Lesson:
 
 def _test(arguments: argparse.Namespace) -> int:
     """Check and prove a course; a signal first cancels the current step, and removes the lab."""
-    from pghalab.advice import DEFAULT_LAB, use_lab
-    from pghalab.commands.lab_access import run_until_signal
-    from pghalab.course.reading.lint import lint
-    from pghalab.course.reading.loader import load_course
-    from pghalab.course.reading.selection import find_authored_course, find_chosen_course, use_course
-
     folder = arguments.folder or find_authored_course()
     if folder is None and find_chosen_course() is None:
         # A test of the built-in course takes hours. It must be requested.
@@ -147,15 +117,6 @@ def _test(arguments: argparse.Namespace) -> int:
 
 
 async def _test_on_lab(arguments: argparse.Namespace, tested: Course, name: str) -> int:
-    from pghalab.commands.lab_access import open_lab_for_course, run_quietly
-    from pghalab.commands.night import prove_night
-    from pghalab.commands.run import write_report
-    from pghalab.course.authoring.self_test import prove_course, to_tap
-    from pghalab.course.nights.night import list_nights
-    from pghalab.course.running.reporting import StepReport, to_junit
-    from pghalab.course.running.runner import Runner
-    from pghalab.lab.host.paths import state_dir
-
     requested = [_find_own_lesson(tested, lesson) for lesson in arguments.lesson]
     lessons = [lesson for lesson in tested.own_lessons if lesson in requested or not requested]
     nights = [night for night in list_nights(tested) if night.lesson in lessons]
@@ -204,10 +165,6 @@ async def _test_on_lab(arguments: argparse.Namespace, tested: Course, name: str)
 
 async def _remove_last_lab() -> None:
     """Remove the lab of the last test and its settings, which may belong to another course."""
-    from pghalab.commands.lab_access import open_lab, run_quietly
-    from pghalab.lab.host.paths import lab_folder
-    from pghalab.lab.lab_lock import LabLock
-
     folder = lab_folder(TEST_LAB)
     if folder.exists():
         with LabLock(TEST_LAB, doing="is being tested"):
@@ -218,8 +175,6 @@ async def _remove_last_lab() -> None:
 
 def _create(folder: Path) -> int:
     """Write the files of a new course into a folder that does not exist or has only hidden files, such as `.git`."""
-    from pghalab.course.authoring.new_course import write_course
-
     if folder.exists() and (not folder.is_dir() or any(not path.name.startswith(".") for path in folder.iterdir())):
         raise LabError(f"{folder} exists and is not empty.", todo="Name another folder.", kind="bad-value")
     try:

@@ -3,38 +3,24 @@
 from __future__ import annotations
 
 import argparse
-from typing import TYPE_CHECKING
+import asyncio
 
+from pghalab.advice import NIGHT_LAB
+from pghalab.cluster.alerts import find_alerts
+from pghalab.cluster.monitor import Monitor
+from pghalab.course.diagnostics.lab_diagnosis import diagnose_lab_once, to_findings, to_unchecked_finding
+from pghalab.lab.doctor import Finding, all_ok, check_machine
+from pghalab.lab.lab_lock import refuse_during_night
+from pghalab.lab.local_lab import LocalLab
+from pghalab.lab.settings import LabSettings, default_settings, load_settings
 from pghalab.lab.types import LabError
 from pghalab.out import say, say_error, say_json
-
-if TYPE_CHECKING:
-    from pghalab.commands.parser import CommandParser
-    from pghalab.lab.doctor import Finding
-    from pghalab.lab.settings import LabSettings
-
-
-def define_doctor(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab doctor`."""
-    parser.describe(example="pghalab doctor --lab", exit_statuses={0: "no problems", 1: "problems were found"})
-    parser.add_argument(
-        "--lab", nargs="?", const="", dest="lab_to_check", metavar="NAME", help="check the lab too (default: pgha)"
-    )
-    parser.add_argument("--json", action="store_true", help="print JSON")
 
 
 def doctor(arguments: argparse.Namespace) -> int:
     """Print the result of each check."""
-    import asyncio
-
-    from pghalab.advice import NIGHT_LAB
-    from pghalab.lab.doctor import all_ok, check_machine
-    from pghalab.lab.settings import default_settings, load_settings
-
     name = arguments.lab_to_check or arguments.lab
     if arguments.lab_to_check is not None and name == NIGHT_LAB:
-        from pghalab.commands.night import refuse_during_night
-
         refuse_during_night(name)
     try:
         settings = load_settings(name, read_only=True)
@@ -54,14 +40,6 @@ def doctor(arguments: argparse.Namespace) -> int:
 
 async def _check_with_lab(settings: LabSettings) -> list[Finding]:
     """Check the machine, then the lab for problems and common mistakes if it can be opened."""
-    import asyncio
-
-    from pghalab.cluster.alerts import find_alerts
-    from pghalab.cluster.monitor import Monitor
-    from pghalab.course.diagnostics.lab_diagnosis import diagnose_lab_once, to_findings, to_unchecked_finding
-    from pghalab.lab.doctor import check_machine
-    from pghalab.lab.local_lab import LocalLab
-
     findings = await check_machine(settings)
     lab = LocalLab(settings, read_only=True)
     try:

@@ -3,39 +3,34 @@
 from __future__ import annotations
 
 import argparse
+from collections.abc import Callable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from pghalab.advice import complete_commands
+from pghalab.classroom.handouts import to_class_handout
+from pghalab.cluster.tables import format_size
+from pghalab.commands.arguments import JOURNAL_FORMATS
+from pghalab.course.journal import Journal
+from pghalab.course.journal.export import JournalExport, format_time, select_entries, to_json_export
+from pghalab.course.journal.journal import read_info
+from pghalab.course.journal.recordings import to_asciicast, to_recording
+from pghalab.course.journal.runbook import to_markdown
+from pghalab.course.journal.storage import LOGS_SIZE, MAX_AGE
+from pghalab.course.reading.loader import load_course
+from pghalab.course.templating import LabNames
+from pghalab.lab.host import files
+from pghalab.lab.host.paths import lab_folder
+from pghalab.lab.settings import load_settings
 from pghalab.lab.types import LabError
 from pghalab.out import say, say_error
 
-if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
-
-    from pghalab.commands.parser import CommandParser
-    from pghalab.course.journal.export import JournalExport
-
-FORMATS = ("md", "html", "json", "cast", "recording")
-
-
-def define_journal(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab journal`."""
-    parser.describe(
-        "Shows the journal's folder, size and age. `pghalab journal export` writes the commands, outputs and checks of "
-        "the current nodes, without passwords, tokens and keys. The format `md` is a runbook, `html` is a handout with "
-        "the lessons' texts, `cast` is for asciinema and `recording` is for `pghalab replay`.",
-        example="pghalab journal export --from etcd-config --to replicas runbook.md",
-        exit_statuses={0: "success", 1: "failed, or the listed parts are missing"},
-    )
-    parser.add_argument("action", nargs="?", choices=("export",), metavar="export", help="export the history")
-    parser.add_argument("file", nargs="?", metavar="FILE", help="file to write (default: standard output)")
-    parser.add_argument("--format", choices=FORMATS, help="format (default: md)")
-    parser.add_argument("--from", dest="since", metavar="LESSON|TIME", help="start at this lesson or time")
-    parser.add_argument("--to", dest="until", metavar="LESSON|TIME", help="end after this lesson or time")
-    parser.add_argument("--all", action="store_true", help="include earlier nodes of this lab")
-    parser.add_argument("--rehearsals", action="store_true", help="include the commands of rehearsals")
-    parser.add_argument("--force", action="store_true", help="overwrite an existing file")
+_WRITERS: dict[str, Callable[[JournalExport], Iterator[str | bytes]]] = {
+    "md": to_markdown,
+    "html": to_class_handout,
+    "json": to_json_export,
+    "cast": to_asciicast,
+    "recording": lambda export: iter((to_recording(export),)),
+}
 
 
 def journal(arguments: argparse.Namespace) -> int:
@@ -50,13 +45,6 @@ def journal(arguments: argparse.Namespace) -> int:
 
 
 def _show_info(lab: str) -> int:
-    from pghalab.cluster.tables import format_size
-    from pghalab.course.journal import Journal
-    from pghalab.course.journal.export import format_time
-    from pghalab.course.journal.journal import read_info
-    from pghalab.course.journal.storage import LOGS_SIZE, MAX_AGE
-    from pghalab.lab.host.paths import lab_folder
-
     info = read_info(Journal(lab_folder(lab) / "journal", read_only=True))
     if not info.size:
         say(f"The lab {lab} has no journal yet. It will be in {info.folder}")
@@ -70,19 +58,11 @@ def _show_info(lab: str) -> int:
         since = format_time(info.since)
         say(f"since {since}. Entries are deleted after {MAX_AGE / 86_400:.0f} days, and the oldest outputs above "
             f"{format_size(LOGS_SIZE)}")  # fmt: skip
-    say(complete_commands(f"To export it: pghalab journal export [--format {'|'.join(FORMATS)}] [FILE]"))
+    say(complete_commands(f"To export it: pghalab journal export [--format {'|'.join(JOURNAL_FORMATS)}] [FILE]"))
     return 0
 
 
 def _export(arguments: argparse.Namespace) -> int:
-    from pghalab.course.journal import Journal
-    from pghalab.course.journal.export import select_entries
-    from pghalab.course.reading.loader import load_course
-    from pghalab.course.templating import LabNames
-    from pghalab.lab.host import files
-    from pghalab.lab.host.paths import lab_folder
-    from pghalab.lab.settings import load_settings
-
     settings = load_settings(arguments.lab, read_only=True)
     selected = select_entries(
         settings.name,
@@ -109,7 +89,7 @@ def _export(arguments: argparse.Namespace) -> int:
     replaces = path is None or path.is_file() or not path.exists()
     if path is not None and path.exists() and replaces and not arguments.force:
         raise LabError(f"{path} exists already.", todo="Choose another name, or add `--force` to overwrite it.")
-    pieces = _writer(arguments.format or "md")(selected)
+    pieces = _WRITERS[arguments.format or "md"](selected)
     if path is None:
         for piece in pieces:
             say(piece, end="")
@@ -124,26 +104,3 @@ def _export(arguments: argparse.Namespace) -> int:
         raise LabError(f"{path} cannot be written: {error.strerror}.") from error
     say(f"{path}: {len(selected.commands)} commands")
     return 1 if selected.missing else 0
-
-
-def _writer(format_: str) -> Callable[[JournalExport], Iterator[str | bytes]]:
-    """Return the function that writes a format. Only its module is imported."""
-    if format_ == "recording":
-        from pghalab.course.journal.recordings import to_recording
-
-        return lambda export: iter((to_recording(export),))
-    if format_ == "html":
-        from pghalab.classroom.handouts import to_class_handout
-
-        return to_class_handout
-    if format_ == "json":
-        from pghalab.course.journal.export import to_json_export
-
-        return to_json_export
-    if format_ == "cast":
-        from pghalab.course.journal.recordings import to_asciicast
-
-        return to_asciicast
-    from pghalab.course.journal.runbook import to_markdown
-
-    return to_markdown

@@ -1,27 +1,25 @@
-"""Open a lab for a command, and run the command until it ends or a signal arrives.
-
-Libraries are imported where they are used: `pghalab COMMAND --help` imports this module.
-"""
+"""Open a lab for a command, and run the command until it ends or a signal arrives."""
 
 from __future__ import annotations
 
+import argparse
+import asyncio
 import signal
+from collections.abc import AsyncGenerator, Callable, Coroutine
 from contextlib import aclosing, asynccontextmanager, nullcontext
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from typing import Any
 
-from pghalab.lab.types import LabError, Output, ProgressText
+from pghalab.course.journal import Journal
+from pghalab.course.journal.journal import record_lab_command
+from pghalab.course.reading.lab_settings import fit_settings
+from pghalab.course.reading.selection import read_chosen_definition
+from pghalab.lab.host.paths import lab_folder
+from pghalab.lab.lab_lock import COURSE, LabLock
+from pghalab.lab.local_lab import LocalLab
+from pghalab.lab.settings import LabSettings, checked, load_settings
+from pghalab.lab.types import CommandStream, LabError, Output, ProgressText
 from pghalab.out import OutputPrinter, ProgressBar, say_error
-
-if TYPE_CHECKING:
-    import argparse
-    from collections.abc import AsyncGenerator, Callable, Coroutine
-    from typing import Any
-
-    from pghalab.commands.parser import CommandParser
-    from pghalab.lab.local_lab import LocalLab
-    from pghalab.lab.settings import LabSettings
-    from pghalab.lab.types import CommandStream
 
 _SETTINGS = ("nodes", "prefix", "network", "subnet", "image", "password", "auth_method", "open_network")
 """The settings of a lab that options of `build` and `up` change."""
@@ -29,8 +27,6 @@ _SETTINGS = ("nodes", "prefix", "network", "subnet", "image", "password", "auth_
 
 def run_until_signal(work: Coroutine[Any, Any, int]) -> int:
     """Run a coroutine and return its exit status; a signal cancels it, so that its commands on the nodes stop too."""
-    import asyncio
-
     signals: list[int] = []
 
     async def run() -> int:
@@ -68,11 +64,6 @@ async def open_lab(
     With `link`, its running nodes are connected. With `creates`, the lab may be new, and then needs the settings of the
     chosen course. `read_only` and `force` are as in `LocalLab`.
     """
-    from pghalab.course.reading.lab_settings import fit_settings
-    from pghalab.course.reading.selection import read_chosen_definition
-    from pghalab.lab.local_lab import LocalLab
-    from pghalab.lab.settings import load_settings
-
     settings = load_settings(name, read_only=read_only)
     try:
         if (definition := read_chosen_definition()) is not None:
@@ -104,8 +95,6 @@ async def open_lab_for_course(name: str, doing: str = "") -> AsyncGenerator[Loca
 
     `doing` is the activity that others see, by default the activity of `pghalab run`.
     """
-    from pghalab.lab.lab_lock import COURSE, LabLock
-
     doing = doing or COURSE
     with LabLock(name, doing=doing):
         # Even with --force, other commands cannot remove or restart the nodes meanwhile.
@@ -128,11 +117,6 @@ def run_on_lab(
     An action that `changes` the lab is refused while a console controls the lab, unless it is forced.
     `creates` is as in `open_lab`.
     """
-    from pghalab.course.journal import Journal
-    from pghalab.course.journal.journal import record_lab_command
-    from pghalab.lab.host.paths import lab_folder
-    from pghalab.lab.lab_lock import LabLock
-
     force = changes and arguments.force
 
     async def run() -> int:
@@ -173,19 +157,7 @@ async def print_streams(streams: list[CommandStream]) -> int:
     return status
 
 
-def add_network_options(parser: CommandParser) -> None:
-    """Add the options that give new nodes other names and addresses."""
-    parser.add_argument("-c", dest="prefix", metavar="NAME", help="prefix of node names (default: the lab's name)")
-    parser.add_argument(
-        "-w", dest="network", metavar="NETWORK", help="network to create (default: the lab's name + net)"
-    )
-    parser.add_argument("-s", dest="subnet", metavar="SUBNET", help="first three octets (default: 192.168.50)")
-    parser.add_argument("--auto", action="store_true", help="use a free subnet and free names")
-
-
 def with_options(settings: LabSettings, arguments: argparse.Namespace) -> LabSettings:
     """Return the settings with those that the command line changes."""
-    from pghalab.lab.settings import checked
-
     changed = {name: value for name in _SETTINGS if (value := getattr(arguments, name, None)) is not None}
     return checked(replace(settings, **changed)) if changed else settings

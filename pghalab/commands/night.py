@@ -3,25 +3,35 @@
 from __future__ import annotations
 
 import argparse
+import asyncio
 import random
 import sys
 import time
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from pghalab.advice import NIGHT_LAB
+from pghalab.advice import NIGHT_LAB, use_lab
+from pghalab.commands.console import console, require_terminal
+from pghalab.commands.lab_access import open_lab_for_course, print_streams, run_quietly, run_until_signal
+from pghalab.course.nights.night import Act, Night, NightResult, format_timeline, list_nights, play, run_night_step
 from pghalab.course.nights.results import has_results_file, read_results, save_results
+from pghalab.course.reading.loader import load_course
+from pghalab.course.reading.selection import NIGHTS_FOLDER, find_chosen_course, use_course
+from pghalab.course.running.reporting import SilentReporter, StepReport, prepare
+from pghalab.course.running.runner import Runner
+from pghalab.lab.host.paths import state_dir
+from pghalab.lab.lab_lock import NIGHT
+from pghalab.lab.local_lab import LocalLab
+from pghalab.lab.ssh.shell import run_shell
 from pghalab.lab.types import CommandResult, LabError
 from pghalab.out import confirm, is_terminal, say, say_json, say_markdown, say_table
+from pghalab.presenter.playlist import Playlist
+from pghalab.session.shell_commands import ShellCommand, ShellCommandParser
+from pghalab.session.snapshots import restore_without_console, save_without_console
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator
-
-    from pghalab.commands.parser import CommandParser
-    from pghalab.course.nights.night import Act, Night, NightResult
-    from pghalab.course.running.runner import Runner
-    from pghalab.lab.local_lab import LocalLab
     from pghalab.presenter.screens.app import PresentingApp
 
 
@@ -30,30 +40,8 @@ SHORT = 5
 """Minutes of a night that `random` may draw."""
 
 
-def define_night(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab night`."""
-    parser.describe(
-        "Without a name, it lists the nights and your best results. A night begins with an alert and a shell. When all "
-        "is safe, leave the shell to go back to bed: then the leader's machine dies, and shows whether it was. The "
-        f"nights have a lab of their own, `{NIGHT_LAB}`. The first start takes about two minutes. Commands can come "
-        "from standard input, so that a program can play.",
-        example="pghalab night gitlab",
-        exit_statuses={0: "nothing was lost", 1: "something was lost, or the night could not begin"},
-    )
-    parser.add_argument("name", nargs="?", metavar="NAME", help="the night to play; `random` draws a short one")
-    parser.add_argument("--present", action="store_true", help="show the night to an audience")
-    parser.add_argument("--prove", action="store_true", help="test the night: doing nothing loses, its solution wins")
-    parser.add_argument("--json", action="store_true", help="print JSON")
-
-
 def night(arguments: argparse.Namespace) -> int:
     """List the nights, or play one."""
-    from pghalab.advice import use_lab
-    from pghalab.commands.lab_access import run_until_signal
-    from pghalab.course.nights.night import list_nights
-    from pghalab.course.reading.loader import load_course
-    from pghalab.course.reading.selection import NIGHTS_FOLDER, find_chosen_course, use_course
-
     with use_course(None if find_chosen_course() else str(NIGHTS_FOLDER)):
         nights = {night.name: night for night in list_nights(load_course())}
         if arguments.name is None:
@@ -88,12 +76,6 @@ def _list(nights: dict[str, Night], *, as_json: bool) -> int:
 @asynccontextmanager
 async def _open_lab() -> AsyncGenerator[tuple[LocalLab, Runner]]:
     """Open the lab of the nights; raises LabError."""
-    from pghalab.commands.lab_access import open_lab_for_course
-    from pghalab.course.reading.loader import load_course
-    from pghalab.course.running.runner import Runner
-    from pghalab.lab.host.paths import state_dir
-    from pghalab.lab.lab_lock import NIGHT
-
     async with open_lab_for_course(NIGHT_LAB, NIGHT) as lab:
         if await lab.data_created() and not has_results_file():
             raise LabError(
@@ -108,17 +90,12 @@ async def _open_lab() -> AsyncGenerator[tuple[LocalLab, Runner]]:
 
 async def _stop_lab() -> int:
     """Stop the nodes, which need memory."""
-    from pghalab.commands.lab_access import run_quietly
-
     async with _open_lab() as (lab, _):
         await run_quietly(lab.stop())
     return 0
 
 
 async def _play(night: Night, arguments: argparse.Namespace) -> int:
-    from pghalab.commands.lab_access import run_quietly
-    from pghalab.course.nights.night import play
-
     async with _open_lab() as (lab, runner):
         if arguments.prove:
             faults = await _prove(lab, runner, night)
@@ -146,9 +123,6 @@ async def _play(night: Night, arguments: argparse.Namespace) -> int:
 
 def _present(night: Night) -> int:
     """Show a night to an audience, from its alert on; raises LabError."""
-    from pghalab.cli import console, require_terminal
-    from pghalab.commands.lab_access import run_until_signal
-    from pghalab.presenter.playlist import Playlist
 
     async def prepare() -> int:
         async with _open_lab() as (lab, runner):
@@ -178,7 +152,6 @@ async def _prove(lab: LocalLab, runner: Runner, night: Night) -> int:
 
 async def prove_night(lab: LocalLab, runner: Runner, night: Night) -> AsyncGenerator[tuple[bool, str], None]:
     """Test a night on a lab of its own: who does nothing loses orders, and the written solution loses none."""
-    from pghalab.course.nights.night import play, run_night_step
 
     async def do_nothing(result: NightResult) -> None:
         return
@@ -197,11 +170,6 @@ async def prove_night(lab: LocalLab, runner: Runner, night: Night) -> AsyncGener
 
 async def _return_to_evening(lab: LocalLab, runner: Runner, night: Night) -> bool:
     """Restore the snapshot of the evening, or build the cluster and save one; return whether it is ready."""
-    from pghalab.commands.lab_access import print_streams, run_quietly
-    from pghalab.course.nights.night import run_night_step
-    from pghalab.course.running.reporting import SilentReporter, StepReport, prepare
-    from pghalab.session.snapshots import restore_without_console, save_without_console
-
     snapshots = [snapshot.name for snapshot in await lab.snapshots()]
     if night.snapshot in snapshots:
         _say_progress("It is getting dark…")
@@ -228,17 +196,6 @@ async def _return_to_evening(lab: LocalLab, runner: Runner, night: Night) -> boo
         await run_quietly(save_without_console(lab, name=name, remove=True))
     await run_quietly(save_without_console(lab, name=night.snapshot))
     return True
-
-
-def refuse_during_night(lab: str) -> None:
-    """Raise LabError if a night is being played in this lab, because the caller would show its cause."""
-    from pghalab.lab.lab_lock import NIGHT, LabLock
-
-    holder = LabLock(lab).holder()
-    if holder is not None and holder.doing == NIGHT:
-        raise LabError(
-            "A night is being played in this lab. Until it ends, only its shell shows it.", kind="controlled"
-        )
 
 
 def _say_progress(text: str) -> None:
@@ -271,10 +228,6 @@ def _choose_player(lab: LocalLab, runner: Runner, night: Night, arguments: argpa
 
 async def _work_in_shell(lab: LocalLab, runner: Runner, night: Night, result: NightResult) -> None:
     """Show the alert, and open shells until the player goes to bed."""
-    import asyncio
-
-    from pghalab.lab.ssh.shell import run_shell
-    from pghalab.session.shell_commands import ShellCommand, ShellCommandParser
 
     def note(command: ShellCommand) -> None:
         if command.command and command.command != "exit":
@@ -300,18 +253,12 @@ async def _work_in_shell(lab: LocalLab, runner: Runner, night: Night, result: Ni
 
 async def _ring_late(runner: Runner, night: Night, result: NightResult) -> None:
     """Let the leader's machine die when the night's time is over, although the player still works."""
-    import asyncio
-
-    from pghalab.course.nights.night import run_night_step
-
     await asyncio.sleep(max(0.0, result.began + 60 * night.lesson.minutes - time.time()))
     say(f"\r\n** Another alert: {runner.names.adapt_text(night.proof.title)}. **", end="\r\n")
     await run_night_step(runner, night.proof)
 
 
 def _print_debrief(runner: Runner, night: Night, result: NightResult) -> None:
-    from pghalab.course.nights.night import format_timeline
-
     say()
     say(result.report)
     if result.commands:

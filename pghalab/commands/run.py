@@ -3,46 +3,34 @@
 from __future__ import annotations
 
 import argparse
+import asyncio
 import sys
 import time
 from collections import Counter
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from pghalab.commands.course_access import open_course
-from pghalab.commands.lab_access import add_network_options, open_lab_for_course, run_until_signal, with_options
+from pghalab.commands.lab_access import open_lab_for_course, print_streams, run_until_signal, with_options
+from pghalab.commands.snapshots import read_snapshots, restore
+from pghalab.course.authoring.self_test import Proof, prove_steps, to_tap
+from pghalab.course.journal.journal import record_cluster
+from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.places import find_lesson, find_place
+from pghalab.course.progress.progress import Progress
+from pghalab.course.running import reporting
+from pghalab.course.running.preparation import find_goal, is_passive
+from pghalab.course.running.reporting import SilentReporter, StepReport
+from pghalab.course.running.runner import Runner
+from pghalab.course.templating import LabNames
+from pghalab.lab.host.paths import lab_folder, state_dir
+from pghalab.lab.lab_lock import LabLock
+from pghalab.lab.settings import load_settings
 from pghalab.lab.types import LabError
 from pghalab.out import confirm, say, say_error
-
-if TYPE_CHECKING:
-    from collections.abc import Sequence
-
-    from pghalab.commands.parser import CommandParser
-    from pghalab.course.models import Course, Lesson, Step
-    from pghalab.course.running.reporting import StepReport
-    from pghalab.course.running.runner import Runner
-
-
-def define_run(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab run`."""
-    parser.describe(
-        "Runs steps in order until one fails. Completed steps are skipped. With `--prove`, it tests the course itself: "
-        "the checks of each step have to fail before the step and pass after it, and a second run has to do nothing.",
-        example="pghalab run --to etcd-status",
-        exit_statuses={0: "every step passed", 1: "a step failed or was not reached"},
-    )
-    steps = parser.add_mutually_exclusive_group()
-    steps.add_argument("--all", action="store_true", help="run every step (default)")
-    steps.add_argument("--to", metavar="STEP", help="run every step up to this one, or those of --lesson")
-    parser.add_argument("--lesson", nargs="+", metavar="ID", help="run only the steps of these lessons")
-    parser.add_argument("--no-optional", action="store_true", help="skip optional lessons and steps")
-    parser.add_argument(
-        "--without", nargs="+", default=[], metavar="NODE", help="start Patroni without these nodes (may lose data)"
-    )
-    parser.add_argument("--prove", action="store_true", help="test each step on a new lab (TAP)")
-    parser.add_argument("--json", action="store_true", help="print one JSON event per line")
-    parser.add_argument("--junit", metavar="FILE", help="write a JUnit report")
+from pghalab.session.lab_tasks import restart_lesson
+from pghalab.session.snapshots import plan_restart
 
 
 def run(arguments: argparse.Namespace) -> int:
@@ -51,12 +39,6 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 async def _run_steps(arguments: argparse.Namespace) -> int:
-    from pghalab.course.journal.journal import record_cluster
-    from pghalab.course.places import find_lesson
-    from pghalab.course.running import reporting
-    from pghalab.course.running.runner import Runner
-    from pghalab.lab.host.paths import state_dir
-
     course = open_course()
     try:
         lessons = [find_lesson(course, name).id for name in arguments.lesson or ()]
@@ -103,9 +85,6 @@ async def _run_steps(arguments: argparse.Namespace) -> int:
 
 async def _prove(runner: Runner, steps: list[Step], reports: list[StepReport], started: float) -> int:
     """Test the steps and print a line of TAP for each."""
-    from pghalab.course.authoring.self_test import Proof, prove_steps, to_tap
-    from pghalab.course.running.reporting import SilentReporter
-
     proofs: list[Proof] = []
     say("TAP version 14")
     say(f"1..{len(steps)}")
@@ -144,31 +123,12 @@ def _summary(course: Course, steps: list[Step], reports: list[StepReport], secon
     return 1 if bad or left or course.problems else 0
 
 
-def define_goto(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab goto`."""
-    parser.describe(
-        "Starts what has stopped, ends an unfinished lesson, and runs the missing steps that build the cluster. If you "
-        "interrupt it, completed steps are kept.",
-        example="pghalab goto 12",
-        exit_statuses={0: "the lesson or step is ready", 1: "a prerequisite failed"},
-    )
-    parser.add_argument("place", metavar="LESSON|STEP", help="number or id of a lesson, or a step's id")
-    add_network_options(parser)
-
-
 def goto(arguments: argparse.Namespace) -> int:
     """Run the missing steps; a signal first cancels the current one."""
     return run_until_signal(_goto(arguments))
 
 
 async def _goto(arguments: argparse.Namespace) -> int:
-    from pghalab.course.journal.journal import record_cluster
-    from pghalab.course.places import find_place
-    from pghalab.course.running import reporting
-    from pghalab.course.running.preparation import find_goal, is_passive
-    from pghalab.course.running.runner import Runner
-    from pghalab.lab.host.paths import state_dir
-
     course = open_course()
     place = find_place(course, arguments.place).id
     goal = find_goal(course, place)
@@ -202,27 +162,8 @@ async def _goto(arguments: argparse.Namespace) -> int:
     return 0
 
 
-def define_reset(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab reset`."""
-    parser.describe(
-        "`pghalab reset LESSON` puts back what the lesson has changed, after you confirm. A lesson that builds the "
-        "cluster restores the snapshot from its start; without one, only its progress is reset.",
-        example="pghalab reset etcd-start",
-        exit_statuses={0: "the lesson or the progress was reset", 1: "failed, or you did not confirm"},
-    )
-    target = parser.add_mutually_exclusive_group(required=True)
-    target.add_argument("start_over", nargs="?", metavar="LESSON", help="restart this lesson (number or id)")
-    target.add_argument(
-        "--progress-only", "--lesson", dest="lesson", metavar="LESSON", help="reset only the progress of this lesson"
-    )
-    target.add_argument("--all", action="store_true", help="reset only the progress, of all lessons")
-    parser.add_argument("--yes", action="store_true", help="do not ask for confirmation")
-
-
 def reset(arguments: argparse.Namespace) -> int:
     """Restart a lesson, or reset progress."""
-    from pghalab.course.places import find_lesson
-
     course = open_course()
     if arguments.start_over:
         return _restart_lesson(arguments, course, find_lesson(course, arguments.start_over))
@@ -231,10 +172,6 @@ def reset(arguments: argparse.Namespace) -> int:
 
 def _reset_progress(arguments: argparse.Namespace, course: Course, lessons: Sequence[Lesson]) -> int:
     """Reset the progress of these lessons, or of the whole course if there are none."""
-    from pghalab.course.progress.progress import Progress
-    from pghalab.lab.host.paths import state_dir
-    from pghalab.lab.lab_lock import LabLock
-
     # A console or a run would write the old progress again with its next step.
     with LabLock(arguments.lab):
         progress = Progress.load(state_dir(arguments.lab) / "progress.json")
@@ -252,16 +189,6 @@ def _reset_progress(arguments: argparse.Namespace, course: Course, lessons: Sequ
 
 def _restart_lesson(arguments: argparse.Namespace, course: Course, lesson: Lesson) -> int:
     """Restore the lab from the start of a lesson if there is a snapshot; otherwise reset the lesson's progress."""
-    import asyncio
-
-    from pghalab.commands.snapshots import read_snapshots, restore
-    from pghalab.course.progress.progress import Progress
-    from pghalab.course.templating import LabNames
-    from pghalab.lab.host.paths import lab_folder
-    from pghalab.lab.lab_lock import LabLock
-    from pghalab.lab.settings import load_settings
-    from pghalab.session.snapshots import plan_restart
-
     progress = Progress.load(lab_folder(arguments.lab) / "progress.json", read_only=True)
     settings = load_settings(arguments.lab, read_only=True)
     names = LabNames(settings.prefix, settings.subnet, settings.auth_method)
@@ -281,11 +208,6 @@ def _restart_lesson(arguments: argparse.Namespace, course: Course, lesson: Lesso
 
 async def _end_and_reset(lab_name: str, course: Course, lesson: Lesson) -> int:
     """Put back what a lesson has changed, and reset its steps."""
-    from pghalab.commands.lab_access import print_streams
-    from pghalab.course.running.runner import Runner
-    from pghalab.lab.host.paths import state_dir
-    from pghalab.session.lab_tasks import restart_lesson
-
     async with open_lab_for_course(lab_name) as lab:
         return await print_streams([restart_lesson(Runner.open(lab, state_dir(lab_name), course=course), lesson)])
 

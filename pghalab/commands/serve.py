@@ -7,53 +7,35 @@ import asyncio
 import contextlib
 import os
 import signal
+import socket
 import sys
-from typing import TYPE_CHECKING
 
+from pghalab.lab.host.paths import lab_folder, state_dir
+from pghalab.lab.settings import load_settings
 from pghalab.lab.types import LabError
 from pghalab.out import is_terminal, say, say_black_on_white, supports_utf8
-
-if TYPE_CHECKING:
-    import socket
-
-    from pghalab.commands.parser import CommandParser
-    from pghalab.presenter.audience.address import Address
-    from pghalab.presenter.audience.page_state import PageState
+from pghalab.presenter.audience.address import (
+    Address,
+    is_loopback,
+    load_address,
+    new_code,
+    open_socket,
+    reachable_addresses,
+    save_address,
+)
+from pghalab.presenter.audience.code_server import hide_in_log
+from pghalab.presenter.audience.feed_client import FeedClient
+from pghalab.presenter.audience.page_state import PageState
+from pghalab.presenter.audience.server import PageServer
+from pghalab.qr_code import draw_qr_code
 
 _WARNING = """
 This page is open to the network, without encryption. Anyone with the address can read it and answer questions, but
 cannot control the lab or this machine."""
 
 
-def define_serve(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab serve`."""
-    parser.describe(
-        "Prints the address of the page and its QR code. The page shows each step with its text, command, output and "
-        "checks, and questions to answer. Passwords, keys, your home folder and this machine's name are hidden. By "
-        "default, only this machine can open the page. With `--listen`, anyone on the network who has the address can "
-        "read it, and the connection is not encrypted. Press Ctrl+C to stop.",
-        example="pghalab serve --listen 0.0.0.0 --port 8080",
-    )
-    parser.add_argument(
-        "--listen",
-        metavar="ADDRESS",
-        default="127.0.0.1",
-        help="address to listen on, 0.0.0.0 for all (default: 127.0.0.1)",
-    )
-    parser.add_argument(
-        "--port", type=int, default=0, metavar="NUMBER", help="port (default: the last one, or any free)"
-    )
-    parser.add_argument("--new-address", action="store_true", help="use a new address and block the old")
-    parser.add_argument("--until-eof", action="store_true", help=argparse.SUPPRESS)
-
-
 def serve(arguments: argparse.Namespace) -> int:
     """Serve the page until interrupted."""
-    from pghalab.lab.host.paths import state_dir
-    from pghalab.lab.settings import load_settings
-    from pghalab.presenter.audience.address import load_address, save_address
-    from pghalab.presenter.audience.code_server import hide_in_log
-
     settings = load_settings(arguments.lab, read_only=True)
     folder = state_dir(settings.name)
     listening, address = _open_socket(arguments, load_address(folder))
@@ -65,8 +47,6 @@ def serve(arguments: argparse.Namespace) -> int:
 
 def _open_socket(arguments: argparse.Namespace, last: Address | None) -> tuple[socket.socket, Address]:
     """Return a socket and its address: the last one if its port is free and no other port is requested."""
-    from pghalab.presenter.audience.address import Address, new_code, open_socket
-
     code = new_code() if last is None or arguments.new_address else last.code
     if not arguments.port and last is not None:
         with contextlib.suppress(LabError):
@@ -77,9 +57,6 @@ def _open_socket(arguments: argparse.Namespace, last: Address | None) -> tuple[s
 
 def _print_address(lab: str, address: Address, host: str, *, with_qr_code: bool) -> str:
     """Print where the page is, and return the first URL."""
-    from pghalab.presenter.audience.address import is_loopback, reachable_addresses
-    from pghalab.qr_code import draw_qr_code
-
     urls = [address.url(ip) for ip in reachable_addresses(host)]
     say(f"The audience can follow the lab {lab} at")
     for url in urls:
@@ -98,11 +75,6 @@ def _print_address(lab: str, address: Address, host: str, *, with_qr_code: bool)
 
 
 async def _serve(lab: str, listening: socket.socket, address: Address, url: str, *, until_eof: bool) -> int:
-    from pghalab.lab.host.paths import lab_folder
-    from pghalab.presenter.audience.feed_client import FeedClient
-    from pghalab.presenter.audience.page_state import PageState
-    from pghalab.presenter.audience.server import PageServer
-
     stopped = asyncio.Event()
     loop = asyncio.get_running_loop()
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):

@@ -3,62 +3,42 @@
 from __future__ import annotations
 
 import argparse
+import asyncio
 import time
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from pghalab.cluster.alerts import find_alerts, judge_health
+from pghalab.cluster.models import NOT_READ, Change, ClusterEvent, ClusterState, Reading
+from pghalab.cluster.monitor import Monitor
+from pghalab.cluster.render import build_tables
+from pghalab.cluster.serialization import change_to_json, reading_to_json
+from pghalab.cluster.tables import format_age, format_table
+from pghalab.codec import to_json
+from pghalab.commands.arguments import BROKEN, DEGRADED, EMPTY, UNKNOWN
 from pghalab.commands.lab_access import open_lab
+from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab_once
+from pghalab.course.progress.lesson_progress import describe_unfinished_lesson
+from pghalab.course.reading.selection import read_chosen_definition
+from pghalab.course.running.runner import Runner
+from pghalab.lab.host.paths import lab_folder
+from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError
 from pghalab.out import clear, say, say_json
 from pghalab.text import one_line
 
-if TYPE_CHECKING:
-    from pghalab.cluster.models import Change, ClusterEvent, ClusterState, Reading
-    from pghalab.commands.parser import CommandParser
-    from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
-    from pghalab.lab.local_lab import LocalLab
-
 _REDRAW = 1.0
 """`--watch` collects changes for so many seconds before it prints again."""
-DEGRADED, BROKEN, UNKNOWN, EMPTY = 3, 4, 5, 6
 _EXIT_STATUSES = {"healthy": 0, "degraded": DEGRADED, "broken": BROKEN, "unknown": UNKNOWN, "empty": EMPTY}
-
-
-def define_status(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab status`."""
-    parser.describe(
-        "Also lists common mistakes that may explain a problem. `pghalab doctor --lab` shows how to fix them. While a "
-        "`writer` runs, also shows its last minute: `█` all rows accepted, `▄` fewer, `×` none.",
-        example="pghalab status --watch",
-        exit_statuses={
-            0: "healthy: every node, etcd member and replica works",
-            1: "pghalab could not check the lab",
-            2: "unknown or missing argument",
-            DEGRADED: "degraded: a node, member or replica is missing, or archiving fails",
-            BROKEN: "broken: no quorum, no leader or several writers",
-            UNKNOWN: "unknown: engine, nodes or etcd do not answer",
-            EMPTY: "empty: no running node, or no cluster",
-            70: "internal error in pghalab",
-        },
-    )
-    parser.add_argument("--json", action="store_true", help="print JSON; with --watch, one update per line")
-    parser.add_argument("--watch", action="store_true", help="print changes until interrupted")
 
 
 def status(arguments: argparse.Namespace) -> int:
     """Show the state of the lab once, or as it changes."""
-    import asyncio
-
     return asyncio.run(_show(arguments))
 
 
 async def _show(arguments: argparse.Namespace) -> int:
-    import asyncio
-
-    from pghalab.cluster.monitor import Monitor
-    from pghalab.course.diagnostics.lab_diagnosis import diagnose_lab_once
-
     async with open_lab(arguments.lab, read_only=True, link=True) as lab:
         if arguments.watch:
             await _follow(lab, as_json=arguments.json)
@@ -74,21 +54,11 @@ async def _show(arguments: argparse.Namespace) -> int:
 
 
 def _as_json(lab: str, cluster: ClusterState, status: int) -> dict[str, Any]:
-    from pghalab.cluster.alerts import find_alerts
-    from pghalab.cluster.serialization import reading_to_json
-    from pghalab.codec import to_json
-
     parts: dict[str, Any] = {source: reading_to_json(reading) for source, reading in cluster.readings.items()}
     return {"lab": lab, "status": status, "troubles": to_json(find_alerts(cluster)), **parts}
 
 
 async def _follow(lab: LocalLab, *, as_json: bool) -> None:
-    import asyncio
-
-    from pghalab.cluster.models import NOT_READ, ClusterState
-    from pghalab.cluster.monitor import Monitor
-    from pghalab.cluster.serialization import change_to_json
-
     cluster = ClusterState()
     changes: list[tuple[ClusterState, Change]] = []
     changed = asyncio.Event()
@@ -121,11 +91,6 @@ async def _follow(lab: LocalLab, *, as_json: bool) -> None:
 
 def format_tables(cluster: ClusterState) -> str:
     """Return the tables of the nodes, etcd and Patroni, the writers, then the alerts, the most severe first."""
-    from pghalab.cluster.alerts import find_alerts
-    from pghalab.cluster.render import build_tables
-    from pghalab.cluster.tables import format_table
-    from pghalab.course.reading.selection import read_chosen_definition
-
     # A mistake in the course is reported when the lab is opened.
     with suppress(LabError):
         if (definition := read_chosen_definition()) is not None:
@@ -146,10 +111,6 @@ def format_diagnosis(diagnosis: LabDiagnosis) -> list[str]:
 
 async def _describe_unfinished_lesson(lab: LocalLab) -> list[str]:
     """Return a line if a lesson has changed the lab and has not put everything back yet."""
-    from pghalab.course.progress.lesson_progress import describe_unfinished_lesson
-    from pghalab.course.running.runner import Runner
-    from pghalab.lab.host.paths import lab_folder
-
     folder = lab_folder(lab.name)
     # Without progress, the course need not be loaded.
     if not (folder / "progress.json").exists():
@@ -161,15 +122,11 @@ async def _describe_unfinished_lesson(lab: LocalLab) -> list[str]:
 
 
 def _age(reading: Reading[Any]) -> str:
-    from pghalab.cluster.tables import format_age
-
     return f" ({format_age(reading.age)} old)" if reading.error and reading.value is not None else ""
 
 
 def exit_status(cluster: ClusterState) -> int:
     """Return the exit status for this state of the lab, as `pghalab status --help` lists them."""
-    from pghalab.cluster.alerts import judge_health
-
     return _EXIT_STATUSES[judge_health(cluster)]
 
 

@@ -3,13 +3,19 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
+from pghalab.commands.expected_outputs import record_outputs
+from pghalab.commands.lab_access import open_lab_for_course, print_streams
+from pghalab.course.authoring.self_test import prove_steps
+from pghalab.course.definition import to_local_id
+from pghalab.course.models import Course, Lesson
+from pghalab.course.running.reporting import StepReport, TextReporter, prepare
+from pghalab.course.running.runner import Runner
+from pghalab.lab.host.paths import state_dir
+from pghalab.lab.local_lab import LocalLab
 from pghalab.out import say
-
-if TYPE_CHECKING:
-    from pghalab.course.models import Course, Lesson
-    from pghalab.lab.local_lab import LocalLab
+from pghalab.session.snapshots import restore_without_console, save_without_console
 
 TRY_LAB: Final = "pgtr"
 """The lab for tries. Its name is as long as that in the lessons, so that tables stay aligned."""
@@ -20,13 +26,6 @@ async def try_lesson(course: Course, lesson: Lesson, name: str) -> int:
 
     The first try prepares the lab and saves a snapshot, which later ones restore.
     """
-    from pghalab.commands.lab_access import open_lab_for_course
-    from pghalab.commands.lint import record_outputs
-    from pghalab.course.authoring.self_test import prove_steps
-    from pghalab.course.running.reporting import TextReporter
-    from pghalab.course.running.runner import Runner
-    from pghalab.lab.host.paths import state_dir
-
     count = faults = 0
     async with open_lab_for_course(name) as lab:
         if not await _return_to_start(lab, course, lesson):
@@ -46,13 +45,6 @@ async def try_lesson(course: Course, lesson: Lesson, name: str) -> int:
 
 async def _return_to_start(lab: LocalLab, course: Course, lesson: Lesson) -> bool:
     """Restore the snapshot from before the lesson, or prepare the lab and save one; return whether it is ready."""
-    from pghalab.commands.lab_access import print_streams
-    from pghalab.course.definition import to_local_id
-    from pghalab.course.running.reporting import StepReport, TextReporter, prepare
-    from pghalab.course.running.runner import Runner
-    from pghalab.lab.host.paths import state_dir
-    from pghalab.session.snapshots import restore_without_console, save_without_console
-
     snapshot = f"try-{to_local_id(lesson.id)}"
     is_saved = any(info.name == snapshot for info in await lab.snapshots())
     if is_saved:

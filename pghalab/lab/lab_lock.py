@@ -366,3 +366,12 @@ def _read_holder(labels: dict[str, str]) -> ProcessIdentity:
     holder = ProcessIdentity.from_json(labels.get(HOLDER_LABEL, ""))
     # The label may come from another version. Treat an unknown holder as alive.
     return holder if holder is not None and holder.machine else ProcessIdentity(0, "", 0.0, machine="unknown")
+
+
+def refuse_during_night(lab: str) -> None:
+    """Raise LabError if a night is being played in this lab, because the caller would show its cause."""
+    holder = LabLock(lab).holder()
+    if holder is not None and holder.doing == NIGHT:
+        raise LabError(
+            "A night is being played in this lab. Until it ends, only its shell shows it.", kind="controlled"
+        )

@@ -15,7 +15,7 @@ import pytest
 from playwright.async_api import async_playwright, expect
 
 from pghalab import cli
-from pghalab.classroom import engine_labs, server_process
+from pghalab.classroom import server_process
 from pghalab.classroom.address import board_address, join_address
 from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.server_process import end_server, ensure_server
@@ -66,7 +66,7 @@ def test_start_waits_for_the_labs_and_others_are_added(monkeypatch, capsys):
     async def no_lab(classroom):
         pass
 
-    monkeypatch.setattr(engine_labs, "choose_group", group)
+    monkeypatch.setattr(verb, "choose_group", group)
     monkeypatch.setattr(verb, "_require_capacity", fits)
     monkeypatch.setattr(verb, "_create_own_lab", no_lab)
     try:

@@ -117,7 +117,7 @@ def test_split_control_sequences_of_a_lab_command_are_removed(monkeypatch, capsy
         yield Output("stderr", HOSTILE + "\n")
         yield CommandResult("exited", 0, 0.1)
 
-    monkeypatch.setattr("pghalab.lab.local_lab.LocalLab", Lab)
+    monkeypatch.setattr("pghalab.commands.lab_access.LocalLab", Lab)
     assert lab_access.run_on_lab(argparse.Namespace(lab="pgha", force=False), verb) == 0
     printed = capsys.readouterr()
     assert printed.out == "one two\nthree 3"
@@ -143,7 +143,7 @@ def test_notices_that_follow_the_opening_are_printed(monkeypatch, capsys):
         async with lab_access.open_lab("pgha") as lab:
             lab._notices.append("host-keys.json was damaged")
 
-    monkeypatch.setattr("pghalab.lab.local_lab.LocalLab", Lab)
+    monkeypatch.setattr("pghalab.commands.lab_access.LocalLab", Lab)
     asyncio.run(connect())
     assert capsys.readouterr().err == "known at first\nhost-keys.json was damaged\n"
 
@@ -262,7 +262,7 @@ def test_export_to_standard_output_is_only_the_file(kind, tmp_path, monkeypatch,
 
         async def close(self): ...
 
-    monkeypatch.setattr("pghalab.lab.local_lab.LocalLab", Lab)
+    monkeypatch.setattr("pghalab.commands.lab_access.LocalLab", Lab)
     save_settings(default_settings("pgha"))
     ensure_console_key(state_dir("pgha"))
     assert cli.main(["export", f"--{kind}", "-"]) == 0

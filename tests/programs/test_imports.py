@@ -3,6 +3,8 @@
 import subprocess
 import sys
 
+from pghalab.commands import COMMANDS
+
 HEAVY = {
     "textual",
     "docker",
@@ -36,6 +38,28 @@ def test_command_line_imports_no_large_library():
     assert {name for name in modules if name.startswith("pghalab.commands.")} == {"pghalab.commands.parser"}
 
 
+def test_help_of_a_command_imports_only_the_arguments():
+    modules = loaded("import pghalab.cli; pghalab.cli.parser()") - loaded("import pghalab.cli")
+    assert {name for name in modules if name.startswith("pghalab.")} == {"pghalab.commands.arguments"}
+
+
+def test_commands_import_only_the_libraries_that_they_need():
+    needs = {"notes", "shell", "keys", "night", "courses", "serve", "classroom"}
+    modules = sorted({f"pghalab.commands.{command.module}" for command in COMMANDS if command.module not in needs})
+    assert HEAVY & loaded(f"import {', '.join(modules)}") == set()
+    assert HEAVY & loaded("import pghalab.commands.classroom") == {"aiohttp"}
+
+
+def test_console_imports_nothing_before_it_stops_the_garbage_collection():
+    assert not {"asyncio", "pghalab.course", "pghalab.session"} & loaded("import pghalab.commands.console")
+
+
+def test_lint_imports_neither_the_journal_nor_lab_access():
+    assert not {"pghalab.course.journal", "pghalab.lab.docker", "pghalab.lab.ssh"} & loaded(
+        "import pghalab.commands.lint"
+    )
+
+
 def test_models_import_no_large_library():
     modules = (
         "lab.types", "lab.settings", "lab.host.paths", "course.models", "course.events", "course.progress.progress",
@@ -45,11 +69,11 @@ def test_models_import_no_large_library():
 
 
 def test_first_screen_imports_only_textual():
-    assert HEAVY & loaded("import pghalab.app") == {"textual", "rich", "platformdirs"}
+    assert HEAVY & loaded("import pghalab.commands.console, pghalab.app") == {"textual", "rich", "platformdirs"}
 
 
 def test_presenter_notes_import_no_lab_access():
-    modules = loaded("import pghalab.commands.present, pghalab.presenter.screens.notes")
+    modules = loaded("import pghalab.commands.notes")
     assert HEAVY & modules == {"textual", "rich", "platformdirs"}
     assert not [name for name in modules if name.startswith(("pghalab.lab.docker", "pghalab.lab.ssh"))]
 

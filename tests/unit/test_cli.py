@@ -97,7 +97,7 @@ def test_without_a_command_the_console_opens(monkeypatch):
         opened.append(lab)
         return 3
 
-    monkeypatch.setattr(cli, "console", console)
+    monkeypatch.setattr("pghalab.commands.console.console", console)
     assert cli.main(["--lab", "demo"]) == 3
     assert cli.main([]) == 3
     assert opened == ["demo", "pgha"]

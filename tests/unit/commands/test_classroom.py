@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from pghalab import cli
-from pghalab.classroom import capacity, engine_labs, handouts, server_process
+from pghalab.classroom import engine_labs, handouts, server_process
 from pghalab.classroom.address import board_address, is_encrypted, join_address, load_certificate, read_certificate_url
 from pghalab.classroom.board import Board, BoardRow
 from pghalab.classroom.capacity import Capacity, Resource
@@ -97,11 +97,11 @@ def test_more_labs_than_fit_are_refused_unless_forced(capsys, monkeypatch):
     async def group():
         return "b"
 
-    monkeypatch.setattr(engine_labs, "choose_group", group)
+    monkeypatch.setattr(verb, "choose_group", group)
     fits_four = Capacity((Resource("memory", 4 * 2**30, 2**30), Resource("processors", 8, 0.2)))
     monkeypatch.setattr(Engine, "connect", lambda: SimpleNamespace(info=info, close=lambda: None))
-    monkeypatch.setattr(capacity, "measure_capacity", lambda info: fits_four)
-    monkeypatch.setattr(server_process, "ensure_server", server)
+    monkeypatch.setattr(verb, "measure_capacity", lambda info: fits_four)
+    monkeypatch.setattr(verb, "ensure_server", server)
     monkeypatch.setattr(verb, "_follow_start", follow)
     monkeypatch.setattr(verb, "_create_own_lab", follow)
     assert run("start", "5", "--listen", "127.0.0.1") == 1
@@ -128,7 +128,7 @@ def test_board_is_printed_without_a_terminal(capsys, monkeypatch):
         return BOARD
 
     save_classroom(CLASSROOM)
-    monkeypatch.setattr(server_process, "ensure_server", server)
+    monkeypatch.setattr(verb, "ensure_server", server)
     assert run() == 0
     printed = capsys.readouterr().out
     assert "participants: 1, free places: 1" in printed and "needs help" in printed
@@ -150,7 +150,7 @@ def test_stop_deletes_labs_that_were_created_meanwhile(capsys, monkeypatch):
         raise LabError("The journal is damaged.")
 
     save_classroom(CLASSROOM)
-    monkeypatch.setattr(engine_labs, "list_class_labs", list_labs)
+    monkeypatch.setattr(verb, "list_class_labs", list_labs)
     monkeypatch.setattr(engine_labs.EngineLabs, "remove", remove)
     monkeypatch.setattr(handouts, "_read_work", read)
     assert run("stop", "--yes", "--force") == 0

@@ -8,7 +8,6 @@ from typing import Any
 import pytest
 
 from pghalab import cli
-from pghalab.cluster import monitor
 from pghalab.cluster.models import (
     ClusterState,
     EtcdEndpoint,
@@ -20,8 +19,9 @@ from pghalab.cluster.models import (
     Reading,
 )
 from pghalab.cluster.tables import MARKS
-from pghalab.commands import status
-from pghalab.lab import doctor, local_lab
+from pghalab.commands import doctor as doctor_command
+from pghalab.commands import lab_access, status
+from pghalab.lab import doctor
 from pghalab.lab.types import LabError
 from pghalab.text import to_ascii
 from tests.fake_lab.lab import FakeLab
@@ -163,8 +163,10 @@ class OpenedLab(FakeLab):
 @pytest.fixture
 def lab(tmp_path, monkeypatch):
     monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path / "state"))
-    monkeypatch.setattr(local_lab, "LocalLab", OpenedLab)
-    monkeypatch.setattr(monitor, "Monitor", FakeMonitor)
+    monkeypatch.setattr(lab_access, "LocalLab", OpenedLab)
+    monkeypatch.setattr(doctor_command, "LocalLab", OpenedLab)
+    monkeypatch.setattr(status, "Monitor", FakeMonitor)
+    monkeypatch.setattr(doctor_command, "Monitor", FakeMonitor)
 
 
 @pytest.mark.parametrize("as_json", [False, True])
@@ -196,7 +198,7 @@ def test_doctor_diagnoses_the_lab_on_request(lab, monkeypatch, capsys):
     async def examine(settings):
         return [doctor.Finding("engine", True, f"answers for {settings.name}")]
 
-    monkeypatch.setattr(doctor, "check_machine", examine)
+    monkeypatch.setattr(doctor_command, "check_machine", examine)
     assert cli.main(["--lab", "demo", "doctor"]) == 0
     assert capsys.readouterr().out == "ok  engine  answers for demo\n"
     for words in (["--lab", "demo", "doctor", "--lab"], ["doctor", "--lab", "demo"]):

@@ -13,8 +13,7 @@ import pytest
 
 from pghalab import cli
 from pghalab.cluster.tables import format_duration
-from pghalab.commands import lab_access
-from pghalab.commands.present import summary
+from pghalab.commands.rehearse import summary
 from pghalab.course.journal import Journal
 from pghalab.course.reading import timing
 from pghalab.course.reading.loader import load_course
@@ -235,7 +234,7 @@ def test_only_steps_of_the_rehearsed_lessons_are_counted(lab, monkeypatch, capsy
     lab.created = ""
     versions = Output("stdout", shipped_course().step("deploy-versions").expect)
     lab.nodes["pgha1"].script = lambda node, command: [versions, CommandResult("exited", 0, 0.1)]
-    monkeypatch.setattr(lab_access, "open_lab_for_course", open_lab)
+    monkeypatch.setattr("pghalab.commands.rehearse.open_lab_for_course", open_lab)
     cli.main(["rehearse", "deploy"])
     steps = [line.split() for line in capsys.readouterr().out.splitlines() if " done " in line]
     assert "image-build" in steps[0][:5], "a prerequisite has no number"

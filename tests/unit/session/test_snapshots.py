@@ -11,7 +11,6 @@ from dataclasses import replace
 import pytest
 
 from pghalab.commands import run as run_command
-from pghalab.commands import snapshots as snapshots_verb
 from pghalab.course.journal import Journal
 from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.selection import use_course
@@ -255,8 +254,8 @@ class Asked:
             self.driven.append(f"restore {arguments.name}")
             return 0
 
-        monkeypatch.setattr(snapshots_verb, "read_snapshots", snapshots)
-        monkeypatch.setattr(snapshots_verb, "restore", drive)
+        monkeypatch.setattr(run_command, "read_snapshots", snapshots)
+        monkeypatch.setattr(run_command, "restore", drive)
         stdin = io.StringIO(answer or "")
         monkeypatch.setattr(stdin, "isatty", lambda: answer is not None)
         monkeypatch.setattr(sys, "stdin", stdin)

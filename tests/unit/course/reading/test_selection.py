@@ -255,7 +255,7 @@ def test_course_with_a_mistake_blocks_only_new_labs(tmp_path, own_state, monkeyp
         async with lab_access.open_lab("pgha", **options):
             pass
 
-    monkeypatch.setattr("pghalab.lab.local_lab.LocalLab", Lab)
+    monkeypatch.setattr("pghalab.commands.lab_access.LocalLab", Lab)
     with use_course(str(write_folder(tmp_path / "ours", definition="id: Our rules\ntitle: Ours\n"))):
         asyncio.run(open_lab())
         assert "course.yaml:1: the id `Our rules` must be lower-case" in capsys.readouterr().err

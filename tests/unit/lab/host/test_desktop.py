@@ -189,8 +189,8 @@ def no_window(monkeypatch):
 
 def test_demo_opens_its_notes_in_a_window(tmp_path, monkeypatch):
     begun = []
-    monkeypatch.setattr(cli, "console", lambda lab, begins: begun.append(lab) or 0)
-    monkeypatch.setattr("pghalab.lab.host.desktop.open_window", lambda argv: not begun.append(argv))
+    monkeypatch.setattr("pghalab.commands.demo.console", lambda lab, begins: begun.append(lab) or 0)
+    monkeypatch.setattr("pghalab.commands.demo.open_window", lambda argv: not begun.append(argv))
     monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path))
     assert cli.main(["--lab", "mine", "demo", "welcome", "--notes"]) == 0
     script = str(Path(sys.executable).with_name("pghalab"))

@@ -1,0 +1,92 @@
+"""Open the console, on a lab or on a recording."""
+
+from __future__ import annotations
+
+import argparse
+import gc
+import os
+from collections.abc import Callable
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from pghalab import advice, out
+from pghalab.lab.types import LabError
+
+if TYPE_CHECKING:
+    from pghalab.app import PghalabApp
+    from pghalab.session.backend import Connect, RecordingInfo
+
+
+def console(
+    lab: str,
+    on_open: Callable[[PghalabApp], object] | None = None,
+    *,
+    connect: Connect | None = None,
+    recorded: RecordingInfo | None = None,
+) -> int:
+    """Open the console of a lab and return its exit status; raises LabError.
+
+    `on_open` is called once the lab is open. `recorded` describes the recording that `connect` opens, if any.
+    """
+    require_terminal()
+    if lab == advice.NIGHT_LAB:
+        # The lock imports the client of the engine, which the first screen does not need.
+        from pghalab.lab.lab_lock import refuse_during_night
+
+        refuse_during_night(lab)
+    forget_exported_size()
+    # Garbage collection would take a tenth of the start, mostly during these imports. The app turns it on again.
+    gc.disable()
+    from pghalab.app import PghalabApp
+    from pghalab.course.reading.selection import find_chosen_course, use_course
+
+    # A missing course is reported here, where the message stays visible.
+    find_chosen_course()
+    app = PghalabApp(lab, on_open=on_open, connect=connect, recorded=recorded)
+    app.run()
+    if app.next_console == "replay":
+        return open_recording()
+    if app.next_course:
+        with use_course(app.next_course), advice.use_lab(lab, advice.find_program(), app.next_course):
+            return console(lab)
+    return app.return_code or 0
+
+
+def require_terminal() -> None:
+    """Raise LabError if the console cannot be drawn here."""
+    if not out.has_terminal():
+        raise LabError(
+            "The console needs a terminal.",
+            todo="To use pghalab without one, see the commands: pghalab --help",
+            kind="bad-value",
+        )
+    if not out.supports_utf8():
+        raise LabError(
+            "The console needs a terminal with UTF-8.",
+            todo="If yours supports it, try: LC_ALL=C.UTF-8 pghalab",
+            kind="bad-value",
+        )
+
+
+def forget_exported_size() -> None:
+    """Remove COLUMNS and LINES, which would override the terminal's size, also after it is resized."""
+    for name in ("COLUMNS", "LINES"):
+        os.environ.pop(name, None)
+
+
+def replay(arguments: argparse.Namespace) -> int:
+    """Open the recording; raises LabError."""
+    return open_recording(Path(arguments.file) if arguments.file else None)
+
+
+def open_recording(path: Path | None = None) -> int:
+    """Open a recording in the console, by default the recording of the whole course; raises LabError."""
+    # The console on a lab starts without these modules.
+    from pghalab.course.reading.selection import use_recorded_course
+    from pghalab.course.recording import SHIPPED, read_recording
+    from pghalab.replay.lab import NAME, PlaybackPosition
+    from pghalab.replay.runner import recorded_backend
+
+    position = PlaybackPosition(read_recording(path or SHIPPED))
+    with use_recorded_course(position.recorded.course_id):
+        return console(NAME, connect=recorded_backend(position), recorded=position)

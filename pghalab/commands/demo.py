@@ -1,0 +1,66 @@
+"""`pghalab demo` presents lessons on the live lab."""
+
+from __future__ import annotations
+
+import argparse
+import shlex
+import sys
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from pghalab.commands.console import console
+from pghalab.commands.course_access import open_course
+from pghalab.lab.host.desktop import open_window
+from pghalab.lab.host.paths import STATE_DIR, state_root
+from pghalab.lab.types import LabError
+from pghalab.presenter.playlist import create_playlist
+from pghalab.presenter.typing_simulator import FASTEST, SLOWEST, TypingSpeed
+
+if TYPE_CHECKING:
+    from pghalab.presenter.screens.app import PresentingApp
+
+
+def demo(arguments: argparse.Namespace) -> int:
+    """Open the console and start the presentation once the lab is open; raises LabError for invalid arguments."""
+    speed: float | None = arguments.speed
+    if speed is not None and not SLOWEST <= speed <= FASTEST:
+        raise LabError(
+            f"The speed {speed:g} is out of range.",
+            todo=f"Choose a number from {SLOWEST:g} to {FASTEST:g}.",
+            kind="bad-value",
+        )
+    create_playlist(open_course(), arguments.lessons)
+    if arguments.notes:
+        argv = _notes_command(arguments.lab)
+        if not open_window(argv):
+            raise LabError(
+                "Cannot open a new terminal window here.",
+                todo=f"Open a second terminal and run:\n{shlex.join(argv)}\nThen repeat this command without --notes.",
+                kind="bad-value",
+            )
+
+    def with_options(configured: TypingSpeed) -> TypingSpeed:
+        return replace(configured, speed=configured.speed if speed is None else speed, instant=arguments.instant)
+
+    def present(app: PresentingApp) -> None:
+        course = app.session.state.course
+        assert course is not None
+        playlist = create_playlist(course, arguments.lessons)
+        app.present(
+            playlist,
+            with_options(app.presenter_settings.typing_speed),
+            start=playlist.steps[0] if arguments.restart else None,
+            auto=arguments.auto,
+            loop=arguments.loop,
+            alone=True,
+        )
+
+    return console(arguments.lab, present)
+
+
+def _notes_command(lab: str) -> list[str]:
+    """Return the command that shows a lab's notes from any folder and environment, such as a new terminal."""
+    script = Path(sys.executable).with_name("pghalab")
+    program = [str(script)] if script.exists() else [sys.executable, "-m", "pghalab"]
+    return ["env", f"{STATE_DIR}={state_root().absolute()}", *program, "--lab", lab, "notes"]

@@ -1,0 +1,56 @@
+"""Compare the expected outputs of lessons with the last outputs of a lab, and update them."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from pghalab.course.authoring.output_recorder import (
+    RecordedOutput,
+    describe_changes,
+    find_outdated_outputs,
+    read_recorded_outputs,
+    update_lessons,
+)
+from pghalab.course.journal import Journal
+from pghalab.course.models import Course, Problem
+from pghalab.course.templating import LabNames, require_width
+from pghalab.lab.host.paths import lab_folder
+from pghalab.lab.settings import load_settings
+from pghalab.lab.types import LabError
+from pghalab.out import say
+
+
+def compare_outputs(lab: str, course: Course) -> tuple[list[Problem], str]:
+    """Return the differences between the expected outputs and the lab's last ones, and a summary."""
+    recordings = _recordings(lab, course)
+    return find_outdated_outputs(recordings), f"; {len(recordings)} outputs match"
+
+
+def record_outputs(lab: str, course: Course) -> str:
+    """Update the expected outputs that differ from the lab, print the differences, and return a summary."""
+    recordings = _recordings(lab, course, to_write=True)
+    updated = update_lessons(recordings, course.definition.node_prefix)
+    for recording in updated:
+        say(f"{recording.path}: {recording.step.id} updated")
+        for difference in describe_changes(recording):
+            say(f"    {difference}")
+    return f"; {len(updated)} of {len(recordings)} outputs updated"
+
+
+def _recordings(lab: str, course: Course, *, to_write: bool = False) -> list[RecordedOutput]:
+    """Return the last output of each of the course's own steps on a lab; raises LabError if there is none.
+
+    Outputs `to_write` into lessons need a lab whose names are as long as theirs.
+    """
+    settings = load_settings(lab, read_only=True)
+    names = LabNames(settings.prefix, settings.subnet, settings.auth_method)
+    if to_write:
+        require_width(names, course.definition.node_prefix)
+    journal = Journal(lab_folder(lab) / "journal", read_only=True)
+    authored = replace(course, lessons=course.own_lessons)
+    recordings = read_recorded_outputs(authored, journal, names, settings.password)
+    if not recordings:
+        raise LabError(
+            f"No step of the course has run on the lab {lab}.", todo="Run the course first: pghalab run --all"
+        )
+    return recordings

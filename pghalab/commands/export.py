@@ -1,0 +1,73 @@
+"""`pghalab export` writes files for the lab, or for the user's own machines."""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+from pathlib import Path
+
+from pghalab.commands.lab_access import open_lab
+from pghalab.lab.deploy.export import plan_export, to_compose_file, to_shell_script, write_file
+from pghalab.lab.deploy.own_machines.files import make_files
+from pghalab.lab.deploy.own_machines.folder import write_folder
+from pghalab.lab.deploy.own_machines.machines import find_remark, parse_machines, parse_networks
+from pghalab.lab.deploy.own_machines.passwords import read_passwords
+from pghalab.lab.settings import LabSettings
+from pghalab.lab.types import LabError
+from pghalab.out import say, say_error
+
+
+def export(arguments: argparse.Namespace) -> int:
+    """Write the lab as a Compose file, a shell script or both, or the configuration for other machines."""
+    if arguments.real is not None:
+        return _export_own_machines(arguments)
+    for option in ("hosts", "etcd_hosts", "backup_host", "applications"):
+        if getattr(arguments, option) is not None:
+            raise LabError(f"`--{option.replace('_', '-')}` needs `--real FOLDER`.", kind="bad-value")
+    if not arguments.compose and not arguments.script:
+        raise LabError("No file to write.", todo="Add `--compose FILE`, `--script FILE` or both.", kind="bad-value")
+    if arguments.compose == arguments.script == "-":
+        raise LabError("Only one file can go to standard output.", todo="Name a file for the other.", kind="bad-value")
+    read_only = {arguments.compose, arguments.script} <= {"-", None}
+
+    async def read_settings() -> LabSettings:
+        async with open_lab(arguments.lab, read_only=read_only) as lab:
+            return lab.settings
+
+    settings = asyncio.run(read_settings())
+    plan = plan_export(settings, read_only=read_only)
+    # A program may read the file from standard output.
+    report = say_error if "-" in (arguments.compose, arguments.script) else say
+    if arguments.compose == "-":
+        say(to_compose_file(plan), end="")
+    elif arguments.compose:
+        write_file(Path(arguments.compose), to_compose_file(plan), force=arguments.force)
+        report(f"{arguments.compose}: docker compose -p {settings.name} -f {arguments.compose} up -d")
+    if arguments.script == "-":
+        say(to_shell_script(plan), end="")
+    elif arguments.script:
+        write_file(Path(arguments.script), to_shell_script(plan), force=arguments.force, executable=True)
+        report(f"{arguments.script}: sh {arguments.script} create, then sh {arguments.script} start")
+    return 0
+
+
+def _export_own_machines(arguments: argparse.Namespace) -> int:
+    """Write the configuration for the user's own machines, which needs neither a lab nor an engine."""
+    if arguments.compose or arguments.script:
+        raise LabError("`--real` writes a folder of its own.", todo="Export the lab separately.", kind="bad-value")
+    if arguments.real in ("", "-"):
+        raise LabError("`--real` needs a folder.", todo="Add its name: `--real cluster`", kind="bad-value")
+    if not arguments.hosts:
+        raise LabError(
+            "No hosts.", todo="Add them: `--hosts db1=10.0.0.11,db2=10.0.0.12,db3=10.0.0.13`", kind="bad-value"
+        )
+    machines = parse_machines(arguments.hosts, arguments.etcd_hosts or "", arguments.backup_host or "")
+    applications = parse_networks(arguments.applications, machines) if arguments.applications else []
+    folder = Path(arguments.real)
+    files = make_files(machines, applications, read_passwords(folder) if arguments.force else {})
+    for path in write_folder(folder, files, force=arguments.force):
+        say_error(f"{path} has your changes and was kept. Its new version is {path.name}.new.")
+    if remark := find_remark(machines):
+        say_error(remark)
+    say(f"{folder}: configuration for {len(machines)} machines. Begin with {folder / 'README.md'}.")
+    return 0

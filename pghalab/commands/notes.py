@@ -1,0 +1,19 @@
+"""`pghalab notes` shows the presenter's notes in a second terminal."""
+
+from __future__ import annotations
+
+import argparse
+
+from pghalab.commands.console import forget_exported_size, require_terminal
+from pghalab.lab.host.paths import lab_folder
+from pghalab.presenter.screens.notes import NotesApp
+
+
+def notes(arguments: argparse.Namespace) -> int:
+    """Follow the lab's presentation until the user quits; raises LabError without a suitable terminal."""
+    require_terminal()
+    folder = lab_folder(arguments.lab)
+    forget_exported_size()
+    app = NotesApp(arguments.lab, folder)
+    app.run()
+    return app.return_code or 0

@@ -1,0 +1,39 @@
+"""`pghalab shell` opens a shell on a node."""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+
+from pghalab.commands.lab_access import open_lab
+from pghalab.lab.host.paths import lab_folder
+from pghalab.lab.ssh.shell import run_shell
+from pghalab.lab.types import LabError
+from pghalab.session.ipc_server import ShellReporter
+
+_SSH_SECONDS = 10.0
+"""How long `shell` waits for its node."""
+
+
+def shell(arguments: argparse.Namespace) -> int:
+    """Open a shell on a node.
+
+    It takes no lock, so that a console can control the lab meanwhile. That console receives the typed commands, and
+    checks their steps as if they were typed in its own shell.
+    """
+
+    async def run() -> int:
+        async with open_lab(arguments.lab) as lab:
+            name = f"{lab.prefix}{arguments.node}" if arguments.node.isdigit() else arguments.node
+            if name not in lab.nodes:
+                raise LabError(
+                    f"The lab {lab.name} has no node {name}.", todo=f"Its nodes: {', '.join(lab.nodes)}", kind="no-node"
+                )
+            await lab.connect(name, _SSH_SECONDS)
+            reporter = ShellReporter(lab_folder(lab.name))
+            try:
+                return await run_shell(lab.nodes[name], arguments.user, reporter)
+            finally:
+                await reporter.close()
+
+    return asyncio.run(run())
