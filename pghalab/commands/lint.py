@@ -17,11 +17,12 @@ from pghalab.out import say
 def lint(arguments: argparse.Namespace) -> int:
     """Print the problems of lesson files."""
     name = arguments.folder or find_authored_course()
-    folder = _find_folder(name) if name else None
-    if arguments.watch:
-        return _watch(folder)
+    folder = _find_folder(name) if name else find_chosen_course()
     if arguments.record and folder is None:
         raise LabError("This folder has no course.", todo="Name its folder: pghalab lint FOLDER --record")
+    folder = folder or LESSONS_FOLDER
+    if arguments.watch:
+        return _watch(folder)
     course = load_course(folder, strict=False)
     summary = ""
     if arguments.record or arguments.against_lab:
@@ -51,9 +52,8 @@ def _find_folder(name: str) -> Path | None:
     return path if path.exists() else find_course(name)
 
 
-def _watch(folder: Path | None) -> int:
+def _watch(folder: Path) -> int:
     """Print the problems whenever a file is saved, until Ctrl+C."""
-    folder = folder or find_chosen_course() or LESSONS_FOLDER
     watch = FileWatch(folder)
     while True:
         print_problems(folder)

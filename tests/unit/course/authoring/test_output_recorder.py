@@ -150,6 +150,22 @@ def test_lint_command_compares_and_records(course, tmp_path, monkeypatch, capsys
     assert "0 of 1 outputs updated" in capsys.readouterr().out
 
 
+@pytest.mark.parametrize("by_option", [True, False])
+def test_lint_command_records_the_chosen_course(course, monkeypatch, capsys, own_state, by_option):
+    folder = course.lessons[0].path.parent
+    (folder / "course.yaml").write_text("id: acme\ntitle: Ours\n")
+    save_settings(default_settings("rcrd"))
+    ran(Journal(state_dir("rcrd") / "journal"), "acme/look", "cat rcrd1 on rcrd1", "rcrd1 has 4\n")
+    if not by_option:
+        monkeypatch.setenv("PGHALAB_COURSE", str(folder))
+    lint = ["--lab", "rcrd", *(["--course", str(folder)] if by_option else []), "lint"]
+    assert [cli.main([*lint, flag]) for flag in ("--against-lab", "--record", "--against-lab")] == [1, 0, 0]
+    assert "pgha1 has 4" in course.lessons[0].path.read_text()
+    capsys.readouterr()
+    assert cli.main([*lint, "builtin"]) == 0
+    assert not capsys.readouterr().out.startswith("1 lesson,"), "the named course comes first"
+
+
 def test_missing_expected_output_is_inserted(tmp_path):
     step = "id: look\nkind: command\nnode: pgha1\ncommand: ls\ntimeout: 9\nno_check: x\nhints: [a]\nnotes: 'Asked: ?'"
     course = write_course(tmp_path, step)
