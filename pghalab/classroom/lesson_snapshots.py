@@ -12,23 +12,23 @@ import fcntl
 import logging
 import re
 from collections.abc import AsyncGenerator, Mapping
-from contextlib import aclosing, asynccontextmanager, closing
+from contextlib import asynccontextmanager, closing
 from dataclasses import replace
 from hashlib import sha256
 
 from pghalab.classroom.labs import ATTEMPTS, create_labs, open_lab
 from pghalab.classroom.models import FIRST_GROUP
 from pghalab.classroom.store import class_folder
-from pghalab.course.models import Course
+from pghalab.course.models import Course, Lesson
+from pghalab.course.places import find_lesson
 from pghalab.course.reading.loader import load_course
 from pghalab.course.running.runner import Runner
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host.paths import create_folder, state_dir
 from pghalab.lab.lab_lock import COURSE
 from pghalab.lab.snapshots.store import SnapshotInfo, list_finished
-from pghalab.lab.types import CommandStream, LabError, Output, ProgressText, Report
-from pghalab.session.lab_tasks import run_prerequisites
-from pghalab.session.snapshots import read_position
+from pghalab.lab.types import LabError, ProgressText, Report
+from pghalab.session.lesson_start import LessonStart, finish, return_to_start
 
 log = logging.getLogger(__name__)
 
@@ -54,31 +54,35 @@ async def prepare_lesson(lesson: str, report: Report, group: str = FIRST_GROUP) 
             # Another process may have prepared it meanwhile.
             prepared = await _read_prepared(course, group)
             if lesson not in prepared:
-                await _prepare(course, lesson, prepared, activity, report, group)
+                await _prepare(course, find_lesson(course, lesson), prepared, activity, report, group)
                 prepared = await _read_prepared(course, group)
     return _begin_at(prepared[lesson], course, target)
 
 
 async def _prepare(
-    course: Course, lesson: str, prepared: Mapping[str, SnapshotInfo], activity: str, report: Report, group: str
+    course: Course, lesson: Lesson, prepared: Mapping[str, SnapshotInfo], activity: str, report: Report, group: str
 ) -> None:
     """Run everything before a lesson in a lab of its own, and save its snapshot; raises LabError."""
-    name = name_lab(lesson, group)
+    name, start = name_lab(lesson.id, group), LessonStart("lesson", course, lesson)
     await build_nodes_image(name, course, report)
-    await create_labs([name], find_start(course, lesson, prepared), report)
+    async with open_lab(name, course.definition, doing=COURSE) as lab:
+        if any(start.is_outdated(snapshot.name) for snapshot in await lab.snapshots()):
+            # The changed steps must run again, but a clone keeps what was done in this lab.
+            (state_dir(name) / "progress.json").unlink(missing_ok=True)
+            await finish(lab.down(volumes=True))
+    await create_labs([name], find_start(course, lesson.id, prepared), report)
     async with open_lab(name, course.definition, doing=COURSE, link=True) as lab:
         runner = Runner.open(lab, state_dir(name), course=course)
         for attempt in range(1, ATTEMPTS + 1):
             try:
-                await _finish(run_prerequisites(runner, lesson), activity, report)
+                await return_to_start(lab, runner, start, _report_progress(activity, report))
                 break
             except LabError as error:
                 log.warning("attempt %d of %d: %s", attempt, ATTEMPTS, error)
                 if attempt == ATTEMPTS:
-                    raise
-        await _finish(lab.snapshot(name_snapshot(lesson), place=read_position(lab, lesson)), activity, report)
-        await _finish(lab.down())
-        await _finish(lab.rmvolumes())
+                    raise LabError(f"{activity} failed: {error}", kind=error.kind) from error
+        await finish(lab.down())
+        await finish(lab.rmvolumes())
 
 
 @asynccontextmanager
@@ -116,11 +120,6 @@ def name_lab(lesson: str, group: str = FIRST_GROUP) -> str:
     return prefix + sha256(lesson.encode()).hexdigest()[:16]
 
 
-def name_snapshot(lesson: str) -> str:
-    """Return the name of the snapshot at the start of a lesson."""
-    return name_lab(lesson).removeprefix("class-")
-
-
 def find_start(course: Course, lesson_id: str, prepared: Mapping[str, SnapshotInfo]) -> SnapshotInfo | None:
     """Return the snapshot of the nearest earlier lesson that was prepared; None if there is none."""
     ids = [lesson.id for lesson in course.lessons]
@@ -131,28 +130,29 @@ async def _read_prepared(course: Course, group: str) -> dict[str, SnapshotInfo]:
     """Return the snapshots of the lessons that a class has prepared, by the lesson's id."""
     with closing(await asyncio.to_thread(Engine.connect)) as engine:
         volumes = await engine.volumes()
-    snapshots = {lesson.id: list_finished(volumes, name_lab(lesson.id, group)) for lesson in course.lessons}
-    return {
-        lesson: saved[name_snapshot(lesson)] for lesson, saved in snapshots.items() if name_snapshot(lesson) in saved
-    }
+    prepared = {}
+    for lesson in course.lessons:
+        if saved := list_finished(volumes, name_lab(lesson.id, group)):
+            # Earlier releases named the snapshot after the lab.
+            names = LessonStart("lesson", course, lesson).snapshot, name_lab(lesson.id).removeprefix("class-")
+            if name := next(filter(saved.get, names), ""):
+                prepared[lesson.id] = saved[name]
+    return prepared
 
 
 async def build_nodes_image(name: str, course: Course, report: Report) -> str:
     """Build the image of a lab if it is missing or belongs to another release, and return its name; raises LabError."""
     async with open_lab(name, course.definition, doing=COURSE) as lab:
         if await lab.image_versions() is None or await lab.should_build():
-            await _finish(lab.build(), "Building the image", report)
+            await finish(lab.build(), _report_progress("Building the image", report))
         return lab.settings.image
 
 
-async def _finish(output: CommandStream, activity: str = "", report: Report = lambda _: None) -> None:
-    """Run a command to its end, and report its progress; raises LabError with the last line if it fails."""
-    last = ""
-    async with aclosing(output) as pieces:
-        async for piece in pieces:
-            if isinstance(piece, Output):
-                last = piece.text.strip() or last
-                if activity and isinstance(piece.text, ProgressText):
-                    report(f"{activity}: {piece.text.number} of {piece.text.of}, {piece.text.words}\n")
-            elif piece.exit_status != 0:
-                raise LabError(f"{activity or 'A change of the lab'} failed: {last}")
+def _report_progress(activity: str, report: Report) -> Report:
+    """Return a function that reports only the progress of a command, as part of an activity."""
+
+    def report_line(line: str) -> None:
+        if isinstance(line, ProgressText):
+            report(f"{activity}: {line.number} of {line.of}, {line.words}\n")
+
+    return report_line

@@ -5,20 +5,20 @@ from __future__ import annotations
 import argparse
 import shutil
 import time
-from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from pghalab import __version__
 from pghalab.advice import DEFAULT_LAB, use_lab
 from pghalab.commands.lab_access import open_lab, open_lab_for_course, run_quietly, run_until_signal
-from pghalab.commands.night import prove_night
-from pghalab.commands.run import write_report
 from pghalab.commands.try_lesson import TRY_LAB, try_lesson
 from pghalab.course.authoring.new_course import write_course
-from pghalab.course.authoring.self_test import prove_course, to_tap
+from pghalab.course.authoring.proof_printer import ProofPrinter
+from pghalab.course.authoring.self_test import prove_course
 from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Course, Lesson
 from pghalab.course.nights.night import list_nights
+from pghalab.course.nights.proof import list_proven_steps, prove_night
 from pghalab.course.places import find_lesson
 from pghalab.course.reading.lint import lint
 from pghalab.course.reading.loader import load_course
@@ -30,12 +30,13 @@ from pghalab.course.reading.selection import (
     read_title,
     use_course,
 )
-from pghalab.course.running.reporting import StepReport, to_junit
+from pghalab.course.running.junit import collect_reports
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import lab_folder, state_dir
 from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.types import LabError
 from pghalab.out import say, table
+from pghalab.session.night_lab import return_to_evening
 
 TEST_LAB = "pgct"
 """The lab for tests. Its name is as long as that in the lessons, so that tables stay aligned."""
@@ -122,45 +123,33 @@ async def _test_on_lab(arguments: argparse.Namespace, tested: Course, name: str)
     nights = [night for night in list_nights(tested) if night.lesson in lessons]
     lessons = [lesson for lesson in lessons if not lesson.moments]
     steps = [step for lesson in lessons for step in lesson.steps]
-    reports: list[StepReport] = []
-    if arguments.junit:
-        write_report(arguments.junit, "", mode="a")
-    total = len(steps) + 2 * len(nights)
-    say("TAP version 14")
-    say(f"1..{total}")
-    started, faults, played = time.monotonic(), 0, 0
-    if name == TEST_LAB:
-        await _remove_last_lab()
-    async with open_lab_for_course(name) as lab:
-        if name != TEST_LAB and (await lab.data_created() or await lab.snapshots()):
-            raise LabError(
-                f"The lab {name} has data, which the test would change and delete.",
-                todo="Name a new lab, or leave out `--lab`.",
-                kind="bad-value",
-            )
-        try:
-            await run_quietly(lab.build())
-            await run_quietly(lab.up(auto=True))
-            say(f"# created the lab {name} in {time.monotonic() - started:.0f} s")
-            runner = Runner.open(lab, state_dir(name), course=tested)
-            async for proof in prove_course(runner, lessons):
-                reports.append(replace(proof.report, faults=proof.faults))
-                faults += not proof.ok
-                say(to_tap(len(reports), proof))
-            for night in nights:
-                async for ok, text in prove_night(lab, runner, night):
-                    say(f"{'ok' if ok else 'not ok'} - {text}")
-                    played, faults = played + 1, faults + (not ok)
-        finally:
-            if arguments.junit:
-                write_report(arguments.junit, to_junit(tested, steps, reports))
-            if not arguments.keep:
-                await run_quietly(lab.down(volumes=True))
-    reached = len(reports) + played
-    if reached < total:
-        say("Bail out! Not every step was reached.")
-    say(f"# {reached - faults} of {total} proven in {time.monotonic() - started:.0f} s")
-    return 0 if not faults and reached == total else 1
+    steps += [step for night in nights for step in list_proven_steps(night)]
+    with collect_reports(arguments.junit, tested, steps) as reports:
+        printer, started = ProofPrinter(len(steps), reports), time.monotonic()
+        if name == TEST_LAB:
+            await _remove_last_lab()
+        async with open_lab_for_course(name) as lab:
+            if name != TEST_LAB and (await lab.data_created() or await lab.snapshots()):
+                raise LabError(
+                    f"The lab {name} has data, which the test would change and delete.",
+                    todo="Name a new lab, or leave out `--lab`.",
+                    kind="bad-value",
+                )
+            try:
+                await run_quietly(lab.build())
+                await run_quietly(lab.up(auto=True))
+                say(f"# created the lab {name} in {time.monotonic() - started:.0f} s")
+                runner = Runner.open(lab, state_dir(name), course=tested)
+                await printer.print_proofs(prove_course(runner, lessons))
+                for night in nights:
+                    # The lessons have changed the cluster.
+                    evening = partial(return_to_evening, lab, runner, night, wipe=bool(lessons))
+                    await printer.print_proofs(prove_night(runner, night, evening))
+            finally:
+                if not arguments.keep:
+                    await run_quietly(lab.down(volumes=True))
+    # The steps that create the lab are always skipped here.
+    return printer.finish(skipped_are_proven=True)
 
 
 async def _remove_last_lab() -> None:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import argparse
 import asyncio
 import signal
-from collections.abc import AsyncGenerator, Callable, Coroutine
-from contextlib import aclosing, asynccontextmanager, nullcontext
+from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
+from contextlib import aclosing, asynccontextmanager, closing, contextmanager, nullcontext
 from dataclasses import replace
-from typing import Any
+from typing import Any, Literal
 
 from pghalab.course.journal import Journal
 from pghalab.course.journal.journal import record_lab_command
@@ -141,20 +141,30 @@ async def run_quietly(output: CommandStream) -> None:
 
 async def print_streams(streams: list[CommandStream]) -> int:
     """Print the output of lab commands, one after the other, and return the exit status."""
-    status, printer = 0, OutputPrinter()
+    status = 0
     for stream in streams:
-        # On a terminal, the output is printed above the progress bar.
         async with aclosing(stream) as events:
-            with ProgressBar() as bar:
+            with print_output() as report:
                 async for event in events:
                     if isinstance(event, Output):
-                        if isinstance(event.text, ProgressText):
-                            bar.set_progress(event.text.number, event.text.of, event.text.words)
-                        printer.add(event.text, event.stream)
+                        report(event.text, event.stream)
                     elif event.exit_status != 0:
                         status = 1
-    printer.close()
     return status
+
+
+@contextmanager
+def print_output(*, bar_only: bool = False) -> Iterator[Callable[..., None]]:
+    """Yield a function that prints the output of lab commands, on a terminal above a progress bar."""
+    with ProgressBar() as bar, closing(OutputPrinter()) as printer:
+
+        def report(text: str, stream: Literal["stdout", "stderr"] = "stdout") -> None:
+            if isinstance(text, ProgressText):
+                bar.set_progress(text.number, text.of, text.words)
+            if not bar_only:
+                printer.add(text, stream)
+
+        yield report
 
 
 def with_options(settings: LabSettings, arguments: argparse.Namespace) -> LabSettings:

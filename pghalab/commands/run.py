@@ -8,20 +8,20 @@ import sys
 import time
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import replace
-from pathlib import Path
 
 from pghalab.commands.course_access import open_course
 from pghalab.commands.lab_access import open_lab_for_course, print_streams, run_until_signal, with_options
 from pghalab.commands.snapshots import read_snapshots, restore
-from pghalab.course.authoring.self_test import Proof, prove_steps, to_tap
+from pghalab.course.authoring.proof_printer import ProofPrinter
+from pghalab.course.authoring.self_test import prove_steps
 from pghalab.course.journal.journal import record_cluster
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.places import find_lesson, find_place
 from pghalab.course.progress.progress import Progress
 from pghalab.course.running import reporting
+from pghalab.course.running.junit import collect_reports
 from pghalab.course.running.preparation import find_goal, is_passive
-from pghalab.course.running.reporting import SilentReporter, StepReport
+from pghalab.course.running.reporting import StepReport
 from pghalab.course.running.runner import Runner
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.paths import lab_folder, state_dir
@@ -55,11 +55,7 @@ async def _run_steps(arguments: argparse.Namespace) -> int:
         raise LabError(
             f"The course has no lesson or step `{error.args[0]}`.", todo="To see the course: pghalab"
         ) from error
-    reports: list[StepReport] = []
-    if arguments.junit:
-        # A wrong path is reported now, not after a long run.
-        write_report(arguments.junit, "", mode="a")
-    try:
+    with collect_reports(arguments.junit, course, steps) as reports:
         async with open_lab_for_course(arguments.lab) as lab:
             runner = Runner.open(lab, state_dir(arguments.lab), course=course)
             for notice in runner.progress.notices:
@@ -69,45 +65,16 @@ async def _run_steps(arguments: argparse.Namespace) -> int:
                     raise LabError(f"The lab has no node {name}.", todo=f"Its nodes: {', '.join(lab.nodes)}")
             started = time.monotonic()
             if arguments.prove:
-                return await _prove(runner, steps, reports, started)
+                printer = ProofPrinter(len(steps), reports)
+                await printer.print_proofs(prove_steps(runner, steps, reporting.SilentReporter()))
+                return printer.finish() or (1 if course.problems else 0)
             async with record_cluster(lab, runner.journal):
                 if arguments.json:
                     await reporting.run_steps(runner, steps, reporting.JsonReporter(), reports, arguments.without)
                 else:
                     with reporting.TextReporter(len(steps)) as reporter:
                         await reporting.run_steps(runner, steps, reporter, reports, arguments.without)
-    finally:
-        # Also after a signal or an error: steps that were not reached count as skipped.
-        if arguments.junit:
-            write_report(arguments.junit, reporting.to_junit(course, steps, reports))
     return _summary(course, steps, reports, time.monotonic() - started, quiet=arguments.json)
-
-
-async def _prove(runner: Runner, steps: list[Step], reports: list[StepReport], started: float) -> int:
-    """Test the steps and print a line of TAP for each."""
-    proofs: list[Proof] = []
-    say("TAP version 14")
-    say(f"1..{len(steps)}")
-    async for proof in prove_steps(runner, steps, SilentReporter()):
-        proofs.append(proof)
-        reports.append(replace(proof.report, faults=proof.faults))
-        say(to_tap(len(proofs), proof))
-    if len(proofs) < len(steps):
-        say(f"Bail out! {proofs[-1].report.step.id} failed")
-    bad = sum(not proof.ok for proof in proofs)
-    skipped = sum(bool(proof.skipped) for proof in proofs)
-    suffix = f", {skipped} skipped" if skipped else ""
-    say(f"# {len(proofs) - bad - skipped} of {len(steps)} proven{suffix} in {time.monotonic() - started:.0f} s")
-    return 1 if bad or len(proofs) < len(steps) or runner.course.problems else 0
-
-
-def write_report(path: str, text: str, mode: str = "w") -> None:
-    """Write a report; raises LabError."""
-    try:
-        with Path(path).open(mode, encoding="utf-8") as file:
-            file.write(text)
-    except OSError as error:
-        raise LabError(f"{path} cannot be written: {error.strerror}.") from error
 
 
 def _summary(course: Course, steps: list[Step], reports: list[StepReport], seconds: float, *, quiet: bool) -> int:

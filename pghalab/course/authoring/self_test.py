@@ -36,6 +36,8 @@ class Proof:
     """What went wrong."""
     skipped: str = ""
     """Why the step could not be tested; empty if it was."""
+    title: str = ""
+    """The claim that was tested, if it is about more than the step."""
 
     @property
     def ok(self) -> bool:
@@ -163,8 +165,8 @@ def to_tap(number: int, proof: Proof) -> str:
     """Return the result as TAP version 14, with the faults as comments; see https://testanything.org."""
     if proof.skipped:
         return f"ok {number} - {_escaped(proof.report.step.id)} # SKIP {_escaped(proof.skipped)}"
-    line = f"{number} - {proof.report.step.id}: {', '.join(proof.confirmed) or 'nothing was checked'}"
-    lines = [f"{'ok' if proof.ok else 'not ok'} {_escaped(line)}"]
+    title = proof.title or f"{proof.report.step.id}: {', '.join(proof.confirmed) or 'nothing was checked'}"
+    lines = [f"{'ok' if proof.ok else 'not ok'} {number} - {_escaped(title)}"]
     lines += [f"# {one_line(fault)}" for fault in proof.faults]
     return "\n".join(lines)
 

@@ -5,7 +5,7 @@ A night is a lesson with `moments` and five steps, in this order.
 
 from __future__ import annotations
 
-import hashlib
+import random
 import re
 import time
 from collections.abc import Awaitable, Callable, Sequence
@@ -18,6 +18,9 @@ from pghalab.course.running.reporting import SilentReporter, StepReport, run_ste
 from pghalab.course.running.runner import Runner
 from pghalab.lab.types import LabError
 from pghalab.text import one_line
+
+SHORT = 5
+"""The most minutes of a short night."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,15 +44,6 @@ class Night:
         """The name by which it is played."""
         return to_local_id(self.lesson.id)
 
-    @property
-    def snapshot(self) -> str:
-        """The snapshot of its evening. A changed evening has another one."""
-        return f"night-{self.name}-{hashlib.sha256(self.prepare.kind.target.command.encode()).hexdigest()[:8]}"
-
-    def is_outdated(self, snapshot: str) -> bool:
-        """Return whether a snapshot was made by an earlier version of its evening."""
-        return snapshot != self.snapshot and re.fullmatch(rf"night-{self.name}(-[0-9a-f]{{8}})?", snapshot) is not None
-
 
 @dataclass(slots=True)
 class NightResult:
@@ -59,6 +53,8 @@ class NightResult:
     safe: bool = False
     report: str = ""
     """The output of the last step."""
+    error: str = ""
+    """Why the last step could not judge the night; empty if it did."""
     rang_again: bool = False
     """No server took over from the leader, so the player had to get up again."""
     commands: list[Run] = field(default_factory=list)
@@ -73,6 +69,12 @@ class NightResult:
 def list_nights(course: Course) -> list[Night]:
     """Return the nights of a course."""
     return [Night(lesson, *lesson.steps) for lesson in course.lessons if lesson.moments]
+
+
+def draw_night(nights: Sequence[Night]) -> Night:
+    """Return one of the short nights at random. If none is short, return one of the shortest."""
+    limit = max(SHORT, min(night.lesson.minutes for night in nights))
+    return random.choice([night for night in nights if night.lesson.minutes <= limit])
 
 
 Act = Callable[[NightResult], Awaitable[object]]
@@ -91,6 +93,10 @@ async def play(runner: Runner, night: Night, act: Act) -> NightResult:
         await act(result)
     debrief = await run_night_step(runner, night.debrief)
     result.safe, result.report = debrief.ok, debrief.run.output.strip()
+    run = debrief.run
+    is_lost = run.status == 0 and result.report and any(check.verdict == "fails" for check in run.results)
+    if not result.safe and not is_lost:
+        result.error = f"it ended with status {run.status}" if run.status else run.reason or "it printed nothing"
     return result
 
 

@@ -1,4 +1,4 @@
-"""Run steps without a console and report the results as text, JSON or JUnit."""
+"""Run steps without a console and report the results as text or JSON."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from pghalab.course.events import (
     explain,
 )
 from pghalab.course.models import Course, Step
-from pghalab.course.output_diff.compare import compare_step, describe_differences
+from pghalab.course.output_diff.compare import compare_step
 from pghalab.course.output_diff.models import Comparison, summarize
 from pghalab.course.run import Run
 from pghalab.course.running.failure_causes import find_causes
@@ -304,51 +304,3 @@ def select_steps(course: Course, *, lessons: Sequence[str] = (), to: str = "", o
             if step.id == last:
                 return selected
     return selected
-
-
-def to_junit(course: Course, steps: Sequence[Step], reports: Sequence[StepReport]) -> str:
-    """Return a JUnit report with a suite for each lesson and a case for each step.
-
-    Steps that did not run count as skipped.
-    """
-    from xml.etree import ElementTree
-
-    by_step = {report.step.id: report for report in reports}
-    root = ElementTree.Element("testsuites", name="pghalab")
-    for lesson in course.lessons:
-        lesson_steps = [step for step in steps if course.lesson_of(step.id).id == lesson.id]
-        if not lesson_steps:
-            continue
-        finished = [by_step[step.id] for step in lesson_steps if step.id in by_step]
-        suite = ElementTree.SubElement(
-            root,
-            "testsuite",
-            name=lesson.id,
-            tests=str(len(lesson_steps)),
-            failures=str(sum(not report.ok for report in finished)),
-            skipped=str(len(lesson_steps) - len(finished)),
-            time=f"{sum(report.run.duration for report in finished):.3f}",
-        )
-        for step in lesson_steps:
-            report = by_step.get(step.id)
-            case = ElementTree.SubElement(
-                suite,
-                "testcase",
-                classname=lesson.id,
-                name=step.id,
-                time=f"{report.run.duration if report else 0:.3f}",
-            )
-            if report is None:
-                ElementTree.SubElement(case, "skipped")
-            elif not report.ok:
-                message = "; ".join(report.faults) or report.run.reason
-                failure = ElementTree.SubElement(case, "failure", message=clean(message))
-                lines = [explain(result) for result in report.failed_checks]
-                lines += [f"{diagnosis.problem} {diagnosis.todo}" for diagnosis in report.diagnoses]
-                lines += [f"log: {report.run.log}"] if report.run.log else []
-                failure.text = clean("\n".join(lines))
-            if report is not None and report.comparison is not None:
-                output = [f"output: {summarize(report.comparison)}", *describe_differences(report.comparison)]
-                ElementTree.SubElement(case, "system-out").text = clean("\n".join(output))
-    ElementTree.indent(root)
-    return ElementTree.tostring(root, encoding="unicode", xml_declaration=True) + "\n"

@@ -13,7 +13,7 @@ from pghalab.classroom import labs as labs_module
 from pghalab.classroom.capacity import Capacity, Resource
 from pghalab.classroom.engine_labs import EngineLabs, choose_group, list_class_labs
 from pghalab.classroom.labs import create_instructor_lab, create_labs
-from pghalab.classroom.lesson_snapshots import name_lab, name_snapshot, prepare_lesson
+from pghalab.classroom.lesson_snapshots import name_lab, prepare_lesson
 from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.store import class_folder, load_classroom, save_classroom
 from pghalab.course.journal import Journal
@@ -22,7 +22,10 @@ from pghalab.lab.host.paths import lab_folder, require_name
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.node_pool import NodePool
 from pghalab.lab.settings import NodeLimits, load_settings
+from pghalab.lab.snapshots.store import list_finished
 from pghalab.lab.types import CommandResult, LabError, Output, ProgressText
+from pghalab.session import lesson_start
+from pghalab.session.lesson_start import LessonStart
 from tests.unit.classroom.test_labs import disk, docker, nodes
 
 __all__ = ["disk", "docker"]
@@ -46,7 +49,7 @@ def ran(monkeypatch, disk):
     async def no_build(lab):
         return False
 
-    monkeypatch.setattr(lesson_snapshots, "run_prerequisites", run)
+    monkeypatch.setattr(lesson_start, "run_prerequisites", run)
     monkeypatch.setattr(NodePool, "start", lambda pool: None)
     monkeypatch.setattr(LocalLab, "wait_for_connections", connected)
     monkeypatch.setattr(LocalLab, "should_build", no_build)
@@ -56,14 +59,14 @@ def ran(monkeypatch, disk):
 async def test_lesson_is_prepared_once_and_is_the_start_of_later_ones(docker, disk, ran):
     said, lab = [], "class-lesson-etcd-start"
     snapshot = await prepare_lesson("etcd-start", said.append)
-    assert (snapshot.name, snapshot.lab) == ("lesson-etcd-start", lab)
+    assert (snapshot.name[:-9], snapshot.lab) == ("lesson-etcd-start", lab)
     assert "Preparing lesson 8: 1 of 2, Start etcd\n" in said
     assert not nodes(docker, lab), "its nodes are removed"
     assert await prepare_lesson("etcd-start", said.append) == snapshot
     assert ran[1:] == ["etcd-start"]
     disk.password = load_settings(lab).password
     later = await prepare_lesson("failover", said.append)
-    assert (later.name, later.lab) == ("lesson-replication", "class-lesson-replication")
+    assert (later.name[:-9], later.lab) == ("lesson-replication", "class-lesson-replication")
     shared = await prepare_lesson("backup", said.append)
     assert (shared.name, shared.made) == (later.name, later.made), "it begins with the same cluster"
     assert [(one.before, one.place.last) for one in (later, shared)] == [
@@ -93,7 +96,23 @@ async def test_failed_preparation_names_the_step_and_continues(docker, ran):
         await prepare_lesson("etcd-start", lambda _: None)
     assert ran[1:] == ["etcd-start"] * 3
     ran[0].clear()
+    assert (await prepare_lesson("etcd-start", lambda _: None)).name.startswith("lesson-etcd-start-")
+
+
+async def test_changed_lesson_is_prepared_again(docker, ran, monkeypatch):
+    await prepare_lesson("etcd-start", lambda _: None)
+    monkeypatch.setattr(lesson_start, "find_building_steps", lambda course, lesson: [])
+    snapshot = await prepare_lesson("etcd-start", lambda _: None)
+    assert ran[1:] == ["etcd-start"] * 2
+    assert list(list_finished(await docker.engine().volumes(), snapshot.lab)) == [snapshot.name]
+
+
+async def test_lesson_that_an_earlier_release_prepared_is_used(docker, ran, monkeypatch):
+    with monkeypatch.context() as earlier:
+        earlier.setattr(LessonStart, "snapshot", "lesson-etcd-start")
+        await prepare_lesson("etcd-start", lambda _: None)
     assert (await prepare_lesson("etcd-start", lambda _: None)).name == "lesson-etcd-start"
+    assert ran[1:] == ["etcd-start"]
 
 
 def test_lessons_are_prepared_before_the_class(docker, disk, ran, capsys):
@@ -199,4 +218,3 @@ def test_labs_remain_if_a_handout_cannot_be_saved(docker, capsys, monkeypatch):
 @pytest.mark.parametrize("lesson", ["etcd-start", "acme/rules", "a-lesson-with-a-very-long-name"])
 def test_every_lesson_has_a_valid_lab(lesson):
     require_name(name_lab(lesson))
-    assert name_snapshot("etcd-start") == "lesson-etcd-start"

@@ -61,7 +61,7 @@ def test_unwritable_junit_report_is_refused_before_the_run(tmp_path, capsys):
 
 def test_junit_report_is_utf8_in_any_locale(tmp_path):
     file = tmp_path / "junit.xml"
-    code = "import sys; from pghalab.commands.run import write_report; write_report(sys.argv[1], '\\u2026')"
+    code = "import sys; from pghalab.course.running.junit import write_report; write_report(sys.argv[1], '\\u2026')"
     plain = {**os.environ, "LC_ALL": "C", "PYTHONUTF8": "0", "PYTHONCOERCECLOCALE": "0"}
     subprocess.run([sys.executable, "-c", code, str(file)], env=plain, check=True)
     assert file.read_text(encoding="utf-8") == "…"

@@ -6,9 +6,10 @@ from dataclasses import replace
 import pytest
 
 from pghalab import cli
-from pghalab.commands import night as night_command
+from pghalab.course.events import CheckResult
 from pghalab.course.nights import night as nights
-from pghalab.course.nights.night import NightResult, format_timeline, list_nights, play
+from pghalab.course.nights import proof
+from pghalab.course.nights.night import NightResult, draw_night, format_timeline, list_nights, play
 from pghalab.course.nights.results import save_results
 from pghalab.course.reading.lint import lint
 from pghalab.course.reading.loader import load_course
@@ -30,14 +31,6 @@ def test_shipped_nights_are_valid():
     assert all(step.notes for night in list_nights(COURSE) for step in night.lesson.steps[1:]), "what happens next"
 
 
-def test_changed_evening_has_another_snapshot():
-    evening = GITLAB.prepare.kind
-    changed = replace(evening, command="true")
-    other = replace(GITLAB, prepare=replace(GITLAB.prepare, kind=changed))
-    assert other.is_outdated(GITLAB.snapshot) and other.is_outdated("night-gitlab")
-    assert not any(map(other.is_outdated, (other.snapshot, "night-gitlab-first", GOCARDLESS.snapshot)))
-
-
 @pytest.fixture
 def outcomes(monkeypatch):
     """Let each step end as planned, by its id, and list the steps that ran."""
@@ -47,6 +40,8 @@ def outcomes(monkeypatch):
         ran.append(step.id.partition("-")[2])
         result = Run(step.id)
         result.outcome = "failed" if ran[-1] in failing else "done"
+        result.status = 127 if "command" in failing else 0
+        result.results = (CheckResult("no order is lost", result.outcome == "done", "", ""),)
         result.output = f"{len(failing)} orders lost\nmore\n"
         return StepReport(step, result)
 
@@ -72,6 +67,29 @@ async def test_night_that_cannot_begin_is_an_error(outcomes):
     outcomes[0].add("begin")
     with pytest.raises(LabError, match="The night cannot begin"):
         await play(None, GITLAB, act)
+
+
+@pytest.mark.parametrize(
+    ("failing", "faults"),
+    [
+        ({"debrief"}, [(), ("the solution wins, but the night was lost",)]),
+        (set(), [("doing nothing loses, but the night was won",), ()]),
+        ({"debrief", "command"}, 2 * [("the debrief did not run: it ended with status 127",)]),
+    ],
+)
+async def test_proof_needs_a_debrief_that_ran(outcomes, monkeypatch, failing, faults):
+    async def return_to_evening():
+        outcomes[1].append("evening")
+
+    monkeypatch.setattr(proof, "run_night_step", nights.run_night_step)
+    outcomes[0].update(failing)
+    assert [result.faults async for result in proof.prove_night(None, GITLAB, return_to_evening)] == faults
+    assert " ".join(outcomes[1]) == "evening begin proof debrief evening begin solution proof debrief"
+
+
+def test_random_night_is_short_or_one_of_the_shortest():
+    assert draw_night([GITLAB, *SHORT]) in SHORT
+    assert draw_night([replace(GITLAB, lesson=replace(GITLAB.lesson, minutes=60)), GITLAB]) is GITLAB
 
 
 def test_timeline_names_each_moment_once():
@@ -100,7 +118,7 @@ def test_nights_are_listed_with_the_best_result(capsys, monkeypatch, tmp_path):
     assert re.search(
         r"^gitlab +No replica has the latest orders +0 orders lost$", capsys.readouterr().out, re.MULTILINE
     )
-    assert len(SHORT) > 1 and all(night.lesson.minutes <= night_command.SHORT for night in SHORT)
+    assert len(SHORT) > 1 and all(night.lesson.minutes <= nights.SHORT for night in SHORT)
     assert cli.main(["night", "nothing"]) == 1
     assert "There is no night `nothing`" in capsys.readouterr().err
 

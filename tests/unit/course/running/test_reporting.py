@@ -7,7 +7,8 @@ from xml.etree import ElementTree
 import pytest
 
 from pghalab.course.reading.loader import load_course
-from pghalab.course.running.reporting import JsonReporter, TextReporter, run_steps, select_steps, to_junit
+from pghalab.course.running.junit import to_junit
+from pghalab.course.running.reporting import JsonReporter, TextReporter, run_steps, select_steps
 from pghalab.lab.types import CommandResult, Output
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.course import write_course

@@ -1,0 +1,159 @@
+"""Put a lab at the start of a lesson: restore the snapshot of that start, or prepare the lab and save one."""
+
+from __future__ import annotations
+
+import json
+import re
+from contextlib import aclosing
+from dataclasses import dataclass
+from functools import cached_property
+from hashlib import sha256
+from pathlib import Path
+
+from pghalab.course.definition import to_local_id
+from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.node_files import list_node_files
+from pghalab.course.running.preparation import find_building_steps, find_condition
+from pghalab.course.running.reporting import SilentReporter, run_step
+from pghalab.course.running.runner import Runner
+from pghalab.lab.deploy import lifecycle
+from pghalab.lab.host.files import UnusableFile, read_json, write_atomic
+from pghalab.lab.host.paths import lab_folder
+from pghalab.lab.local_lab import LocalLab
+from pghalab.lab.snapshots import scripts
+from pghalab.lab.snapshots.restore import wait_on_nodes
+from pghalab.lab.snapshots.store import SnapshotInfo
+from pghalab.lab.types import CommandStream, LabError, Output, Report
+from pghalab.session.lab_tasks import run_prerequisites
+from pghalab.session.snapshots import read_position, restore_without_console
+
+REPLICA_SECONDS = 60.0
+"""Longest wait for the replicas of a restored lab."""
+_LONGEST_STEM = 32
+"""With the hash, this is the longest name of a snapshot."""
+
+
+@dataclass(frozen=True)
+class LessonStart:
+    """The state of a lab at the start of a lesson."""
+
+    purpose: str
+    """The first word in the name of its snapshot."""
+    course: Course
+    lesson: Lesson
+    then: Step | None = None
+    """A step that runs after the preparation, so that the snapshot has its result."""
+
+    @property
+    def stem(self) -> str:
+        """The name of its snapshot without the hash, as earlier releases saved it."""
+        return f"{self.purpose}-{to_local_id(self.lesson.id)}"
+
+    @cached_property
+    def snapshot(self) -> str:
+        """The name of its snapshot, which changes with the steps and files that build it, but not with their texts."""
+        course, lesson = self.course, self.lesson
+        steps = [*find_building_steps(course, lesson), *filter(None, [self.then])]
+        files = list_node_files(course.definition.path.parent) if course.own_lessons else {}
+        content = (
+            lesson.id,
+            find_condition(course, lesson),
+            [(step.id, step.kind.target.who, step.kind.target.command) for step in steps],
+            [(name, sha256(path.read_bytes()).hexdigest()) for name, path in files.items()],
+        )
+        return f"{self.stem[:_LONGEST_STEM]}-{sha256(repr(content).encode()).hexdigest()[:8]}"
+
+    def is_outdated(self, snapshot: str) -> bool:
+        """Return whether a snapshot of this start was built from other content, or from unknown content."""
+        has_hash = re.fullmatch(rf"{re.escape(self.stem[:_LONGEST_STEM])}-[0-9a-f]{{8}}", snapshot) is not None
+        return snapshot == self.stem or (has_hash and snapshot != self.snapshot)
+
+
+async def return_to_start(
+    lab: LocalLab, runner: Runner, start: LessonStart, report: Report = lambda _: None, *, wipe: bool = False
+) -> None:
+    """Restore the snapshot of a start, or prepare the lab and save one; raises LabError.
+
+    The preparation begins with new nodes if `wipe` is set, or if this function created the lab's data. Other data
+    stays, and the preparation continues on it.
+    """
+    snapshots = {snapshot.name: snapshot for snapshot in await lab.snapshots()}
+    if start.snapshot in snapshots:
+        await _restore(lab, runner, snapshots[start.snapshot], report)
+        # The step of `then` may have broken the cluster on purpose.
+        if start.then is None:
+            await finish(run_prerequisites(runner, start.lesson.id), report)
+        return
+    created = await lab.data_created()
+    is_disposable = wipe or not created or created == _read_creation(lab)
+    for name in filter(start.is_outdated, snapshots):
+        if not is_disposable:
+            raise LabError(
+                f"The steps or files before this lesson have changed since snapshot {name}. To run them again, the "
+                f"lab {lab.name} needs new nodes, but it has your data.",
+                todo="Use another lab, or delete this one: pghalab down -f",
+                kind="differs",
+            )
+        report(f"The steps or files before this lesson have changed since snapshot {name}.\n")
+        await finish(lab.snapshot(name, remove=True), report)
+    if is_disposable:
+        await _create_nodes(lab, runner, report, has_data=bool(created))
+    await finish(run_prerequisites(runner, start.lesson.id), report)
+    if start.then is not None:
+        result = await run_step(runner, start.then, SilentReporter(), again=True)
+        if not result.ok:
+            raise LabError(f"The step {start.then.id} failed: {result.run.reason}\n{result.run.output}".strip())
+    await finish(lab.snapshot(start.snapshot, place=read_position(lab, "" if start.then else start.lesson.id)), report)
+
+
+async def _restore(lab: LocalLab, runner: Runner, snapshot: SnapshotInfo, report: Report) -> None:
+    await finish(restore_without_console(lab, name=snapshot.name), report)
+    # The runner would write its old progress over the restored one.
+    if snapshot.place.done is not None:
+        runner.reset_to(snapshot.place.done, snapshot.place.last)
+    await wait_for_replicas(lab, snapshot, report)
+
+
+async def wait_for_replicas(lab: LocalLab, snapshot: SnapshotInfo, report: Report) -> None:
+    """Wait until PostgreSQL runs on the nodes of a restored snapshot. A restore only waits for the leader."""
+    engine = await lab.engine()
+    nodes = await lifecycle.fetch_nodes(engine, lab.settings)
+    members = {name: nodes[name] for name in snapshot.patroni if name in nodes}
+    if late := await wait_on_nodes(engine, members, scripts.HEALTHY, REPLICA_SECONDS):
+        report(f"PostgreSQL does not run yet on {lifecycle.join_names(late)}\n")
+
+
+async def _create_nodes(lab: LocalLab, runner: Runner, report: Report, *, has_data: bool) -> None:
+    """Give the lab new nodes without data. Its snapshots stay."""
+    if await lab.image_versions() is None or await lab.should_build():
+        await finish(lab.build(), report)
+    if has_data:
+        await finish(lab.down(), report)
+        await finish(lab.rmvolumes(), report)
+    runner.reset_to((), "")
+    await finish(lab.up(auto=True), report)
+    write_atomic(_creation_file(lab), json.dumps(await lab.data_created()))
+
+
+def _creation_file(lab: LocalLab) -> Path:
+    """Return the file with the time at which this module created the lab's data. The user's data has another time."""
+    return lab_folder(lab.name) / "prepared.json"
+
+
+def _read_creation(lab: LocalLab) -> object:
+    try:
+        return read_json(_creation_file(lab))
+    except (OSError, UnusableFile):
+        return None
+
+
+async def finish(output: CommandStream, report: Report = lambda _: None) -> None:
+    """Run a command to its end, and report its output; raises LabError with the last line if it fails."""
+    last = ""
+    async with aclosing(output) as pieces:
+        async for piece in pieces:
+            if isinstance(piece, Output):
+                last = piece.text.strip() or last
+                report(piece.text)
+            elif piece.exit_status != 0:
+                raise LabError(last)

@@ -1,0 +1,43 @@
+"""The lab in which nights are played."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from pghalab.course.nights.night import Night, list_nights
+from pghalab.course.nights.results import has_results_file, read_results, save_results
+from pghalab.course.progress.lesson_progress import has_begun
+from pghalab.course.running.runner import Runner
+from pghalab.lab.local_lab import LocalLab
+from pghalab.lab.types import LabError, Report
+from pghalab.session.lesson_start import LessonStart, return_to_start
+
+SUBNET = "192.168.90"
+"""The first subnets are for the user's own labs."""
+
+
+async def claim_lab(lab: LocalLab) -> None:
+    """Mark the lab that all nights share as theirs; raises LabError if it has other data."""
+    if not has_results_file():
+        if await lab.data_created():
+            raise LabError(
+                f"The lab {lab.name} has data that is not from a night.", todo="Remove it: `pghalab down -f`"
+            )
+        await lab.configure(replace(lab.settings, subnet=SUBNET))
+    save_results(read_results())
+
+
+def find_evening(runner: Runner, night: Night) -> LessonStart:
+    """Return the state of the lab before the alert."""
+    return LessonStart("night", runner.course, night.lesson, then=night.prepare)
+
+
+async def return_to_evening(
+    lab: LocalLab, runner: Runner, night: Night, report: Report = lambda _: None, *, wipe: bool = False
+) -> None:
+    """Restore the snapshot of a night's evening, or prepare the lab and save one; raises LabError.
+
+    The preparation uses the lab's cluster, unless `wipe` is set or a night has changed it. Then its data is deleted.
+    """
+    played = any(has_begun(runner.progress, other.lesson) for other in list_nights(runner.course))
+    await return_to_start(lab, runner, find_evening(runner, night), report, wipe=wipe or played)

@@ -1,0 +1,118 @@
+"""`pghalab night` on a lab in memory, and nights in the reports of `pghalab course test`."""
+
+import io
+import shutil
+from contextlib import asynccontextmanager
+from xml.etree import ElementTree
+
+import pytest
+
+from pghalab import cli
+from pghalab.commands import courses
+from pghalab.commands import night as night_command
+from pghalab.course.nights import proof
+from pghalab.course.nights.night import NightResult
+from pghalab.course.reading.selection import NIGHTS_FOLDER
+from pghalab.lab.types import LabError
+from tests.fake_lab.lab import FakeLab
+
+
+@pytest.fixture
+def folder(tmp_path, own_state):
+    """A course with one long night."""
+    folder = tmp_path / "course"
+    folder.mkdir()
+    for name in ("course.yaml", "01-gitlab.md"):
+        shutil.copy(NIGHTS_FOLDER / name, folder)
+    return folder
+
+
+@pytest.fixture
+def lab(monkeypatch):
+    """A new lab, on which every night is lost."""
+    lab = FakeLab()
+    lab.created = ""
+
+    @asynccontextmanager
+    async def opened(*arguments):
+        yield lab
+
+    async def return_to_evening(*arguments, wipe):
+        pass
+
+    async def play(runner, night, act):
+        return NightResult(0.0, report="5 orders lost")
+
+    for module in (night_command, courses):
+        monkeypatch.setattr(module, "open_lab_for_course", opened)
+        monkeypatch.setattr(module, "return_to_evening", return_to_evening)
+    for module in (night_command, proof):
+        monkeypatch.setattr(module, "play", play)
+    monkeypatch.setattr("sys.stdin", io.StringIO())
+    return lab
+
+
+def test_random_draws_from_a_course_without_a_short_night(folder, lab, capsys):
+    assert cli.main(["--course", str(folder), "night", "random", "--json"]) == 1
+    assert '"night": "gitlab"' in capsys.readouterr().out and lab.acted == ["stop"]
+
+
+def test_problem_of_a_night_is_printed(folder, capsys):
+    path = folder / "01-gitlab.md"
+    path.write_text(path.read_text(encoding="utf-8").replace("minutes: 15", "minutes: many"), encoding="utf-8")
+    assert cli.main(["--course", str(folder), "night", "random"]) == 1
+    printed = capsys.readouterr().err
+    assert "01-gitlab.md:4: " in printed and "This course has no nights." in printed
+
+
+@pytest.mark.parametrize("failing", ["return_to_evening", "play"])
+def test_lab_is_stopped_after_an_error(own_state, lab, monkeypatch, capsys, failing):
+    async def fail(*arguments, **options):
+        raise LabError("The shell was lost.")
+
+    monkeypatch.setattr(night_command, failing, fail)
+    assert cli.main(["night", "gitlab"]) == 1
+    assert "The shell was lost." in capsys.readouterr().err and lab.acted == ["stop"]
+
+
+@pytest.mark.parametrize("fails", ["return_to_evening", "console"])
+def test_lab_is_stopped_after_an_error_in_a_presentation(own_state, lab, monkeypatch, fails):
+    def fail(*arguments, **options):
+        assert lab.acted == []
+        raise LabError("It failed.")
+
+    monkeypatch.setattr(night_command, "require_terminal", lambda: None)
+    monkeypatch.setattr(night_command, fails, fail)
+    assert cli.main(["night", "gitlab", "--present"]) == 1 and lab.acted == ["stop"]
+
+
+def test_proof_is_printed_as_tap(own_state, lab, capsys):
+    assert cli.main(["night", "gitlab", "--prove"]) == 1
+    *lines, summary = capsys.readouterr().out.splitlines()
+    assert lines == [
+        "TAP version 14",
+        "1..2",
+        "ok 1 - gitlab: doing nothing loses: 5 orders lost",
+        "not ok 2 - gitlab: the solution wins: 5 orders lost",
+        "# the solution wins, but the night was lost",
+    ]
+    assert summary.startswith("# 1 of 2 proven in ") and lab.acted == ["stop"]
+
+
+def test_failed_night_is_a_failure_in_the_junit_report(folder, lab, tmp_path):
+    report = tmp_path / "report.xml"
+    assert cli.main(["course", "test", str(folder), "--junit", str(report)]) == 1
+    (suite,) = ElementTree.parse(report).iter("testsuite")
+    assert [suite.get(key) for key in ("name", "tests", "failures")] == ["night/gitlab", "2", "1"]
+
+
+def test_evening_that_cannot_be_prepared_is_a_failure(folder, lab, tmp_path, monkeypatch, capsys):
+    async def fail(*arguments, wipe):
+        raise LabError("etcd does not start.")
+
+    monkeypatch.setattr(courses, "return_to_evening", fail)
+    report = tmp_path / "report.xml"
+    assert cli.main(["course", "test", str(folder), "--junit", str(report)]) == 1
+    assert "Bail out!" in capsys.readouterr().out
+    (failure,) = ElementTree.parse(report).iter("failure")
+    assert "etcd does not start." in failure.get("message")

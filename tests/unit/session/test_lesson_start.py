@@ -1,0 +1,160 @@
+"""A lab is put at the start of a lesson, and changed content is built again."""
+
+from dataclasses import replace
+
+import pytest
+
+from pghalab.course.nights.night import list_nights
+from pghalab.course.reading.loader import load_course
+from pghalab.course.reading.selection import NIGHTS_FOLDER
+from pghalab.course.running.runner import Runner
+from pghalab.lab.host.paths import state_dir
+from pghalab.lab.snapshots.store import require_name
+from pghalab.lab.types import CommandResult, LabError
+from pghalab.session import lesson_start, night_lab
+from pghalab.session.lesson_start import LessonStart, return_to_start
+from tests.fake_lab.lab import FakeLab
+
+LESSON = """---
+id: {0}
+title: A lesson
+needs: [{1}]
+---
+## Step
+
+Prose.
+
+```yaml step
+id: {0}-step
+kind: command
+node: pgha1
+command: make {0}
+silent: true
+no_check: It only prints.
+```
+"""
+
+
+@pytest.fixture
+def folder(tmp_path):
+    folder = tmp_path / "course"
+    (folder / "files").mkdir(parents=True)
+    (folder / "course.yaml").write_text("id: acme\ntitle: Ours\ncredit: Acme\n")
+    (folder / "01-one.md").write_text(LESSON.format("one", ""))
+    (folder / "02-two.md").write_text(LESSON.format("two", "one"))
+    (folder / "files/tool").write_text("first")
+    return folder
+
+
+def load_start(folder):
+    course = load_course(folder)
+    return LessonStart("try", course, course.lessons[1])
+
+
+def edit(path, old, new):
+    path.write_text(path.read_text().replace(old, new))
+
+
+class Lab(FakeLab):
+    """A lab whose data gets a new date whenever it is created."""
+
+    async def should_build(self):
+        return False
+
+    def rmvolumes(self):
+        self.created = ""
+        return self._told("rmvolumes")
+
+    def up(self, *, auto=False):
+        self.created = self.created or f"after {len(self.acted)} commands"
+        return super().up(auto=auto)
+
+
+@pytest.fixture
+def lab(own_state, monkeypatch):
+    async def wait(lab, snapshot, report):
+        lab.acted.append("wait")
+
+    monkeypatch.setattr(lesson_start, "wait_for_replicas", wait)
+    lab = Lab()
+    lab.versions = {"postgresql": "17.11"}
+    lab.nodes["pgha1"].script = lambda node, command: [CommandResult("exited", int("fail" in command), 0.1)]
+    return lab
+
+
+async def go(lab, start, **options):
+    """Return to a start, and return the commands of the lab and those of the course."""
+    lab.acted.clear()
+    lab.nodes["pgha1"].ran.clear()
+    await return_to_start(lab, Runner.open(lab, state_dir(lab.name), course=start.course), start, **options)
+    ran = [command for command in lab.nodes["pgha1"].ran if command.startswith("make")]
+    return [command.split()[0] for command in lab.acted], ran
+
+
+@pytest.mark.parametrize(
+    ("name", "old", "new", "changes"),
+    [
+        ("01-one.md", "make one", "make more", True),
+        ("01-one.md", "pgha1", "pgha2", True),
+        ("files/tool", "first", "second", True),
+        ("01-one.md", "Prose", "Text", False),
+        ("02-two.md", "make two", "make more", False),
+    ],
+)
+def test_snapshot_is_named_after_the_content_that_builds_it(folder, name, old, new, changes):
+    before = load_start(folder).snapshot
+    edit(folder / name, old, new)
+    assert load_start(folder).is_outdated(before) is changes
+
+
+def test_only_snapshots_of_the_same_start_are_outdated(folder):
+    start = load_start(folder)
+    assert start.is_outdated("try-two") and start.is_outdated(replace(start, then=start.lesson.steps[0]).snapshot)
+    assert not any(map(start.is_outdated, (start.snapshot, "try-two-first", "try-one-0123abcd")))
+    require_name(replace(start, lesson=replace(start.lesson, id="acme/" + "long" * 20)).snapshot)
+
+
+async def test_changed_content_is_built_on_new_nodes(folder, lab):
+    lab.created = ""
+    assert await go(lab, load_start(folder)) == (["up", "snapshot"], ["make one"])
+    assert await go(lab, load_start(folder)) == (["restore", "wait"], [])
+    edit(folder / "01-one.md", "make one", "make more")
+    acted, ran = await go(lab, load_start(folder))
+    assert (acted[1:], ran) == (["down", "rmvolumes", "up", "snapshot"], ["make more"])
+    assert [snapshot.name for snapshot in lab.kept] == [load_start(folder).snapshot]
+
+
+async def test_data_of_the_user_is_not_deleted(folder, lab):
+    assert await go(lab, load_start(folder)) == (["snapshot"], ["make one"])
+    edit(folder / "01-one.md", "make one", "make more")
+    with pytest.raises(LabError, match="it has your data"):
+        await go(lab, load_start(folder))
+    assert lab.acted == []
+    assert (await go(lab, load_start(folder), wipe=True))[1] == ["make more"]
+    lab.created = "by the user, after down -f"
+    edit(folder / "01-one.md", "make more", "make less")
+    with pytest.raises(LabError, match="it has your data"):
+        await go(lab, load_start(folder))
+
+
+@pytest.mark.parametrize("name", ["01-one.md", "02-two.md"])
+async def test_failed_step_saves_no_snapshot(folder, lab, name):
+    edit(folder / name, "command: make", "command: fail")
+    start = load_start(folder)
+    with pytest.raises(LabError, match="failed"):
+        await go(lab, replace(start, then=start.lesson.steps[0]))
+    assert lab.kept == []
+
+
+async def test_night_wipes_only_a_lab_that_a_night_has_changed(lab, monkeypatch):
+    wiped = []
+
+    async def record(lab, runner, start, report, *, wipe):
+        wiped.append(wipe)
+        runner.mark_done(start.then.id)
+
+    monkeypatch.setattr(night_lab, "return_to_start", record)
+    runner = Runner.open(lab, state_dir(lab.name), course=load_course(NIGHTS_FOLDER))
+    for night in list_nights(runner.course)[:2]:
+        await night_lab.return_to_evening(lab, runner, night)
+    assert wiped == [False, True]
