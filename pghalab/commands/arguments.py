@@ -223,10 +223,10 @@ def define_course(parser: CommandParser) -> None:
 def define_night(parser: CommandParser) -> None:
     """Define the arguments of `pghalab night`."""
     parser.describe(
-        "Without a name, it lists the nights and your best results. A night begins with an alert and a shell. When all "
-        "is safe, leave the shell to go back to bed: then the leader's machine dies, and shows whether it was. The "
-        f"nights have a lab of their own, `{NIGHT_LAB}`. The first start takes about two minutes. Commands can come "
-        "from standard input, so that a program can play.",
+        "Without a name, it lists the nights and your best results. A night begins with an alert and a shell. Type "
+        "`exit` when you think the cluster is safe. A second failure then tests it. The nights have a lab of their "
+        f"own, `{NIGHT_LAB}`. The first start takes about two minutes. Commands can come from standard input, so that "
+        "a program can play.",
         example="pghalab night gitlab",
         exit_statuses={0: "nothing was lost", 1: "something was lost, or the night could not begin"},
     )
