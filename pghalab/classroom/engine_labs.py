@@ -10,7 +10,7 @@ from contextlib import closing
 from string import ascii_lowercase
 
 from pghalab.classroom.disk_guard import pause_large_labs
-from pghalab.classroom.labs import ATTEMPTS, create_labs, finish_command, open_lab, restore_lab
+from pghalab.classroom.labs import ATTEMPTS, create_labs, open_lab, restore_lab
 from pghalab.classroom.lesson_snapshots import prepare_lesson
 from pghalab.classroom.models import FIRST_GROUP, Classroom, find_group
 from pghalab.course.reading.loader import load_course
@@ -58,13 +58,13 @@ class EngineLabs:
             # An interrupted restore left nothing to save: its lab was saved before.
             if not restoring(volumes, lab) and states != {"absent"}:
                 if "paused" in states:
-                    await finish_command(opened.start(), report)
+                    await opened.start(report)
                 name = unused_name(save_as, list_finished(volumes, lab))
-                await finish_command(opened.snapshot(name, place=read_position(opened), automatic=True), report)
+                await opened.snapshot(name, report, place=read_position(opened), automatic=True)
             restored = await restore_lab(opened, to, report)
             for snapshot in await opened.snapshots():
                 if snapshot.origin and snapshot.name != restored:
-                    await finish_command(opened.snapshot(snapshot.name, remove=True), report)
+                    await opened.snapshot(snapshot.name, report, remove=True)
 
     async def move_back(self, lab: str, moved: float, report: Report) -> None:
         """Restore the state from before the last move; the present state is saved first.
@@ -94,7 +94,7 @@ class EngineLabs:
         async with open_lab(lab) as opened:
             # What a lesson has stopped on purpose must not start after a mere pause.
             had_stopped = any(container.state not in ("running", "paused") for container in await opened.containers())
-            await finish_command(opened.start(), report)
+            await opened.start(report)
         if had_stopped:
             await _start_services(lab, report)
 
@@ -113,7 +113,7 @@ class EngineLabs:
     async def remove(self, lab: str, report: Report) -> None:
         """Remove the lab with its snapshots, progress and journal."""
         async with open_lab(lab) as opened:
-            await finish_command(opened.down(volumes=True), report)
+            await opened.down(report, volumes=True)
         await asyncio.to_thread(shutil.rmtree, lab_folder(lab), ignore_errors=True)
 
 

@@ -27,7 +27,7 @@ from pghalab.lab.snapshots import scripts
 from pghalab.lab.snapshots.clone import fits
 from pghalab.lab.snapshots.restore import wait_on_nodes
 from pghalab.lab.snapshots.store import SnapshotInfo, find, restoring
-from pghalab.lab.types import CommandStream, LabError, Output, Report
+from pghalab.lab.types import LabError, Report
 from pghalab.session.snapshots import adopt_progress, restore_without_console
 
 log = logging.getLogger(__name__)
@@ -122,7 +122,7 @@ async def _create(lab: LocalLab, snapshot: SnapshotInfo | None) -> None:
         # It may be the participant's own snapshot.
         await restore_lab(lab, find(volumes, lab.name, interrupted), report)
     elif snapshot is None or all(container.state != "absent" for container in await lab.containers()):
-        await finish_command(lab.up(), report)
+        await lab.up(report)
     else:
         await restore_lab(lab, snapshot, report)
 
@@ -136,7 +136,7 @@ async def restore_lab(lab: LocalLab, snapshot: SnapshotInfo, report: Report) -> 
             # First, so that an interrupted restore needs no more than to be finished.
             # Loading the course would interrupt the terminals that the server of a class serves.
             position = await asyncio.to_thread(adopt_progress, lab, source)
-    await finish_command(restore_without_console(lab, name=snapshot.name, position=position), report)
+    await restore_without_console(lab, report, name=snapshot.name, position=position)
     # A restore ends when the leader accepts writes. Steps of the course need the replicas, too.
     engine = await lab.engine()
     nodes = await lifecycle.fetch_nodes(engine, lab.settings)
@@ -173,11 +173,3 @@ async def open_lab(
             await lab.close()
     finally:
         await asyncio.to_thread(lock.release)
-
-
-async def finish_command(output: CommandStream, report: Report) -> None:
-    """Run a command of a lab to its end, and report its output; raises LabError."""
-    async with contextlib.aclosing(output) as pieces:
-        async for piece in pieces:
-            if isinstance(piece, Output):
-                report(piece.text)

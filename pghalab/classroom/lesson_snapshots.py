@@ -28,7 +28,7 @@ from pghalab.lab.host.paths import create_folder, state_dir
 from pghalab.lab.lab_lock import COURSE
 from pghalab.lab.snapshots.store import SnapshotInfo, list_finished
 from pghalab.lab.types import LabError, ProgressText, Report
-from pghalab.session.lesson_start import LessonStart, finish, return_to_start
+from pghalab.session.lesson_start import LessonStart, return_to_start
 
 log = logging.getLogger(__name__)
 
@@ -69,7 +69,7 @@ async def _prepare(
         if any(start.is_outdated(snapshot.name) for snapshot in await lab.snapshots()):
             # The changed steps must run again, but a clone keeps what was done in this lab.
             (state_dir(name) / "progress.json").unlink(missing_ok=True)
-            await finish(lab.down(volumes=True))
+            await lab.down(volumes=True)
     await create_labs([name], find_start(course, lesson.id, prepared), report)
     async with open_lab(name, course.definition, doing=COURSE, link=True) as lab:
         runner = Runner.open(lab, state_dir(name), course=course)
@@ -81,8 +81,8 @@ async def _prepare(
                 log.warning("attempt %d of %d: %s", attempt, ATTEMPTS, error)
                 if attempt == ATTEMPTS:
                     raise LabError(f"{activity} failed: {error}", kind=error.kind) from error
-        await finish(lab.down())
-        await finish(lab.rmvolumes())
+        await lab.down()
+        await lab.rmvolumes()
 
 
 @asynccontextmanager
@@ -144,7 +144,7 @@ async def build_nodes_image(name: str, course: Course, report: Report) -> str:
     """Build the image of a lab if it is missing or belongs to another release, and return its name; raises LabError."""
     async with open_lab(name, course.definition, doing=COURSE) as lab:
         if await lab.image_versions() is None or await lab.should_build():
-            await finish(lab.build(), _report_progress("Building the image", report))
+            await lab.build(_report_progress("Building the image", report))
         return lab.settings.image
 
 

@@ -6,13 +6,12 @@ It is a layer over the nodes' image, so that one copy brings both, and it contai
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Callable
 from importlib import metadata
 from pathlib import Path
 from typing import Any
 
 from pghalab.lab.docker.client import Engine
-from pghalab.lab.docker.tasks import Cancellation, open_client, stream_task
+from pghalab.lab.docker.tasks import Cancellation, open_client, run_in_thread
 from pghalab.lab.host.environment import proxies
 from pghalab.lab.image.base_image import find_image, labels_of, require_own
 from pghalab.lab.image.build import BuildLog, build, pack, remove_replaced_image
@@ -50,16 +49,15 @@ async def build_class_image(engine: Engine, nodes: str, course: Path | None, rep
     """
     image = ""
 
-    def work(send: Callable[[str], None], cancel: Cancellation) -> None:
+    def work(send: Report, cancel: Cancellation) -> None:
         nonlocal image
         image = _build(open_client(cancel), nodes, course, send)
 
-    async for line in stream_task(work):
-        report(line)
+    await run_in_thread(work, report)
     return image
 
 
-def _build(api: Any, nodes: str, course: Path | None, report: Callable[[str], None]) -> str:
+def _build(api: Any, nodes: str, course: Path | None, report: Report) -> str:
     files = _list_files(course)
     files["Dockerfile"] = _DOCKERFILE.encode()
     base = find_image(api, nodes)

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from pghalab import __version__
 from pghalab.advice import DEFAULT_LAB, use_lab
-from pghalab.commands.lab_access import open_lab, open_lab_for_course, run_quietly, run_until_signal
+from pghalab.commands.lab_access import open_lab, open_lab_for_course, run_until_signal
 from pghalab.commands.try_lesson import TRY_LAB, try_lesson
 from pghalab.course.authoring.new_course import write_course
 from pghalab.course.authoring.proof_printer import ProofPrinter
@@ -136,8 +136,8 @@ async def _test_on_lab(arguments: argparse.Namespace, tested: Course, name: str)
                     kind="bad-value",
                 )
             try:
-                await run_quietly(lab.build())
-                await run_quietly(lab.up(auto=True))
+                await lab.build()
+                await lab.up(auto=True)
                 say(f"# created the lab {name} in {time.monotonic() - started:.0f} s")
                 runner = Runner.open(lab, state_dir(name), course=tested)
                 await printer.print_proofs(prove_course(runner, lessons))
@@ -147,7 +147,7 @@ async def _test_on_lab(arguments: argparse.Namespace, tested: Course, name: str)
                     await printer.print_proofs(prove_night(runner, night, evening))
             finally:
                 if not arguments.keep:
-                    await run_quietly(lab.down(volumes=True))
+                    await lab.down(volumes=True)
     # The steps that create the lab are always skipped here.
     return printer.finish(skipped_are_proven=True)
 
@@ -158,7 +158,7 @@ async def _remove_last_lab() -> None:
     if folder.exists():
         with LabLock(TEST_LAB, doing="is being tested"):
             async with open_lab(TEST_LAB, notify=lambda _: None) as lab:
-                await run_quietly(lab.down(volumes=True))
+                await lab.down(volumes=True)
             shutil.rmtree(folder, ignore_errors=True)
 
 

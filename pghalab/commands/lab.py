@@ -16,7 +16,9 @@ from pghalab.out import confirm, is_terminal, say, say_table
 
 def build(arguments: argparse.Namespace) -> int:
     """Build the image."""
-    return run_on_lab(arguments, lambda lab: lab.build(), title="Build image", changes=False, creates=True)
+    return run_on_lab(
+        arguments, lambda lab, report: lab.build(report), title="Build image", changes=False, creates=True
+    )
 
 
 def up(arguments: argparse.Namespace) -> int:
@@ -25,7 +27,7 @@ def up(arguments: argparse.Namespace) -> int:
         arguments.password = _read_password(arguments.password)
     return run_on_lab(
         arguments,
-        lambda lab: lab.up(auto=arguments.auto),
+        lambda lab, report: lab.up(report, auto=arguments.auto),
         title="Create nodes",
         creates=True,
         build_first=wants_build(arguments),
@@ -34,29 +36,29 @@ def up(arguments: argparse.Namespace) -> int:
 
 def start(arguments: argparse.Namespace) -> int:
     """Start the nodes."""
-    return run_on_lab(arguments, lambda lab: lab.start(), title="Start nodes")
+    return run_on_lab(arguments, lambda lab, report: lab.start(report), title="Start nodes")
 
 
 def stop(arguments: argparse.Namespace) -> int:
     """Stop the nodes."""
-    return run_on_lab(arguments, lambda lab: lab.stop(), title="Stop nodes")
+    return run_on_lab(arguments, lambda lab, report: lab.stop(report), title="Stop nodes")
 
 
 def restart(arguments: argparse.Namespace) -> int:
     """Restart the nodes."""
-    return run_on_lab(arguments, lambda lab: lab.restart(), title="Restart nodes")
+    return run_on_lab(arguments, lambda lab, report: lab.restart(report), title="Restart nodes")
 
 
 def rm(arguments: argparse.Namespace) -> int:
     """Remove the containers."""
-    return run_on_lab(arguments, lambda lab: lab.rm(), title="Remove nodes")
+    return run_on_lab(arguments, lambda lab, report: lab.rm(report), title="Remove nodes")
 
 
 def rmvolumes(arguments: argparse.Namespace) -> int:
     """Remove the volumes, after a question."""
     if not _may_delete(arguments, f"Delete all data of the lab {arguments.lab}?"):
         return 1
-    return run_on_lab(arguments, lambda lab: lab.rmvolumes(), title="Remove data")
+    return run_on_lab(arguments, lambda lab, report: lab.rmvolumes(report), title="Remove data")
 
 
 def down(arguments: argparse.Namespace) -> int:
@@ -65,7 +67,7 @@ def down(arguments: argparse.Namespace) -> int:
     if arguments.volumes and not _may_delete(arguments, question):
         return 1
     title = "Remove all" if arguments.volumes else "Remove lab"
-    return run_on_lab(arguments, lambda lab: lab.down(volumes=arguments.volumes), title=title)
+    return run_on_lab(arguments, lambda lab, report: lab.down(report, volumes=arguments.volumes), title=title)
 
 
 def _may_delete(arguments: argparse.Namespace, question: str) -> bool:

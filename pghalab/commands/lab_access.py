@@ -5,10 +5,10 @@ from __future__ import annotations
 import argparse
 import asyncio
 import signal
-from collections.abc import AsyncGenerator, Callable, Coroutine, Iterator
-from contextlib import aclosing, asynccontextmanager, closing, contextmanager, nullcontext
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Iterator
+from contextlib import asynccontextmanager, closing, contextmanager, nullcontext
 from dataclasses import replace
-from typing import Any, Literal
+from typing import Any
 
 from pghalab.course.journal import Journal
 from pghalab.course.journal.journal import record_lab_command
@@ -18,7 +18,7 @@ from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.lab_lock import COURSE, LabLock
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings, checked, load_settings
-from pghalab.lab.types import CommandStream, LabError, Output, ProgressText
+from pghalab.lab.types import LabError, ProgressText, Report
 from pghalab.out import OutputPrinter, ProgressBar, say_error
 
 _SETTINGS = ("nodes", "prefix", "network", "subnet", "image", "password", "auth_method", "open_network")
@@ -104,7 +104,7 @@ async def open_lab_for_course(name: str, doing: str = "") -> AsyncGenerator[Loca
 
 def run_on_lab(
     arguments: argparse.Namespace,
-    action: Callable[[LocalLab], CommandStream],
+    action: Callable[[LocalLab, Report], Awaitable[None]],
     *,
     title: str = "",
     changes: bool = True,
@@ -122,47 +122,29 @@ def run_on_lab(
     async def run() -> int:
         async with open_lab(arguments.lab, force=force, creates=creates) as lab:
             await lab.configure(with_options(lab.settings, arguments))
-            output = action(lab)
-            if title:
-                output = record_lab_command(Journal(lab_folder(arguments.lab) / "journal"), title, output)
-            return await print_streams([lab.build(), output] if build_first else [output])
+            if build_first:
+                with print_output() as report:
+                    await lab.build(report)
+            with print_output() as report:
+                command, folder = action(lab, report), lab_folder(arguments.lab) / "journal"
+                await (record_lab_command(Journal(folder), title, command) if title else command)
+        return 0
 
     todo = "Close that console, wait until it is done, or add `--force`."
     with nullcontext() if force or not changes else LabLock(arguments.lab, doing="changes it", todo=todo):
         return run_until_signal(run())
 
 
-async def run_quietly(output: CommandStream) -> None:
-    """Run an action on the lab, and print nothing unless it fails; raises LabError."""
-    async with aclosing(output) as pieces:
-        async for _ in pieces:
-            pass
-
-
-async def print_streams(streams: list[CommandStream]) -> int:
-    """Print the output of lab commands, one after the other, and return the exit status."""
-    status = 0
-    for stream in streams:
-        async with aclosing(stream) as events:
-            with print_output() as report:
-                async for event in events:
-                    if isinstance(event, Output):
-                        report(event.text, event.stream)
-                    elif event.exit_status != 0:
-                        status = 1
-    return status
-
-
 @contextmanager
-def print_output(*, bar_only: bool = False) -> Iterator[Callable[..., None]]:
+def print_output(*, bar_only: bool = False) -> Iterator[Report]:
     """Yield a function that prints the output of lab commands, on a terminal above a progress bar."""
     with ProgressBar() as bar, closing(OutputPrinter()) as printer:
 
-        def report(text: str, stream: Literal["stdout", "stderr"] = "stdout") -> None:
+        def report(text: str) -> None:
             if isinstance(text, ProgressText):
                 bar.set_progress(text.number, text.of, text.words)
             if not bar_only:
-                printer.add(text, stream)
+                printer.add(text)
 
         yield report
 

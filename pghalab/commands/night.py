@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from pghalab.advice import NIGHT_LAB, use_lab
 from pghalab.commands.console import console, require_terminal
 from pghalab.commands.course_access import open_course
-from pghalab.commands.lab_access import open_lab_for_course, print_output, run_quietly, run_until_signal
+from pghalab.commands.lab_access import open_lab_for_course, print_output, run_until_signal
 from pghalab.course.authoring.proof_printer import ProofPrinter
 from pghalab.course.nights.night import (
     Night,
@@ -85,9 +85,9 @@ async def _open_lab(*, keep_running: bool = False) -> AsyncGenerator[tuple[Local
         except BaseException:
             # The first error is the one to report.
             with suppress(LabError):
-                await run_quietly(lab.stop())
+                await lab.stop()
             raise
-        await run_quietly(lab.stop())
+        await lab.stop()
 
 
 async def _prepare(lab: LocalLab, runner: Runner, night: Night) -> None:

@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Sequence
 
 from pghalab.commands.course_access import open_course
-from pghalab.commands.lab_access import open_lab_for_course, print_streams, run_until_signal, with_options
+from pghalab.commands.lab_access import open_lab_for_course, print_output, run_until_signal, with_options
 from pghalab.commands.snapshots import read_snapshots, restore
 from pghalab.course.authoring.proof_printer import ProofPrinter
 from pghalab.course.authoring.self_test import prove_steps
@@ -176,7 +176,14 @@ def _restart_lesson(arguments: argparse.Namespace, course: Course, lesson: Lesso
 async def _end_and_reset(lab_name: str, course: Course, lesson: Lesson) -> int:
     """Put back what a lesson has changed, and reset its steps."""
     async with open_lab_for_course(lab_name) as lab:
-        return await print_streams([restart_lesson(Runner.open(lab, state_dir(lab_name), course=course), lesson)])
+        try:
+            with print_output() as report:
+                await restart_lesson(Runner.open(lab, state_dir(lab_name), course=course), lesson, report)
+        except LabError as error:
+            if error.kind != "reported":
+                raise
+            return 1
+    return 0
 
 
 def _ask(question: str) -> bool:

@@ -20,13 +20,15 @@ def snapshot(arguments: argparse.Namespace) -> int:
     """Save the lab and the course progress, or remove a snapshot."""
     title = f"Remove snapshot {arguments.name}" if arguments.remove else "Snapshot"
     return run_on_lab(
-        arguments, lambda lab: save_without_console(lab, name=arguments.name, remove=arguments.remove), title=title
+        arguments,
+        lambda lab, report: save_without_console(lab, report, name=arguments.name, remove=arguments.remove),
+        title=title,
     )
 
 
 def restore(arguments: argparse.Namespace) -> int:
     """Restore the lab and the course progress."""
-    return run_on_lab(arguments, lambda lab: restore_without_console(lab, name=arguments.name))
+    return run_on_lab(arguments, lambda lab, report: restore_without_console(lab, report, name=arguments.name))
 
 
 def snapshots(arguments: argparse.Namespace) -> int:

@@ -32,7 +32,7 @@ from pghalab.lab.docker.client import Engine
 from pghalab.lab.host import paths
 from pghalab.lab.host.files import UnusableFile, require_regular, unusable_file
 from pghalab.lab.host.process import ProcessIdentity, this_process
-from pghalab.lab.types import LabError, Report
+from pghalab.lab.types import LabError, Report, report_nothing
 
 log = logging.getLogger(__name__)
 
@@ -115,7 +115,7 @@ class LabLock:
 
     @asynccontextmanager
     async def change(
-        self, engine: Engine, doing: str, report: Report = lambda _: None, *, force: bool = False
+        self, engine: Engine, doing: str, report: Report = report_nothing, *, force: bool = False
     ) -> AsyncGenerator[None, None]:
         """Lock the lab's containers, network and volumes for a change; waits for another change; raises LabError.
 

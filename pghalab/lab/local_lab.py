@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
@@ -22,10 +21,10 @@ from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.node_pool import NodePool
 from pghalab.lab.settings import LabSettings, save_settings
 from pghalab.lab.snapshots.clone import clone_snapshot
-from pghalab.lab.snapshots.manager import SnapshotManager
+from pghalab.lab.snapshots.manager import OnStart, SnapshotManager
 from pghalab.lab.snapshots.store import NOWHERE, CoursePosition, SnapshotInfo
 from pghalab.lab.ssh.node import SshNode
-from pghalab.lab.types import CommandResult, CommandStream, Container, LabAction, LabError, Output, Report
+from pghalab.lab.types import Container, LabError, Report, report_nothing
 
 log = logging.getLogger(__name__)
 
@@ -33,10 +32,9 @@ log = logging.getLogger(__name__)
 class LocalLab:
     """A lab on the local engine. It implements the `Lab` protocol.
 
-    The commands (`up`, `stop`, …) are async generators: they yield progress as `Output`, then one `CommandResult`, and
-    raise LabError. Closing the generator stops the command and rolls back an incomplete creation. One process at a time
-    can change a lab. `force` allows changes while another console controls it. With `read_only` nothing is written,
-    neither here nor on the nodes, and the commands are refused.
+    The commands (`up`, `stop`, …) pass their progress to `report`, and raise LabError. A cancelled command first rolls
+    back an incomplete creation. One process at a time can change a lab. `force` allows changes while another console
+    controls it. With `read_only` nothing is written, neither here nor on the nodes, and the commands are refused.
     """
 
     def __init__(self, settings: LabSettings, *, read_only: bool = False, force: bool = False) -> None:
@@ -199,88 +197,80 @@ class LocalLab:
 
         return await image_versions(await self.engine(), self._settings.image)
 
-    def action(self, name: LabAction, *, auto: bool = False) -> CommandStream:
-        """Run `build`, `up` or `start` for a lesson step; `auto` is passed to `up`."""
-        if name == "up":
-            return self.up(auto=auto)
-        return {"build": self.build, "start": self.start}[name]()
-
     async def should_build(self) -> bool:
         """Whether `up` would create all nodes from the image of another release; raises LabError."""
         return await create.should_build(await self.engine(), self._settings)
 
-    async def build(self) -> CommandStream:
-        """Build the image and yield the build log."""
+    async def build(self, report: Report = report_nothing) -> None:
+        """Build the image and report the build log."""
         from pghalab.lab.image.build import build_image
 
         engine = await self.engine()
         disk_space.require_free_space(await engine.info())
-        async with contextlib.aclosing(build_image(engine, self._settings.image, self._settings.packages)) as events:
-            async for event in events:
-                yield event
+        await build_image(engine, self._settings.image, report, self._settings.packages)
 
-    def up(self, *, auto: bool = False) -> CommandStream:
+    async def up(self, report: Report = report_nothing, *, auto: bool = False) -> None:
         """Create and start the nodes and wait for SSH; `auto` chooses a free subnet and free names."""
-        return self._stream("is creating and starting nodes", partial(self._up, auto))
+        await self._run("is creating and starting nodes", partial(self._up, auto), report)
 
-    def start(self) -> CommandStream:
+    async def start(self, report: Report = report_nothing) -> None:
         """Start or resume the existing nodes and wait for SSH."""
-        return self._stream(
-            "is starting nodes", self._with_settings(partial(lifecycle.start, can_log_in=self._nodes.can_log_in))
-        )
+        work = self._with_settings(partial(lifecycle.start, can_log_in=self._nodes.can_log_in))
+        await self._run("is starting nodes", work, report)
 
-    def stop(self) -> CommandStream:
+    async def stop(self, report: Report = report_nothing) -> None:
         """Stop the nodes."""
-        return self._stream("is stopping nodes", self._with_settings(lifecycle.stop), finish_restore=False)
+        await self._run("is stopping nodes", self._with_settings(lifecycle.stop), report, finish_restore=False)
 
-    def restart(self) -> CommandStream:
+    async def restart(self, report: Report = report_nothing) -> None:
         """Restart the nodes and wait for SSH."""
-        return self._stream(
-            "is restarting nodes", self._with_settings(partial(lifecycle.restart, can_log_in=self._nodes.can_log_in))
-        )
+        work = self._with_settings(partial(lifecycle.restart, can_log_in=self._nodes.can_log_in))
+        await self._run("is restarting nodes", work, report)
 
-    def rm(self) -> CommandStream:
+    async def rm(self, report: Report = report_nothing) -> None:
         """Remove the containers, but keep the volumes."""
-        return self._stream("is removing nodes", self._with_settings(lifecycle.remove), finish_restore=False)
+        await self._run("is removing nodes", self._with_settings(lifecycle.remove), report, finish_restore=False)
 
-    def rmvolumes(self) -> CommandStream:
+    async def rmvolumes(self, report: Report = report_nothing) -> None:
         """Remove the lab's volumes, but keep the snapshots; fails if containers use the volumes."""
-        return self._stream("is removing volumes", self._with_settings(lifecycle.remove_volumes), finish_restore=False)
+        work = self._with_settings(lifecycle.remove_volumes)
+        await self._run("is removing volumes", work, report, finish_restore=False)
 
-    def down(self, *, volumes: bool = False) -> CommandStream:
+    async def down(self, report: Report = report_nothing, *, volumes: bool = False) -> None:
         """Remove the containers and the network, and with `volumes` also the data and snapshots."""
-        return self._stream(
-            "is removing the lab", self._with_settings(partial(lifecycle.down, volumes=volumes)), finish_restore=False
-        )
+        work = self._with_settings(partial(lifecycle.down, volumes=volumes))
+        await self._run("is removing the lab", work, report, finish_restore=False)
 
-    def snapshot(
+    async def snapshot(
         self,
         name: str | None = None,
+        report: Report = report_nothing,
         *,
         remove: bool = False,
         place: CoursePosition = NOWHERE,
         automatic: bool = False,
-    ) -> CommandStream:
+    ) -> None:
         """Take a snapshot at a position in the course, or remove the snapshot of this name.
 
         Without a name, the snapshot is named after the lesson or the time, and is deleted when newer ones replace it.
         With `automatic`, a named one is deleted then, too.
         """
         if remove:
-            return self._stream(
-                "is removing a snapshot", partial(self._snapshots.remove, name or ""), finish_restore=False
-            )
-        return self._stream("is taking a snapshot", partial(self._snapshots.create, name or "", place, automatic))
+            work = partial(self._snapshots.remove, name or "")
+            await self._run("is removing a snapshot", work, report, finish_restore=False)
+        else:
+            work = partial(self._snapshots.create, name or "", place, automatic)
+            await self._run("is taking a snapshot", work, report)
 
-    def restore(
-        self, name: str | None = None, *, on_start: Callable[[SnapshotInfo], object] = lambda _: None
-    ) -> CommandStream:
+    async def restore(
+        self, name: str | None = None, report: Report = report_nothing, *, on_start: OnStart = lambda _: None
+    ) -> None:
         """Restore a snapshot, by default the newest.
 
         `on_start` is called after all checks and before the first change of the lab.
         """
         work = partial(self._snapshots.restore, name or "", on_start)
-        return self._stream("is restoring a snapshot", work, finish_restore=False)
+        await self._run("is restoring a snapshot", work, report, finish_restore=False)
 
     async def clone(self, source: SnapshotInfo, report: Report) -> SnapshotInfo:
         """Copy a snapshot of another lab, so that this lab can restore it, and return the copy; raises LabError.
@@ -338,7 +328,7 @@ class LocalLab:
         return work
 
     @contextlib.asynccontextmanager
-    async def changing(self, doing: str, report: Report = lambda _: None) -> AsyncGenerator[None, None]:
+    async def changing(self, doing: str, report: Report = report_nothing) -> AsyncGenerator[None, None]:
         """Lock the lab for changes, including its own commands; waits for another change; raises LabError."""
         if self._read_only:
             raise LabError("This console is read-only.", todo="Press `T` to take control.", kind="controlled")
@@ -350,40 +340,42 @@ class LocalLab:
         async with change:
             yield
 
-    async def _stream(
-        self, doing: str, work: Callable[[Report], Awaitable[None]], *, finish_restore: bool = True
-    ) -> CommandStream:
-        """Run `work` with the lab's lock and yield its messages, then a `CommandResult`; raises LabError.
+    async def _run(
+        self, doing: str, work: Callable[[Report], Awaitable[None]], report: Report, *, finish_restore: bool = True
+    ) -> None:
+        """Run `work` with the lab's lock, after an interrupted snapshot or restore is completed; raises LabError.
 
-        An interrupted snapshot or restore is completed first. Closing the generator stops the work.
+        The work has a task of its own, so that neither a second cancellation nor a `report` that raises (on a closed
+        terminal, for example) interrupts its clean-up.
         """
-        began = time.monotonic()
-        lines: asyncio.Queue[str | None] = asyncio.Queue()
+        stopped: asyncio.Future[None] = asyncio.Future()
+
+        def forward(line: str) -> None:
+            try:
+                if not stopped.done():
+                    report(line)
+            except Exception as error:
+                stopped.set_exception(error)
 
         async def run() -> None:
-            try:
-                async with self.changing(doing, lines.put_nowait):
-                    await self._snapshots.repair(lines.put_nowait, finish=finish_restore)
-                    await work(lines.put_nowait)
-            finally:
-                lines.put_nowait(None)
+            async with self.changing(doing, forward):
+                await self._snapshots.repair(forward, finish=finish_restore)
+                await work(forward)
 
         task = asyncio.create_task(run(), name=f"command on {self.name}")
         try:
-            while (line := await lines.get()) is not None:
-                yield Output("stdout", line)
-            await task
-            if self._nodes.linked:
-                await self._nodes.wait_for_connections()
-            yield CommandResult("exited", 0, time.monotonic() - began)
+            await asyncio.wait({task, stopped}, return_when=asyncio.FIRST_COMPLETED)
+            (stopped if stopped.done() else task).result()
         finally:
-            if not task.done():
-                task.cancel()
+            stopped.cancel()
+            if task.cancel():
                 try:
                     await finish_uncancelled(asyncio.wait({task}))
                 finally:
                     if task.done() and not task.cancelled() and task.exception():
                         log.warning("a cancelled command also failed: %s", task.exception())
+        if self._nodes.linked:
+            await self._nodes.wait_for_connections()
 
     async def _recover(self, engine: Engine) -> None:
         recovered = await recorded_settings.recover_settings(

@@ -49,6 +49,8 @@ ErrorKind = Literal[
     "no-space",
     "bad-value",
     "no-terminal",
+    # A task
+    "reported",
 ]
 """The kind of an error. Code must decide by the kind, never by the text of the message.
 
@@ -61,6 +63,7 @@ ErrorKind = Literal[
 - `connecting`: the connection is being opened; `unreachable`: the node does not answer; `refused`: the node refuses
   the login or has another host key; `busy`: all sessions are in use.
 - `no-answer`: a service on a node accepted the connection, but did not answer.
+- `reported`: the task has reported the cause already, so a caller that shows its output need not show the error.
 """
 
 
@@ -83,8 +86,12 @@ class LabError(Exception):
         return f"{head}\n{self.todo}" if self.todo else head
 
 
-Report = Callable[[str], None]
+Report = Callable[[str], object]
 """Receives the messages of a task, for the user."""
+
+
+def report_nothing(_: str) -> None:
+    """Discard a message."""
 
 
 class ProgressText(str):
@@ -105,7 +112,7 @@ class ProgressText(str):
 class ProgressReporter:
     """Report the progress of a task with a known number of parts."""
 
-    def __init__(self, report: Callable[[str], object], of: int) -> None:
+    def __init__(self, report: Report, of: int) -> None:
         self._report = report
         self._of = of
         self._number = 0
@@ -303,5 +310,11 @@ class Lab(Protocol):
     async def image_versions(self) -> Mapping[str, str] | None:
         """Return the programs in the image, `{"postgresql": "17.11", "etcd": …}`, or None if it does not exist."""
 
-    def action(self, name: LabAction, *, auto: bool = False) -> CommandStream:
-        """Build the image, create the nodes or start them, and yield the progress."""
+    async def build(self, report: Report = ...) -> None:
+        """Build the image; raises LabError."""
+
+    async def up(self, report: Report = ..., *, auto: bool = False) -> None:
+        """Create and start the nodes, with `auto` on a free subnet; raises LabError."""
+
+    async def start(self, report: Report = ...) -> None:
+        """Start or resume the existing nodes; raises LabError."""

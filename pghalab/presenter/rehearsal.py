@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Callable, Generator, Sequence
-from contextlib import aclosing, asynccontextmanager, contextmanager
+from contextlib import asynccontextmanager, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from random import Random
@@ -17,7 +17,7 @@ from pghalab.course.running.reporting import Reporter, StepReport, prepare, run_
 from pghalab.course.running.runner import Runner
 from pghalab.course.steps import WaitStep
 from pghalab.lab.host import files
-from pghalab.lab.types import CommandStream, LabError
+from pghalab.lab.types import LabError
 from pghalab.out import say_error
 from pghalab.presenter.playlist import is_typed
 from pghalab.presenter.typing_simulator import TypingSpeed, simulate_delays
@@ -157,7 +157,7 @@ SNAPSHOT = "before-rehearsal"
 class RemovableLab(SessionLab, Protocol):
     """A lab that can also be removed."""
 
-    def rmvolumes(self) -> CommandStream:
+    async def rmvolumes(self) -> None:
         """Remove the data; snapshots stay."""
 
 
@@ -181,13 +181,13 @@ async def restored_lab(lab: RemovableLab, print_message: Callable[[str], object]
     finally:
         if exists:
             print_message("Restoring the lab…")
-            await _drain(lab.restore(SNAPSHOT))
-            await _drain(lab.snapshot(SNAPSHOT, remove=True))
+            await lab.restore(SNAPSHOT)
+            await lab.snapshot(SNAPSHOT, remove=True)
             print_message("The lab is as it was before the rehearsal.")
         else:
             print_message("Removing the lab that the rehearsal created…")
-            await _drain(lab.down())
-            await _drain(lab.rmvolumes())
+            await lab.down()
+            await lab.rmvolumes()
 
 
 @contextmanager
@@ -209,15 +209,9 @@ def restored_progress(path: Path) -> Generator[None, None, None]:
 async def _save(lab: RemovableLab) -> bool:
     """Take a snapshot of the lab; false when there is none."""
     try:
-        await _drain(lab.snapshot(SNAPSHOT))
+        await lab.snapshot(SNAPSHOT)
     except LabError as error:
         if error.kind != "no-lab":
             raise
         return False
     return True
-
-
-async def _drain(stream: CommandStream) -> None:
-    async with aclosing(stream) as pieces:
-        async for _ in pieces:
-            pass

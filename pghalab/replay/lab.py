@@ -15,7 +15,6 @@ from pghalab.lab.types import (
     CommandOutput,
     CommandStream,
     Container,
-    LabAction,
     LabError,
     LinkChanged,
     LinkState,
@@ -184,24 +183,15 @@ class RecordedLab:
         """Release temporary files."""
         self._on_close()
 
-    async def configure(self, settings: LabSettings) -> None:
-        """Always refused."""
-        raise recording_error()
-
     async def snapshots(self) -> Sequence[Any]:
         """Return no snapshots."""
         return ()
 
-    async def _refuse(self, *_: object, **__: object) -> CommandStream:
+    async def _refuse(self, *_: object, **__: object) -> None:
         """Refuse a lab command."""
         raise recording_error()
-        yield
 
-    def action(self, name: LabAction, *, auto: bool = False) -> CommandStream:
-        """Always refused."""
-        return self._refuse()
-
-    snapshot = restore = build = up = start = stop = restart = rm = rmvolumes = down = _refuse
+    configure = snapshot = restore = build = up = start = stop = restart = rm = rmvolumes = down = _refuse
 
 
 class RecordedMonitor:

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Literal
 
-from pghalab.lab.settings import LabSettings
-from pghalab.lab.types import CommandStream
-from pghalab.session.backend import Backend
+from pghalab.lab.settings import LabSettings, save_settings
+from pghalab.lab.types import Report
+from pghalab.session.backend import Backend, SessionLab
 from pghalab.session.session import Session
 
 
@@ -19,7 +19,7 @@ class MenuEntry:
 
     title: str
     description: str
-    run: Callable[[Any], CommandStream] | None = None
+    run: Callable[[Any, Report], Awaitable[None]] | None = None
     """Runs the command on the lab, a real or a recorded one."""
     start: Callable[[Session], object] | None = None
     dialog: Literal["", "settings", "name", "snapshot", "lesson"] = ""
@@ -29,26 +29,33 @@ class MenuEntry:
     """Only the console that controls the lab may run it."""
 
 
-def _export(settings: LabSettings) -> CommandStream:
+async def _export(lab: SessionLab, report: Report) -> None:
     # Imported here because the first screen does not need it.
     from pghalab.session.lab_tasks import export
 
-    return export(settings, Path.cwd())
+    await export(lab.settings, Path.cwd(), report)
 
 
 MENU_ENTRIES = (
-    MenuEntry("Build image", "skips the parts that have not changed", lambda lab: lab.build(), changes=False),
-    MenuEntry("Create nodes", "and start them", lambda lab: lab.up()),
-    MenuEntry("Create on free subnet", "if the lab's addresses are in use", lambda lab: lab.up(auto=True)),
     MenuEntry(
-        "Create with settings…", "choose nodes, names, network and image", lambda lab: lab.up(), dialog="settings"
+        "Build image", "skips the parts that have not changed", lambda lab, report: lab.build(report), changes=False
     ),
-    MenuEntry("Start nodes", "and resume paused ones", lambda lab: lab.start()),
-    MenuEntry("Stop nodes", "their data is kept", lambda lab: lab.stop()),
+    MenuEntry("Create nodes", "and start them", lambda lab, report: lab.up(report)),
+    MenuEntry(
+        "Create on free subnet", "if the lab's addresses are in use", lambda lab, report: lab.up(report, auto=True)
+    ),
+    MenuEntry(
+        "Create with settings…",
+        "choose nodes, names, network and image",
+        lambda lab, report: lab.up(report),
+        dialog="settings",
+    ),
+    MenuEntry("Start nodes", "and resume paused ones", lambda lab, report: lab.start(report)),
+    MenuEntry("Stop nodes", "their data is kept", lambda lab, report: lab.stop(report)),
     MenuEntry(
         "Restart nodes",
         "stops all services on them",
-        lambda lab: lab.restart(),
+        lambda lab, report: lab.restart(report),
         warning="This restarts every node. All services on them stop.",
     ),
     MenuEntry("Save snapshot…", "of the lab and your progress", dialog="name"),
@@ -59,12 +66,7 @@ MENU_ENTRIES = (
         start=lambda session: session.run_prerequisites(),
         warning="This starts what has stopped, ends an unfinished lesson, and runs the missing steps.",
     ),
-    MenuEntry(
-        "Export lab",
-        "as Compose file and shell script",
-        lambda lab: _export(lab.settings),
-        changes=False,
-    ),
+    MenuEntry("Export lab", "as Compose file and shell script", _export, changes=False),
     MenuEntry("Restart this lesson…", "and put back what it has changed", dialog="lesson"),
     MenuEntry(
         "Reset progress",
@@ -75,25 +77,25 @@ MENU_ENTRIES = (
     MenuEntry(
         "Remove nodes",
         "but keep their data",
-        lambda lab: lab.rm(),
+        lambda lab, report: lab.rm(report),
         warning="This removes the containers. Their volumes are kept.",
     ),
     MenuEntry(
         "Remove data",
         "of removed nodes",
-        lambda lab: lab.rmvolumes(),
+        lambda lab, report: lab.rmvolumes(report),
         warning="This deletes the lab's data. Remove its nodes first. You cannot undo this.",
     ),
     MenuEntry(
         "Remove lab",
         "nodes and network, but keep the data",
-        lambda lab: lab.down(),
+        lambda lab, report: lab.down(report),
         warning="This removes the lab's containers and network. Its volumes are kept.",
     ),
     MenuEntry(
         "Remove all",
         "nodes, network, data and snapshots",
-        lambda lab: lab.down(volumes=True),
+        lambda lab, report: lab.down(report, volumes=True),
         warning="This deletes the whole lab with its data and snapshots. You cannot undo this.",
     ),
 )
@@ -111,11 +113,10 @@ def start_entry(session: Session, entry: MenuEntry, settings: LabSettings | None
     run = entry.run
     assert run is not None
 
-    def stream(backend: Backend) -> CommandStream:
-        if settings is None:
-            return run(backend.lab)
-        from pghalab.session.lab_tasks import configured
+    async def command(backend: Backend, report: Report) -> None:
+        if settings is not None:
+            await backend.lab.configure(settings)
+            save_settings(settings)
+        await run(backend.lab, report)
 
-        return configured(backend.lab, settings, lambda: run(backend.lab))
-
-    return session.task_runner.run_lab_command(entry.title, stream, changes=entry.changes)
+    return session.task_runner.run_lab_command(entry.title, command, changes=entry.changes)

@@ -9,13 +9,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
 
 from pghalab.course.models import Course
-from pghalab.lab.types import CommandStream, Lab, LabError
+from pghalab.lab.types import Lab, LabError, Report
 
 if TYPE_CHECKING:
     from pghalab.cluster.models import ClusterState, Publish
     from pghalab.cluster.polling import ServiceName
     from pghalab.course.running.runner import Runner
     from pghalab.lab.settings import LabSettings
+    from pghalab.lab.snapshots.manager import OnStart
     from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
 
 
@@ -43,13 +44,15 @@ class SessionLab(Lab, Protocol):
     async def configure(self, settings: LabSettings) -> None:
         """Apply other settings to the lab."""
 
-    def down(self, *, volumes: bool = False) -> CommandStream:
+    async def down(self, report: Report = ..., *, volumes: bool = False) -> None:
         """Remove the nodes and the network, and with `volumes` also the data and the snapshots."""
 
-    def snapshot(self, name: str | None = None, *, remove: bool = False, place: CoursePosition = ...) -> CommandStream:
+    async def snapshot(
+        self, name: str | None = None, report: Report = ..., *, remove: bool = False, place: CoursePosition = ...
+    ) -> None:
         """Save a snapshot with the position in the course, or remove the snapshot of this name."""
 
-    def restore(self, name: str | None = None, *, on_start: Callable[[SnapshotInfo], object] = ...) -> CommandStream:
+    async def restore(self, name: str | None = None, report: Report = ..., *, on_start: OnStart = ...) -> None:
         """Restore a snapshot, by default the newest; `on_start` is called before the first change."""
 
     async def snapshots(self) -> Sequence[SnapshotInfo]:

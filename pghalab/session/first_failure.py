@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-import time
-from contextlib import aclosing
-
 from pghalab.course.models import Course, Lesson
-from pghalab.lab.types import CommandResult, CommandStream
+from pghalab.lab.types import Report
 from pghalab.session.backend import Backend
 from pghalab.session.state import SessionState
 
@@ -34,17 +31,9 @@ def find_building_lessons(course: Course) -> tuple[Lesson, ...]:
     return course.lessons[ids.index(FIRST_BUILT) : ids.index(LAST_BUILT) + 1]
 
 
-async def remove_ready_made_cluster(backend: Backend) -> CommandStream:
+async def remove_ready_made_cluster(backend: Backend, report: Report) -> None:
     """Remove the lab with its data, and reset the steps that built it and an unfinished lesson."""
-    began = time.monotonic()
-    async with aclosing(backend.lab.down(volumes=True)) as pieces:
-        async for piece in pieces:
-            if isinstance(piece, CommandResult) and (piece.how, piece.exit_status) != ("exited", 0):
-                yield piece
-                return
-            if not isinstance(piece, CommandResult):
-                yield piece
+    await backend.lab.down(report, volumes=True)
     runner = backend.runner
     for lesson in filter(None, (*find_building_lessons(runner.course), runner.find_unfinished_lesson())):
         runner.reset_runs(lesson)
-    yield CommandResult("exited", 0, time.monotonic() - began)

@@ -4,34 +4,18 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import time
-from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 from pghalab.course.events import SUCCESSFUL, StepEnded
 from pghalab.course.models import Lesson, Step
 from pghalab.course.running.preparation import Preparation, is_passive
 from pghalab.course.running.runner import Runner
-from pghalab.lab.settings import LabSettings, save_settings
-from pghalab.lab.types import CommandResult, CommandStream, Output, ProgressText
-from pghalab.session.backend import SessionLab
-
-Write = Callable[[str], object]
-"""Receives a piece of the output."""
+from pghalab.lab.settings import LabSettings
+from pghalab.lab.types import LabError, ProgressText, Report, report_nothing
 
 
-async def configured(lab: SessionLab, settings: LabSettings, command: Callable[[], CommandStream]) -> CommandStream:
-    """Apply and store other settings, then run a lab command."""
-    await lab.configure(settings)
-    save_settings(settings)
-    async with contextlib.aclosing(command()) as pieces:
-        async for piece in pieces:
-            yield piece
-
-
-async def export(settings: LabSettings, folder: Path) -> CommandStream:
+async def export(settings: LabSettings, folder: Path, report: Report) -> None:
     """Write the deployment to a folder, as `pghalab export` does; raises LabError if a file exists."""
-    began = time.monotonic()
 
     def write() -> tuple[Path, Path]:
         from pghalab.lab.deploy import export
@@ -43,15 +27,14 @@ async def export(settings: LabSettings, folder: Path) -> CommandStream:
         return compose, script
 
     compose, script = await asyncio.to_thread(write)
-    yield Output("stdout", f"docker compose -p {settings.name} -f {compose} up -d\n")
-    yield Output("stdout", f"sh {script} create, then sh {script} start\n")
-    yield CommandResult("exited", 0, time.monotonic() - began)
+    report(f"docker compose -p {settings.name} -f {compose} up -d\n")
+    report(f"sh {script} create, then sh {script} start\n")
 
 
 class StepLines:
     """Runs steps, and writes a numbered line for each."""
 
-    def __init__(self, runner: Runner, write: Write) -> None:
+    def __init__(self, runner: Runner, write: Report) -> None:
         self._runner, self._write = runner, write
         self._total = self._number = 0
 
@@ -79,64 +62,43 @@ class StepLines:
         return ended.outcome in SUCCESSFUL
 
 
-def run_prerequisites(runner: Runner, place: str, *, ends_lesson: bool = False) -> CommandStream:
-    """Prepare the lab for a lesson or a step, until something fails; raises KeyError for an unknown place.
+async def run_prerequisites(
+    runner: Runner, place: str, report: Report = report_nothing, *, ends_lesson: bool = False
+) -> None:
+    """Prepare the lab for a lesson or a step; raises LabError if something fails, and KeyError for an unknown place.
 
     With `ends_lesson`, the user has agreed to the last step of the unfinished lesson, also in another course.
     """
+    last = ""
 
-    async def prepare(write: Write) -> bool:
-        lines = StepLines(runner, write)
-        preparation = Preparation(
-            runner, place, lines.run, lambda line: write(f"{line}\n"), report_total=lines.add, ends_any=ends_lesson
-        )
-        ready = await preparation.prepare()
-        if ready:
-            runner.set_last_step(preparation.goal.id)
-            runner.progress.save()
-        return ready
+    def write(text: str) -> None:
+        nonlocal last
+        last = text.strip() or last
+        report(text)
 
-    return _stream(prepare)
-
-
-def restart_lesson(runner: Runner, lesson: Lesson) -> CommandStream:
-    """Put back what a lesson has changed with its last step, then reset its steps."""
-
-    async def restart(write: Write) -> bool:
-        unfinished = runner.find_unfinished_lesson()
-        if unfinished is not None and unfinished.id == lesson.id:
-            await runner.start_services(lambda line: write(f"{line}\n"))
-            if not await StepLines(runner, write).run(runner.course.step(lesson.end), False):
-                write("The lesson could not be ended. To go back to the newest snapshot: pghalab restore\n")
-                return False
-        runner.reset_runs(lesson)
-        return True
-
-    return _stream(restart)
+    lines = StepLines(runner, write)
+    preparation = Preparation(
+        runner, place, lines.run, lambda line: write(f"{line}\n"), report_total=lines.add, ends_any=ends_lesson
+    )
+    if not await preparation.prepare():
+        raise LabError(last, kind="reported")
+    runner.set_last_step(preparation.goal.id)
+    runner.progress.save()
 
 
-def start_services(runner: Runner) -> CommandStream:
-    """Start what has data but no process."""
+async def restart_lesson(runner: Runner, lesson: Lesson, report: Report = report_nothing) -> None:
+    """Put back what a lesson has changed with its last step, then reset its steps; raises LabError."""
+    unfinished = runner.find_unfinished_lesson()
+    if unfinished is not None and unfinished.id == lesson.id:
+        await runner.start_services(lambda line: report(f"{line}\n"))
+        if not await StepLines(runner, report).run(runner.course.step(lesson.end), False):
+            problem = "The lesson could not be ended. To go back to the newest snapshot: pghalab restore"
+            report(f"{problem}\n")
+            raise LabError(problem, kind="reported")
+    runner.reset_runs(lesson)
 
-    async def start(write: Write) -> bool:
-        if not await runner.start_services(lambda line: write(f"{line}\n")):
-            write("Nothing has stopped. The doctor looks for other problems.\n")
-        return True
 
-    return _stream(start)
-
-
-async def _stream(work: Callable[[Write], Awaitable[bool]]) -> CommandStream:
-    """Yield what a task writes, then whether it succeeded; raises its error."""
-    began = time.monotonic()
-    output: asyncio.Queue[Output | None] = asyncio.Queue()
-    task = asyncio.ensure_future(work(lambda text: output.put_nowait(Output("stdout", text))))
-    task.add_done_callback(lambda _: output.put_nowait(None))
-    try:
-        while (piece := await output.get()) is not None:
-            yield piece
-        succeeded = await task
-    finally:
-        task.cancel()
-        await asyncio.gather(task, return_exceptions=True)
-    yield CommandResult("exited", 0 if succeeded else 1, time.monotonic() - began)
+async def start_services(runner: Runner, report: Report) -> None:
+    """Start what has data but no process; raises LabError."""
+    if not await runner.start_services(lambda line: report(f"{line}\n")):
+        report("Nothing has stopped. The doctor looks for other problems.\n")

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-from contextlib import aclosing
 from dataclasses import dataclass
 from functools import cached_property
 from hashlib import sha256
@@ -23,7 +22,7 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.snapshots import scripts
 from pghalab.lab.snapshots.restore import wait_on_nodes
 from pghalab.lab.snapshots.store import SnapshotInfo
-from pghalab.lab.types import CommandStream, LabError, Output, Report
+from pghalab.lab.types import LabError, Report, report_nothing
 from pghalab.session.lab_tasks import run_prerequisites
 from pghalab.session.snapshots import read_position, restore_without_console
 
@@ -70,7 +69,7 @@ class LessonStart:
 
 
 async def return_to_start(
-    lab: LocalLab, runner: Runner, start: LessonStart, report: Report = lambda _: None, *, wipe: bool = False
+    lab: LocalLab, runner: Runner, start: LessonStart, report: Report = report_nothing, *, wipe: bool = False
 ) -> None:
     """Restore the snapshot of a start, or prepare the lab and save one; raises LabError.
 
@@ -82,7 +81,7 @@ async def return_to_start(
         await _restore(lab, runner, snapshots[start.snapshot], report)
         # The step of `then` may have broken the cluster on purpose.
         if start.then is None:
-            await finish(run_prerequisites(runner, start.lesson.id), report)
+            await run_prerequisites(runner, start.lesson.id, report)
         return
     created = await lab.data_created()
     is_disposable = wipe or not created or created == _read_creation(lab)
@@ -95,19 +94,19 @@ async def return_to_start(
                 kind="differs",
             )
         report(f"The steps or files before this lesson have changed since snapshot {name}.\n")
-        await finish(lab.snapshot(name, remove=True), report)
+        await lab.snapshot(name, report, remove=True)
     if is_disposable:
         await _create_nodes(lab, runner, report, has_data=bool(created))
-    await finish(run_prerequisites(runner, start.lesson.id), report)
+    await run_prerequisites(runner, start.lesson.id, report)
     if start.then is not None:
         result = await run_step(runner, start.then, SilentReporter(), again=True)
         if not result.ok:
             raise LabError(f"The step {start.then.id} failed: {result.run.reason}\n{result.run.output}".strip())
-    await finish(lab.snapshot(start.snapshot, place=read_position(lab, "" if start.then else start.lesson.id)), report)
+    await lab.snapshot(start.snapshot, report, place=read_position(lab, "" if start.then else start.lesson.id))
 
 
 async def _restore(lab: LocalLab, runner: Runner, snapshot: SnapshotInfo, report: Report) -> None:
-    await finish(restore_without_console(lab, name=snapshot.name), report)
+    await restore_without_console(lab, report, name=snapshot.name)
     # The runner would write its old progress over the restored one.
     if snapshot.place.done is not None:
         runner.reset_to(snapshot.place.done, snapshot.place.last)
@@ -126,12 +125,12 @@ async def wait_for_replicas(lab: LocalLab, snapshot: SnapshotInfo, report: Repor
 async def _create_nodes(lab: LocalLab, runner: Runner, report: Report, *, has_data: bool) -> None:
     """Give the lab new nodes without data. Its snapshots stay."""
     if await lab.image_versions() is None or await lab.should_build():
-        await finish(lab.build(), report)
+        await lab.build(report)
     if has_data:
-        await finish(lab.down(), report)
-        await finish(lab.rmvolumes(), report)
+        await lab.down(report)
+        await lab.rmvolumes(report)
     runner.reset_to((), "")
-    await finish(lab.up(auto=True), report)
+    await lab.up(report, auto=True)
     write_atomic(_creation_file(lab), json.dumps(await lab.data_created()))
 
 
@@ -145,15 +144,3 @@ def _read_creation(lab: LocalLab) -> object:
         return read_json(_creation_file(lab))
     except (OSError, UnusableFile):
         return None
-
-
-async def finish(output: CommandStream, report: Report = lambda _: None) -> None:
-    """Run a command to its end, and report its output; raises LabError with the last line if it fails."""
-    last = ""
-    async with aclosing(output) as pieces:
-        async for piece in pieces:
-            if isinstance(piece, Output):
-                last = piece.text.strip() or last
-                report(piece.text)
-            elif piece.exit_status != 0:
-                raise LabError(last)

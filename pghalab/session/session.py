@@ -291,7 +291,7 @@ class Session:
             self.bus.notice("No step is open. Open the step for which to prepare the lab.", "warning")
             return False
         return self.task_runner.run_lab_command(
-            title, lambda backend: run_prerequisites(backend.runner, place, ends_lesson=ends_lesson)
+            title, lambda backend, report: run_prerequisites(backend.runner, place, report, ends_lesson=ends_lesson)
         )
 
     def prepare_lesson(self, lesson: Lesson, *, ends_lesson: bool = False) -> bool:
@@ -304,7 +304,7 @@ class Session:
         from pghalab.session.lab_tasks import restart_lesson
 
         return self.task_runner.run_lab_command(
-            f"Restart lesson {lesson.number}", lambda backend: restart_lesson(backend.runner, lesson)
+            f"Restart lesson {lesson.number}", lambda backend, report: restart_lesson(backend.runner, lesson, report)
         )
 
     def remove_ready_made_cluster(self) -> bool:
@@ -341,7 +341,9 @@ class Session:
         """Start what has data but no process; return False, with a notice, if that is not possible now."""
         from pghalab.session.lab_tasks import start_services
 
-        return self.task_runner.run_lab_command("Start the services", lambda backend: start_services(backend.runner))
+        return self.task_runner.run_lab_command(
+            "Start the services", lambda backend, report: start_services(backend.runner, report)
+        )
 
     # Queries of the screens
 

@@ -20,8 +20,8 @@ from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import read_chosen_definition
 from pghalab.course.templating import LabNames, use_lesson_names
-from pghalab.lab.types import CommandResult, CommandStream, LabError, Output
-from pghalab.session.backend import SessionLab
+from pghalab.lab.types import LabError, Report, report_nothing
+from pghalab.session.backend import Backend, SessionLab
 from pghalab.session.events import LabCommandFinished, SessionEvent
 from pghalab.session.live_run import LiveRun
 from pghalab.session.progress_actions import ProgressActions
@@ -40,8 +40,8 @@ NO_SNAPSHOT = "There is no snapshot from before this lesson"
 
 
 async def restore(
-    lab: SessionLab, name: str, restore_progress: Callable[[CoursePosition], Sequence[str]]
-) -> CommandStream:
+    lab: SessionLab, name: str, restore_progress: Callable[[CoursePosition], Sequence[str]], report: Report
+) -> None:
     """Restore a snapshot and the progress saved with it.
 
     `restore_progress` restores the progress and returns the steps that are no longer done.
@@ -52,29 +52,17 @@ async def restore(
         if snapshot.place.done is not None:
             reopened.update(dict.fromkeys(restore_progress(snapshot.place)))
 
-    async with contextlib.aclosing(lab.restore(name or None, on_start=begin)) as pieces:
-        async for piece in pieces:
-            if isinstance(piece, CommandResult) and reopened:
-                count = "1 step is" if len(reopened) == 1 else f"{len(reopened)} steps are"
-                yield Output("stdout", f"{count} marked as not done\n")
-            yield piece
+    await lab.restore(name or None, report, on_start=begin)
+    if reopened:
+        count = "1 step is" if len(reopened) == 1 else f"{len(reopened)} steps are"
+        report(f"{count} marked as not done\n")
 
 
-async def save(lab: SessionLab, name: str, position: CoursePosition, *, replace_existing: bool) -> CommandStream:
-    """Save a snapshot; with `replace_existing`, replace one of the same name."""
-    if replace_existing and any(snapshot.name == name for snapshot in await lab.snapshots()):
-        async with contextlib.aclosing(lab.snapshot(name, remove=True)) as pieces:
-            async for piece in pieces:
-                if isinstance(piece, Output) or piece.exit_status:
-                    yield piece
-    async with contextlib.aclosing(lab.snapshot(name or None, place=position)) as pieces:
-        async for piece in pieces:
-            yield piece
-
-
-def save_without_console(lab: SessionLab, *, name: str | None = None, remove: bool = False) -> CommandStream:
+async def save_without_console(
+    lab: SessionLab, report: Report = report_nothing, *, name: str | None = None, remove: bool = False
+) -> None:
     """Save or remove a snapshot of a lab that no console controls, with the saved progress."""
-    return lab.snapshot(name, remove=remove, place=read_position(lab))
+    await lab.snapshot(name, report, remove=remove, place=read_position(lab))
 
 
 def read_position(lab: SessionLab, before: str = "") -> CoursePosition:
@@ -89,8 +77,8 @@ def read_position(lab: SessionLab, before: str = "") -> CoursePosition:
 
 
 async def restore_without_console(
-    lab: SessionLab, *, name: str | None = None, position: CoursePosition | None = None
-) -> CommandStream:
+    lab: SessionLab, report: Report = report_nothing, *, name: str | None = None, position: CoursePosition | None = None
+) -> None:
     """Restore a snapshot of a lab that no console controls, and record it in the journal.
 
     The progress returns to `position`, by default to the one that was saved with the snapshot.
@@ -112,10 +100,7 @@ async def restore_without_console(
     snapshots = await lab.snapshots()
     name = name or (snapshots[-1].name if snapshots else "")
     journal = Journal(lab_folder(lab.settings.name) / "journal")
-    output = record_lab_command(journal, f"Restore {name}", restore(lab, name, restore_progress))
-    async with contextlib.aclosing(output) as pieces:
-        async for piece in pieces:
-            yield piece
+    await record_lab_command(journal, f"Restore {name}", restore(lab, name, restore_progress, report))
 
 
 def adopt_progress(lab: SessionLab, source: SnapshotInfo) -> CoursePosition:
@@ -247,20 +232,24 @@ class SnapshotController:
             self._state.bus.notice(refusal, "warning")
             return False
         place = self._auto_snapshots.position()
-        return self._task_runner.run_lab_command(
-            "Snapshot", lambda backend: save(backend.lab, name, place, replace_existing=replace_existing)
-        )
+
+        async def save(backend: Backend, report: Report) -> None:
+            if replace_existing and any(snapshot.name == name for snapshot in await backend.lab.snapshots()):
+                await backend.lab.snapshot(name, report, remove=True)
+            await backend.lab.snapshot(name or None, report, place=place)
+
+        return self._task_runner.run_lab_command("Snapshot", save)
 
     def restore(self, name: str) -> bool:
         """Restore a snapshot and the progress saved with it."""
         return self._task_runner.run_lab_command(
-            f"Restore {name}", lambda backend: restore(backend.lab, name, self._restore_progress)
+            f"Restore {name}", lambda backend, report: restore(backend.lab, name, self._restore_progress, report)
         )
 
     def remove(self, name: str) -> bool:
         """Remove a snapshot."""
         return self._task_runner.run_lab_command(
-            f"Remove snapshot {name}", lambda backend: backend.lab.snapshot(name, remove=True)
+            f"Remove snapshot {name}", lambda backend, report: backend.lab.snapshot(name, report, remove=True)
         )
 
     def _restore_progress(self, place: CoursePosition) -> Sequence[str]:
@@ -353,9 +342,7 @@ class AutoSnapshots:
                 return
             if announce:
                 state.bus.notice("Saving a snapshot before this lesson. The nodes pause for a moment.")
-            async with contextlib.aclosing(state.backend.lab.snapshot(place=self.position(lesson))) as pieces:
-                async for _ in pieces:
-                    pass
+            await state.backend.lab.snapshot(place=self.position(lesson))
         except asyncio.CancelledError:
             self._saved_lessons.discard(lesson)
             raise

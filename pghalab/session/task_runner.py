@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from pghalab.course.events import ChecksSeen, CommandEnded
 from pghalab.course.run import Run
 from pghalab.lab.host.files import disk_full_error
-from pghalab.lab.types import CommandResult, CommandStream, LabError, Output, ProgressText
+from pghalab.lab.types import CommandResult, LabError, ProgressText, Report
 from pghalab.session.backend import Backend
 from pghalab.session.cluster_watcher import ClusterWatcher
 from pghalab.session.events import (
@@ -32,6 +32,8 @@ if TYPE_CHECKING:
     from pghalab.course.output_diff.models import Comparison
 
 _log = logging.getLogger(__name__)
+
+LabCommand = Callable[[Backend, Report], Awaitable[None]]
 
 
 class Background:
@@ -297,7 +299,7 @@ class TaskRunner:
                 self.active.waits_for_confirmation = False
             self._confirmation.set_result(yes)
 
-    def run_lab_command(self, title: str, start: Callable[[Backend], CommandStream], *, changes: bool = True) -> bool:
+    def run_lab_command(self, title: str, command: LabCommand, *, changes: bool = True) -> bool:
         """Start a lab command; return False, with a notice, if that is not possible now.
 
         `changes`: the command changes the lab.
@@ -309,8 +311,7 @@ class TaskRunner:
         self.stopping = False
         self.lab_command, self.lab_output, self.lab_result, self.lab_progress = title, OutputBuffer(), None, None
         self._lab_started = time.monotonic()
-        run = self._run_lab_command(backend, start, changes=changes)
-        self._task = asyncio.create_task(run, name=f"lab {title}")
+        self._task = asyncio.create_task(self._run_lab_command(backend, command), name=f"lab {title}")
         self._state.bus.publish(TaskStarted())
         return True
 
@@ -331,30 +332,26 @@ class TaskRunner:
             True,
         )
 
-    async def _run_lab_command(
-        self, backend: Backend, start: Callable[[Backend], CommandStream], *, changes: bool
-    ) -> None:
+    async def _run_lab_command(self, backend: Backend, command: LabCommand) -> None:
         # Imported here because the first screen does not need it.
         from pghalab.course.journal.journal import VerbRan
 
-        started = self._lab_started
         updates = _Throttle(lambda: self._state.bus.publish(LabCommandProgressed()))
+
+        def report(text: str) -> None:
+            self.lab_output.feed(text)
+            self.lab_progress = text if isinstance(text, ProgressText) else self.lab_progress
+            updates.soon()
+
         try:
-            async with contextlib.aclosing(start(backend)) as pieces:
-                async for piece in pieces:
-                    if isinstance(piece, Output):
-                        self.lab_output.feed(piece.text)
-                        self.lab_progress = piece.text if isinstance(piece.text, ProgressText) else self.lab_progress
-                    else:
-                        self.lab_result = piece
-                    if updates.soon():
-                        await asyncio.sleep(0)
-            result = self.lab_result or CommandResult("exited", 0, time.monotonic() - started)
+            await command(backend, report)
+            result = CommandResult("exited", 0, self.lab_seconds)
         except asyncio.CancelledError:
-            result = CommandResult("stopped", None, time.monotonic() - started)
+            result = CommandResult("stopped", None, self.lab_seconds)
         except Exception as error:
-            self.lab_output.feed(f"\n{_describe_error(error, f'lab {self.lab_command}')}\n")
-            result = CommandResult("exited", 1, time.monotonic() - started)
+            if not (isinstance(error, LabError) and error.kind == "reported"):
+                self.lab_output.feed(f"\n{_describe_error(error, f'lab {self.lab_command}')}\n")
+            result = CommandResult("exited", 1, self.lab_seconds)
         updates.close()
         self.lab_output.close()
         self.lab_result = result

@@ -2,20 +2,19 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from pghalab.lab.settings import AuthMethod, LabSettings, default_settings
 from pghalab.lab.snapshots.store import NOWHERE, CoursePosition, SnapshotInfo
 from pghalab.lab.types import (
-    CommandResult,
-    CommandStream,
     Container,
     ContainerState,
-    LabAction,
     LabError,
     LinkChanged,
-    Output,
+    Report,
+    report_nothing,
 )
 from tests.fake_lab.node import FakeNode
 from tests.fake_lab.recording import PASSWORD
@@ -156,83 +155,87 @@ class FakeLab:
 
     # Commands
 
-    def action(self, name: LabAction, *, auto: bool = False) -> CommandStream:
-        """Run the command with this name."""
-        return {"build": self.build, "start": self.start}[name]() if name != "up" else self.up(auto=auto)
-
-    async def build(self) -> CommandStream:
+    async def build(self, report: Report = report_nothing) -> None:
         """Build the image."""
         self.versions = {"postgresql": "17.11"}
-        async for piece in self._told("build"):
-            yield piece
+        await self._told(report, "build")
 
-    async def up(self, *, auto: bool = False) -> CommandStream:
+    async def up(self, report: Report = report_nothing, *, auto: bool = False) -> None:
         """Create and start the nodes."""
-        async for piece in self._told("up auto" if auto else "up", "running"):
-            yield piece
+        await self._told(report, "up auto" if auto else "up", "running")
 
-    def start(self) -> CommandStream:
+    async def start(self, report: Report = report_nothing) -> None:
         """Start the nodes."""
-        return self._told("start", "running")
+        await self._told(report, "start", "running")
 
-    def stop(self) -> CommandStream:
+    async def stop(self, report: Report = report_nothing) -> None:
         """Stop the nodes."""
-        return self._told("stop", "exited")
+        await self._told(report, "stop", "exited")
 
-    def restart(self) -> CommandStream:
+    async def restart(self, report: Report = report_nothing) -> None:
         """Stop and start the nodes."""
-        return self._told("restart", "running")
+        await self._told(report, "restart", "running")
 
-    def rm(self) -> CommandStream:
+    async def rm(self, report: Report = report_nothing) -> None:
         """Remove the containers."""
-        return self._told("rm", "absent")
+        await self._told(report, "rm", "absent")
 
-    def rmvolumes(self) -> CommandStream:
+    async def rmvolumes(self, report: Report = report_nothing) -> None:
         """Remove the volumes."""
-        return self._told("rmvolumes")
+        await self._told(report, "rmvolumes")
 
-    def down(self, *, volumes: bool = False) -> CommandStream:
+    async def down(self, report: Report = report_nothing, *, volumes: bool = False) -> None:
         """Remove everything."""
-        return self._told("down volumes" if volumes else "down", "absent")
+        await self._told(report, "down volumes" if volumes else "down", "absent")
 
-    def snapshot(
-        self, name: str | None = None, *, remove: bool = False, place: CoursePosition = NOWHERE
-    ) -> CommandStream:
+    async def snapshot(
+        self,
+        name: str | None = None,
+        report: Report = report_nothing,
+        *,
+        remove: bool = False,
+        place: CoursePosition = NOWHERE,
+    ) -> None:
         """Save or remove a snapshot."""
         if not remove and self.states and all(each.state == "absent" for each in self.states.values()):
             raise LabError(f"The lab {self.name} has no data.", kind="no-lab")
         if remove:
             self.kept = [each for each in self.kept if each.name != name]
-            return self._told(f"remove snapshot {name}")
+            await self._told(report, f"remove snapshot {name}")
+            return
         called = name or (f"before-{place.before}" if place.before else f"kept-{len(self.kept) + 1}")
         about = SnapshotInfo(
             called, self.name, 1, name is None, 1e9 + 3600 * len(self.kept), 1.0, 42_000_000, "", {}, "", {}, (), (),
             (), "", place=place,
         )  # fmt: skip
         self.kept.append(about)
-        return self._told(f"snapshot before {place.before}" if place.before else f"snapshot {called}")
+        await self._told(report, f"snapshot before {place.before}" if place.before else f"snapshot {called}")
 
     async def restore(
-        self, name: str | None = None, *, on_start: Callable[[SnapshotInfo], object] = lambda _: None
-    ) -> CommandStream:
+        self,
+        name: str | None = None,
+        report: Report = report_nothing,
+        *,
+        on_start: Callable[[SnapshotInfo], object] = lambda _: None,
+    ) -> None:
         """Restore a snapshot."""
         about = next((each for each in reversed(self.kept) if each.name == (name or each.name)), None)
         if about is None:
             raise LabError(f"The lab has no snapshot {name}.", kind="not-found")
         on_start(about)
-        async for piece in self._told(f"restore {about.name}"):
-            yield piece
+        await self._told(report, f"restore {about.name}")
 
     async def snapshots(self) -> Sequence[SnapshotInfo]:
         """Return the snapshots."""
         return tuple(self.kept)
 
-    async def _told(self, verb: str, state: ContainerState | None = None) -> CommandStream:
+    async def _told(self, report: Report, verb: str, state: ContainerState | None = None) -> None:
         self.acted.append(verb)
         if state is not None:
             self.put(state)
-        yield Output("stdout", f"{verb}: {', '.join(self.nodes)}\n")
-        yield CommandResult("exited", 0, 0.1)
+        report(f"{verb}: {', '.join(self.nodes)}\n")
+        # Like a real command, it can be cancelled.
+        await asyncio.sleep(0)
 
 
 def lab_of(*nodes: FakeNode) -> FakeLab:

@@ -19,7 +19,7 @@ from pghalab.lab.docker.client import Engine
 from pghalab.lab.lab_lock import RIGHT_LABEL, Right
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import DEFAULT_IMAGE, LabSettings, default_settings
-from pghalab.lab.types import CommandResult, LabError, Output
+from pghalab.lab.types import LabError
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from tests.live.gate import Gate
 
@@ -84,17 +84,11 @@ def image(engine, tmp_path_factory):
     if named := os.environ.get("PGHALAB_TEST_IMAGE"):
         return named
 
-    async def build():
-        async with contextlib.aclosing(build_image(engine, DEFAULT_IMAGE)) as events:
-            async for event in events:
-                if isinstance(event, Output):
-                    print(event.text, end="")
-
     # Tests that run side by side have one engine; the first of them builds.
     shared = tmp_path_factory.getbasetemp()
     with ((shared.parent if WORKERS > 1 else shared) / "image.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        asyncio.run(build())
+        asyncio.run(build_image(engine, DEFAULT_IMAGE, lambda line: print(line, end="")))
     return DEFAULT_IMAGE
 
 
@@ -178,20 +172,6 @@ async def gate(engine, tmp_path, monkeypatch):
     yield made
     with contextlib.suppress(AssertionError):
         await made.shut()
-
-
-async def finish(events):
-    """Run a command of the lab to its end, and return its output."""
-    printed, ended = [], None
-    async with contextlib.aclosing(events):
-        async for event in events:
-            if isinstance(event, Output):
-                printed.append(event.text)
-            else:
-                ended = event
-    assert isinstance(ended, CommandResult)
-    assert ended.exit_status == 0
-    return "".join(printed)
 
 
 async def objects(engine, lab):

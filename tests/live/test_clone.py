@@ -8,17 +8,16 @@ from pghalab.classroom import labs
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import load_settings, save_settings
 from tests.live.cluster import start_cluster
-from tests.live.conftest import finish
 from tests.live.course_lab import CourseLab
 
 
 @pytest.mark.nodes(5)
 async def test_course_continues_in_a_clone(lab, engine, make_settings):
-    await finish(lab.up())
+    await lab.up()
     await start_cluster(lab)
-    await finish(lab.snapshot("start"))
+    await lab.snapshot("start")
     (snapshot,) = await lab.snapshots()
-    await finish(lab.down())
+    await lab.down()
 
     planned = await make_settings(5)
     save_settings(replace(planned, prefix="pgha", containers=planned.prefix))

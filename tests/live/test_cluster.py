@@ -24,7 +24,6 @@ from pghalab.cluster.tables import format_cell, format_table
 from pghalab.codec import to_json
 from pghalab.lab.local_lab import LocalLab
 from tests.fake_lab.updates import to_update
-from tests.live.conftest import finish
 
 BOUND = 3.0
 """Seconds until a critical state is reported: two, and one more on a busy machine."""
@@ -118,7 +117,7 @@ async def five(make_settings):
     """Five running nodes without services."""
     lab = LocalLab(await make_settings(5))
     await lab.open()
-    await finish(lab.up())
+    await lab.up()
     yield lab
     await lab.close()
 

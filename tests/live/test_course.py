@@ -24,7 +24,6 @@ from pghalab.course.running.runner import Runner
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.local_lab import LocalLab
 from tests.live.cluster import START_ETCD
-from tests.live.conftest import finish
 from tests.live.lost_files import find_lost_files
 from tests.live.mistakes import END_PATRONI
 
@@ -143,8 +142,8 @@ async def back_without_a_loss(lab, runner, engine):
         ):
             await asyncio.sleep(0.5)
     await sql(lab, new, "insert into kept select generate_series(1, 1000)")
-    await finish(lab.stop())
-    await finish(lab.start())
+    await lab.stop()
+    await lab.start()
     await lab.wait_for_connections()
 
     start = {node: runner.course.step(runner._start_order.find_starting_step(node)) for node in list(lab.nodes)[:3]}

@@ -19,7 +19,6 @@ from pghalab.course.templating import LabNames
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError, User
 from tests.live.cluster import START_ETCD, START_PATRONI, start_cluster, wait_on_node
-from tests.live.conftest import finish
 from tests.live.mistakes import (
     BEFORE,
     BUBBA,
@@ -149,7 +148,7 @@ class MistakeTester:
 @pytest.mark.nodes(3)
 @pytest.mark.parametrize("alone", [False, pytest.param(True, marks=pytest.mark.soak)])
 async def test_mistakes_in_a_cluster_are_diagnosed(lab, engine, alone):
-    await finish(lab.up())
+    await lab.up()
     tester = MistakeTester(lab)
     await start_cluster(lab)
     # Patroni applies a changed setting in its next cycle, by default up to 10 seconds later.
@@ -182,7 +181,7 @@ async def test_mistakes_before_the_first_leader_are_diagnosed(make_settings):
     lab = LocalLab(replace(await make_settings(4), auth_method="md5"))
     await lab.open()
     try:
-        await finish(lab.up())
+        await lab.up()
         tester = MistakeTester(lab)
         await check_start_on_wrong_node(tester)
         await check_writer(tester)

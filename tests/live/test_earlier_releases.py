@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 from pghalab.course.reading.loader import load_course
-from tests.live.conftest import finish
 from tests.live.course_lab import course_lab
 
 ROOT = Path(__file__).parents[2]
@@ -32,7 +31,7 @@ async def succeed(node, command, user="postgres"):
 
 async def test_services_start_on_data_of_another_owner(lab):
     """The ownership of an earlier image is reproduced on the volumes."""
-    await finish(lab.up())
+    await lab.up()
     (node,) = lab.nodes.values()
     await succeed(node, SET_UP)
     await succeed(node, START)
@@ -40,8 +39,8 @@ async def test_services_start_on_data_of_another_owner(lab):
     await succeed(node, STOP)
     # The number of `postgres` in the first release, which another user has today, and one that no user has.
     await succeed(node, "chown -R 101:103 /pgdata; chown -R 999:999 /pgha", user="root")
-    await finish(lab.rm())
-    await finish(lab.up())
+    await lab.rm()
+    await lab.up()
     assert await succeed(node, "find /pgha /pgdata ! -user postgres", user="root") == ""
     await succeed(node, START)
     assert await succeed(node, "psql -XAtc 'select count(*) from kept'; cat ~/notes") == "1000\nmine"

@@ -12,7 +12,6 @@ from pghalab.course.reading.loader import load_course
 from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
 from tests.live.cluster import start_cluster
-from tests.live.conftest import finish
 
 CTL = "patronictl -c /pgha/config/patroni.yaml"
 LEADER = "psql 'host={first},{second},{third} user=postgres dbname=postgres target_session_attrs=read-write' -c"
@@ -48,7 +47,7 @@ async def run(runner, step):
 
 
 async def test_only_lasting_repairs_count(lab, state):
-    await finish(lab.up())
+    await lab.up()
     await start_cluster(lab)
     runner = Runner.open(lab, state, course=load_course())
     assert await run(runner, "hba-edit") == "done"

@@ -15,7 +15,7 @@ from pghalab.lab.host.paths import state_dir
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import save_settings
 from pghalab.lab.ssh.keys import ensure_console_key
-from tests.live.conftest import finish, ids, objects
+from tests.live.conftest import ids, objects
 
 RELEASED = Path(__file__).parents[1] / "recordings/release-1/lab.sh"
 needs_docker = pytest.mark.skipif(shutil.which("docker") is None, reason="the docker command is not installed")
@@ -68,7 +68,7 @@ async def check_opens(engine, settings):
     assert set(before) == set(settings.node_names)
     lab = LocalLab(replace(settings, origin="file"))
     await lab.open()
-    await finish(lab.up())
+    await lab.up()
     assert await ids(engine, settings) == before
     first = lab.nodes[settings.node_names[0]]
     assert (await first.run("ssh etcd1 hostname", user="postgres")).stdout == f"{first.name}\n"

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 from docker.errors import NotFound
 
-from pghalab.lab.docker.tasks import open_client, stream_task
+from pghalab.lab.docker.tasks import open_client, run_in_thread
 from pghalab.lab.image.build import BuildLog, build_image, image_versions, pack
-from pghalab.lab.types import CommandResult, LabError, Output
+from pghalab.lab.types import LabError
 from tests.waiting import until
 
 ROOT = Path(__file__).parents[2]
@@ -50,15 +50,13 @@ async def run_in_image(engine, image, *commands):
 
 async def test_second_build_uses_the_cache(engine, image):
     before = engine.api.inspect_image(image)["Id"]
-    async with contextlib.aclosing(build_image(engine, image)) as events:
-        seen = [event async for event in events]
-    lines = [event.text for event in seen if isinstance(event, Output)]
+    lines = []
+    await build_image(engine, image, lines.append)
     steps = [line for line in lines if line.startswith("step ")]
     total = int(steps[0].split(" of ")[1].split(":")[0])
     assert [int(line.split()[1]) for line in steps] == list(range(1, total + 1))
     # Neither FROM nor the versions step can be cached.
     assert lines.count("  from the cache\n") == total - 2
-    assert isinstance(seen[-1], CommandResult) and seen[-1].exit_status == 0
     assert engine.api.inspect_image(image)["Id"] == before
 
 
@@ -204,11 +202,7 @@ def building(dockerfile):
 async def test_failing_build_shows_the_last_lines_of_its_step(engine, image):
     mark = uuid.uuid4().hex
     with pytest.raises(LabError, match="non-zero code: 3") as caught:
-        async with contextlib.aclosing(
-            stream_task(building(f"FROM {image}\nRUN seq 25; echo {mark} >&2; exit 3\n"))
-        ) as lines:
-            async for _ in lines:
-                pass
+        await run_in_thread(building(f"FROM {image}\nRUN seq 25; echo {mark} >&2; exit 3\n"), print)
     assert "step 2 of 2" in str(caught.value) and mark in str(caught.value)
 
 
@@ -223,11 +217,11 @@ async def test_cancelled_build_stops_on_the_engine(engine, image):
                     found.append(container["Id"])
         return found
 
-    lines = stream_task(building(f"FROM {image}\nRUN echo {mark} && sleep 600\n"))
-    async for line in lines:
-        if line.strip() == mark:
-            break
+    lines = []
+    build = asyncio.create_task(run_in_thread(building(f"FROM {image}\nRUN echo {mark} && sleep 600\n"), lines.append))
+    await until(lambda: f"  {mark}" in lines, 60)
     # The engine may list a container only after its first output.
     await until(running)
-    await lines.aclose()
+    build.cancel()
+    await asyncio.wait({build})
     await until(lambda: not running())

@@ -21,7 +21,8 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import load_settings, save_settings
 from pghalab.lab.ssh.keys import KEY_NAME
 from pghalab.lab.types import Container, LabError
-from tests.live.conftest import finish, ids, objects
+from tests.live.conftest import ids, objects
+from tests.reported import output_of
 from tests.waiting import until
 
 ROOT = Path(__file__).parents[2]
@@ -50,7 +51,7 @@ def links(lab):
 @pytest.mark.nodes(2)
 async def test_data_remains_until_the_volumes_are_removed(lab, engine):
     first, second = lab.settings.node_names
-    await finish(lab.up())
+    await lab.up()
     assert [(one.name, one.state, one.address) for one in await lab.containers()] == [
         (name, "running", address) for name, address in lab.settings.addresses.items()
     ]
@@ -58,24 +59,24 @@ async def test_data_remains_until_the_volumes_are_removed(lab, engine):
     assert [line.split()[0] for line in resolved.stdout.splitlines()] == [lab.settings.addresses[first]] * 2
     await lab.nodes[first].run("echo kept > /pgha/config/marker")
     before = await ids(engine, lab.settings)
-    await finish(lab.up())
-    await finish(lab.stop())
+    await lab.up()
+    await lab.stop()
     assert {one.state for one in await lab.containers()} == {"exited"}
-    await finish(lab.start())
+    await lab.start()
     assert await ids(engine, lab.settings) == before and links(lab) == {"up"}
 
     with pytest.raises(LabError, match="in use by"):
-        await finish(lab.rmvolumes())
-    await finish(lab.rm())
-    await finish(lab.up())
+        await lab.rmvolumes()
+    await lab.rm()
+    await lab.up()
     assert (await lab.nodes[first].run("cat /pgha/config/marker")).stdout == "kept\n"
-    await finish(lab.down())
+    await lab.down()
     other = LocalLab(replace(lab.settings, origin="file", password="another"))
     with pytest.raises(LabError) as caught:
-        await finish(other.up())
+        await other.up()
     assert caught.value.kind == "differs" and "pghalab down -f" in caught.value.todo
     await other.close()
-    await finish(lab.rmvolumes())
+    await lab.rmvolumes()
     assert await objects(engine, lab.name) == set()
 
 
@@ -111,12 +112,12 @@ async def test_foreign_container_with_the_name_of_a_node_is_not_changed(lab, eng
         assert [one.state for one in await lab.containers()] == ["foreign"]
         before = engine.api.inspect_container(foreign)
         with pytest.raises(LabError, match="was not changed"):
-            await finish(lab.up())
-        for action in (lab.stop(), lab.down(volumes=True)):
-            await finish(action)
+            await lab.up()
+        await lab.stop()
+        await lab.down(volumes=True)
         assert engine.api.inspect_container(foreign) == before
         assert await objects(engine, lab.name) == set()
-        await finish(lab.up(auto=True))
+        await lab.up(auto=True)
         assert list(lab.nodes) == [f"{lab.name}b1"] and links(lab) == {"up"}
 
 
@@ -135,7 +136,7 @@ async def test_address_of_a_foreign_container_is_not_used(lab, engine, image):
         # From here on only the stopped container has the address.
         api.remove_network(network)
         with pytest.raises(LabError) as caught:
-            await finish(lab.up())
+            await lab.up()
         assert f"stopped container {api.inspect_container(foreign)['Name'][1:]}" in caught.value.what
         assert "-s " in caught.value.todo
         assert await objects(engine, lab.name) == set()
@@ -152,7 +153,7 @@ async def test_foreign_image_is_not_changed(make_settings, engine, action):
     lab = LocalLab(replace(await make_settings(), image=tag))
     try:
         with pytest.raises(LabError, match="pghalab did not build"):
-            await finish(lab.action(action))
+            await getattr(lab, action)()
         assert engine.api.inspect_image(tag)["Id"] == before
         assert await objects(engine, lab.name) == set()
     finally:
@@ -164,7 +165,7 @@ async def test_foreign_image_is_not_changed(make_settings, engine, action):
 
 
 async def test_console_with_another_state_folder_gets_access(lab, engine, tmp_path, monkeypatch):
-    await finish(lab.up())
+    await lab.up()
     (node,) = lab.nodes.values()
     keys = "cat /root/.ssh/authorized_keys"
     before = (await node.run(keys)).stdout
@@ -175,7 +176,7 @@ async def test_console_with_another_state_folder_gets_access(lab, engine, tmp_pa
     await reader.wait_for_connections()
     assert links(reader) == {"refused"}
     with pytest.raises(LabError) as caught:
-        await finish(reader.stop())
+        await reader.stop()
     assert caught.value.kind == "controlled"
     await reader.close()
     (access,) = [fact for fact in await doctor.check_machine(reader.settings) if fact.check == "access"]
@@ -187,7 +188,7 @@ async def test_console_with_another_state_folder_gets_access(lab, engine, tmp_pa
     await second.open()
     assert replace(second.settings, notices=()) == lab.settings
     assert any("Recovered the settings" in notice for notice in second.notices)
-    await finish(second.up())
+    await second.up()
     assert links(second) == {"up"}
     await second.close()
     assert len((await node.run(keys)).stdout.splitlines()) == 2
@@ -209,7 +210,7 @@ async def test_killed_console_does_not_lock_the_lab(make_settings, engine, tmp_p
         monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path / "second"))
         lab = LocalLab(settings)
         with pytest.raises(LabError, match=f"process {other.pid}") as caught:
-            await finish(lab.up())
+            await lab.up()
         assert caught.value.kind == "controlled"
         assert await objects(engine, settings.name) == set()
     lock = LabLock(settings.name)
@@ -238,7 +239,7 @@ asyncio.run(main(*sys.argv[1:]))
 
 @pytest.mark.nodes(2)
 async def test_next_console_ends_commands_of_a_killed_one(lab):
-    await finish(lab.up())
+    await lab.up()
     node, other = lab.nodes.values()
     await node.run("nohup sleep 7002 >/dev/null 2>&1 &", user="postgres")
     with python(RUNS, lab.name, f"echo begun; sleep 7000 & ssh {other.name} sleep 7001; wait"):
@@ -284,7 +285,7 @@ async def test_terminated_up_removes_what_it_created(make_settings, engine):
 
 @pytest.mark.nodes(3)
 async def test_changes_by_other_programs_are_noticed_and_repaired(lab, engine):
-    await finish(lab.up())
+    await lab.up()
     seen = []
     lab.subscribe(seen.append)
     first, second, third = lab.settings.node_names
@@ -302,12 +303,12 @@ async def test_changes_by_other_programs_are_noticed_and_repaired(lab, engine):
     engine.api.remove_container(removed, force=True)
     await until(lambda: state(third) == "absent")
 
-    printed = await finish(lab.start())
+    printed = await output_of(lab.start)
     assert f"{third} does not exist; create it with `pghalab up`" in printed
     assert f"{lab.name}renamed renamed back to {first}" in printed
     assert f"{first} resumed" in printed
     await until(lambda: (state(first), state(second)) == ("running", "running"))
-    await finish(lab.up())
+    await lab.up()
     assert [one.name for one in await lab.containers() if one.state == "running"] == [first, second, third]
     assert (await ids(engine, lab.settings))[first] == paused
 
@@ -333,31 +334,31 @@ async def test_changes_by_other_programs_are_noticed_and_repaired(lab, engine):
 
 @pytest.mark.nodes(2)
 async def test_lost_network_is_reported_and_repaired(lab, engine):
-    await finish(lab.up())
+    await lab.up()
     first, second = lab.nodes.values()
     before = await ids(engine, lab.settings)
     await second.run("nohup sleep 1000 >/dev/null 2>&1 & echo $! > /tmp/sleeps")
     engine.api.disconnect_container_from_network(before[second.name], lab.settings.network)
     await until(lambda: second.link == "down" and "not connected to the lab's network" in second.link_reason, 15)
     with pytest.raises(LabError) as caught:
-        await finish(lab.start())
+        await lab.start()
     assert (caught.value.kind, caught.value.node) == ("no-network", second.name)
-    assert f"{second.name} was not connected" in await finish(lab.up())
+    assert f"{second.name} was not connected" in await output_of(lab.up)
     assert (await second.run("ps -o comm= -p $(cat /tmp/sleeps)")).stdout == "sleep\n"
     assert (await first.run("ssh etcd2 hostname", user="postgres")).stdout == f"{second.name}\n"
 
-    await finish(lab.stop())
+    await lab.stop()
     engine.api.remove_network(lab.settings.network)
     with pytest.raises(LabError) as caught:
-        await finish(lab.start())
+        await lab.start()
     assert caught.value.kind == "no-network" and "pghalab up" in caught.value.todo
-    await finish(lab.up())
+    await lab.up()
     assert await ids(engine, lab.settings) == before
     assert [one.address for one in await lab.containers()] == list(lab.settings.addresses.values())
 
 
 async def test_changed_keys_are_replaced(lab, engine):
-    await finish(lab.up())
+    await lab.up()
     (node,) = lab.nodes.values()
     container = (await ids(engine, lab.settings))[node.name]
 
@@ -383,7 +384,7 @@ async def test_node_that_exits_at_once_is_removed_and_its_log_shown(lab, engine,
     # The node's script refuses to start without the key.
     monkeypatch.setattr(lab._access, "ensure_key", no_key)
     with pytest.raises(LabError, match="PGHALAB_AUTHORIZED_KEY") as caught:
-        await finish(lab.up())
+        await lab.up()
     assert "pghalab build" in caught.value.todo
     assert await objects(engine, lab.name) == set()
 
@@ -391,7 +392,7 @@ async def test_node_that_exits_at_once_is_removed_and_its_log_shown(lab, engine,
 async def test_nodes_remain_connected_while_the_engine_is_away(gate, make_settings, engine):
     lab = LocalLab(await make_settings())
     await lab.open()
-    await finish(lab.up())
+    await lab.up()
     seen = []
     lab.subscribe(seen.append)
     await gate.shut()

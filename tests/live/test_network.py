@@ -11,7 +11,8 @@ from pghalab.lab import doctor
 from pghalab.lab.deploy.node_access import FILTER, STATE_FILE
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import load_settings
-from tests.live.conftest import finish, ids
+from tests.live.conftest import ids
+from tests.reported import output_of
 from tests.waiting import until
 
 PORTS = (2379, 5432, 8008, 9999)
@@ -85,7 +86,7 @@ async def check_reach(lab, **changes):
 
 @pytest.mark.nodes(2)
 async def test_only_the_lab_reaches_its_nodes_unless_it_is_open(lab, engine):
-    await finish(lab.up())
+    await lab.up()
     first, second = lab.nodes.values()
     started = await first.run(
         f'nohup python3 -c "{LISTEN}" > /tmp/listen 2>&1 & until grep -q listening /tmp/listen; do sleep 0.1; done'
@@ -108,7 +109,7 @@ async def test_only_the_lab_reaches_its_nodes_unless_it_is_open(lab, engine):
 async def _open(lab, engine):
     first, second = lab.nodes.values()
     await lab.configure(replace(lab.settings, open_network=True))
-    assert "the lab is open" in await finish(lab.up())
+    assert "the lab is open" in await output_of(lab.up)
     assert await ask_from_outside(engine, lab, first.address) == OPEN
     finding = await check_reach(lab)
     assert finding.ok and "pghalab up --no-open" in finding.found
@@ -129,7 +130,7 @@ async def _open(lab, engine):
         connection = await asyncio.open_connection(first.address, 8008)
         assert await connection[0].read(4) == b"here"
     await lab.configure(replace(lab.settings, open_network=False))
-    assert "open" not in await finish(lab.up())
+    assert "open" not in await output_of(lab.up)
     assert await ask_from_outside(engine, lab, first.address) == REFUSED
     if connection is not None:
         # Connections from the time when it was open are cut as well.
@@ -161,10 +162,10 @@ async def _report_missing_filter(lab, engine):
     container = (await ids(engine, lab.settings))[first.name]
     engine.api.restart(container, timeout=5)
     await until(lambda: first.link == "up" and any("the lab is open" in notice for notice in lab.notices))
-    await finish(lab.up())
+    await lab.up()
     (notice,) = lab.notices
     assert f"on {first.name}, because the kernel has no packet filter" in notice
-    await finish(lab.restart())
+    await lab.restart()
     assert "ANSWERS EVERYBODY" in await engine.last_log(container, 50)
     finding = await check_reach(lab)
     assert not finding.ok and "pghalab up --open" in finding.todo
@@ -192,10 +193,10 @@ async def _follow_no_links_of_a_user(lab):
         user="postgres",
     )
     assert planted.exit_status == 0, planted.stderr
-    await finish(lab.restart())
+    await lab.restart()
     assert (await first.run(state)).stdout == before
     await first.run("rm ~/.ssh", user="postgres")
-    await finish(lab.restart())
+    await lab.restart()
     reached = await first.run(f"ssh {second.name} hostname; ssh {first.name} hostname", user="postgres")
     assert reached.stdout == f"{second.name}\n{first.name}\n", reached.stderr
     changes = f"touch {keys}/x || rm {keys}/hosts/* || flock -n {keys}/lock true"

@@ -8,7 +8,6 @@ import pytest
 
 from pghalab.lab.ssh.connection import ConnectionTimeouts
 from pghalab.lab.types import CommandResult, Output
-from tests.live.conftest import finish
 from tests.waiting import until
 
 
@@ -25,7 +24,7 @@ async def wait_for_process(node, pattern, *, runs=True):
 
 @pytest.mark.nodes(2)
 async def test_commands_and_shells_run_and_end_on_nodes(lab, engine):
-    await finish(lab.up())
+    await lab.up()
     await _use_environment_of_the_user(lab)
     await _set_up_etcd_with_aliases(lab)
     await _end_cancelled_commands(lab)
@@ -64,13 +63,17 @@ async def _end_cancelled_commands(lab):
         ("root", f"{here} wait", [(one, 47110), (one, 47111)]),
         ("postgres", f"{here} {there}", [(one, 47110), (one, 47111), (other, 47113), (other, 47114)]),
     ):
-        task = asyncio.create_task(finish(one.stream(command, user=user)))
+        task = asyncio.create_task(read_all(one.stream(command, user=user)))
         for node, number in processes:
             await wait_for_process(node, f"sleep {number}")
         task.cancel()
         with pytest.raises(asyncio.CancelledError):
             await task
         assert [await running(node, f"sleep {number}") for node, number in processes] == [[]] * len(processes)
+
+
+async def read_all(stream):
+    return [piece async for piece in stream]
 
 
 async def _leave_background_processes(lab):

@@ -12,7 +12,6 @@ import pytest
 from pghalab import cli
 from pghalab.lab.deploy.own_machines.files import make_files
 from pghalab.lab.deploy.own_machines.machines import parse_machines
-from tests.live.conftest import finish
 from tests.live.debian_machines import Machines
 from tests.live.readme import APPLICATION, COMPUTER, TAKEOVER, Block, read_blocks
 
@@ -55,7 +54,7 @@ runs pgbouncer /tmp/pgbouncer.ini
 
 
 async def test_programs_accept_the_exported_files(lab):
-    await finish(lab.up())
+    await lab.up()
     node = next(iter(lab.nodes.values()))
     subnet = lab.settings.subnet
     address = (await node.run("hostname -i")).stdout.split()[0]

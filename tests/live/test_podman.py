@@ -16,7 +16,8 @@ from pghalab.lab.image.base_image import BASE_TAG, import_base
 from pghalab.lab.image.build import image_files
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import Container, LinkChanged
-from tests.live.conftest import finish, free_settings, objects
+from tests.live.conftest import free_settings, objects
+from tests.reported import output_of
 from tests.waiting import until
 
 pytestmark = pytest.mark.skipif(
@@ -87,19 +88,19 @@ async def test_lab_on_podman(podman_engine, monkeypatch):
     await lab.open()
     lab.subscribe(seen.append)
     try:
-        assert "step 2 of 3: COPY rootfs/ /" in await finish(lab.build())
-        await finish(lab.up())
+        assert "step 2 of 3: COPY rootfs/ /" in await output_of(lab.build)
+        await lab.up()
         (node,) = lab.nodes.values()
         assert (await node.run("getent hosts etcd1")).stdout.split()[0] == node.address
-        await finish(lab.snapshot("one"))
+        await lab.snapshot("one")
         await node.run("touch /pgdata/later")
-        await finish(lab.restore("one"))
+        await lab.restore("one")
         assert (await node.run("ls /pgdata/later")).exit_status == 2
-        assert "created" not in await finish(lab.up())
+        assert "created" not in await output_of(lab.up)
         for change, state in ((podman_engine.api.kill, "exited"), (podman_engine.remove_container, "absent")):
             change((await lab.containers())[0].id)
             await until(lambda state=state: state in [one.state for one in seen if isinstance(one, Container)])
-        await finish(lab.down(volumes=True))
+        await lab.down(volumes=True)
         assert await objects(podman_engine, settings.name) == set()
     finally:
         await lab.close()

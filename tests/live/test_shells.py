@@ -11,7 +11,7 @@ from pghalab.lab.settings import save_settings
 from pghalab.session.events import CommandTyped, SessionEvent, ShellLost, ShellMarked, ShellOpened
 from pghalab.session.session import Session
 from tests.fake_lab.course import write_course
-from tests.live.conftest import finish, ids
+from tests.live.conftest import ids
 from tests.waiting import until
 
 SAYS = """id: says
@@ -106,7 +106,7 @@ async def tester(make_settings, engine, tmp_path):
 
         lab = made.backend.lab
         assert isinstance(lab, LocalLab)
-        await finish(lab.up())
+        await lab.up()
         yield made
     finally:
         await session.close()

@@ -25,7 +25,6 @@ from pghalab.lab.host.paths import state_dir
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.ssh.keys import KEY_NAME
 from pghalab.lab.types import LabError
-from tests.live.conftest import finish
 from tests.live.course_lab import EXIT_STATUS, PGHALAB, ROOT, course_lab
 from tests.waiting import until
 
@@ -227,9 +226,9 @@ class Interfered:
         said = []
         for name, verb in (("up", self.lab.up), ("restart", self.lab.restart), ("rm", self.lab.rm)):
             try:
-                await finish(verb())
+                await verb()
                 if name == "rm":
-                    await finish(self.lab.up())
+                    await self.lab.up()
                 await until(lambda: self.lab.nodes[self.node].link == "up", 30)
                 ended = await self.rows()
                 if ended.outcome == "done":
@@ -277,7 +276,7 @@ async def interfered(make_settings, engine, tmp_path):
     """Two running nodes with a runner."""
     lab = LocalLab(await make_settings(2))
     await lab.open()
-    await finish(lab.up())
+    await lab.up()
     yield Interfered(lab, engine, tmp_path)
     await lab.close()
 

@@ -22,7 +22,6 @@ from pghalab.lab.settings import save_settings
 from pghalab.screens.lesson_shells import ShellArea
 from pghalab.session.events import CommandTyped, Noticed
 from tests.live.cluster import START_PATRONI, start_cluster
-from tests.live.conftest import finish
 from tests.waiting import until
 
 MINUTES = float(os.environ.get("PGHALAB_SOAK_MINUTES", "60"))
@@ -127,7 +126,7 @@ async def open_console(settings, engine):
     save_settings(settings)
     lab = LocalLab(settings)
     await lab.open()
-    await finish(lab.up())
+    await lab.up()
     await until(lambda: all(node.link == "up" for node in lab.nodes.values()), 60)
     await start_cluster(lab)
     await lab.close()

@@ -10,7 +10,6 @@ from pghalab.course.reading.loader import load_course
 from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
 from tests.live.cluster import start_cluster, wait_on_node
-from tests.live.conftest import finish
 
 POSITION = "psql -Atc \"select confirmed_flush_lsn from pg_replication_slots where slot_name = 'warehouse'\""
 SLOTS = "psql -Atc 'select slot_name from pg_replication_slots'"
@@ -35,7 +34,7 @@ async def lab(make_settings):
 
 @pytest.mark.soak
 async def test_slots_and_an_old_replica_survive_the_takeover(lab, state):
-    await finish(lab.up())
+    await lab.up()
     await start_cluster(lab)
     runner = Runner.open(lab, state, course=load_course())
     old, new = list(lab.nodes.values())[3:]

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from dataclasses import replace
 
 from textual.widgets import Checkbox, Input, OptionList, Static
 
 from pghalab.lab.settings import load_settings
-from pghalab.lab.types import CommandResult, Output, ProgressText
+from pghalab.lab.types import LabError, ProgressText
 from pghalab.presenter.audience.process import PageProcess
 from pghalab.presenter.screens import audience_page
 from pghalab.screens.dialogs import Choose, Confirm, SettingsDialog
@@ -75,10 +76,10 @@ async def test_menu_asks_before_it_removes_and_shows_results(folder):
     console = Console(folder, done=["first-read"])
     failing = asyncio.Event()
 
-    async def fails():
-        yield Output("stdout", ProgressText("", 3, 7, "copying [files]"))
+    async def fails(report):
+        report(ProgressText("copying\n", 3, 7, "copying [files]"))
         await failing.wait()
-        yield CommandResult("exited", 1, 2.0)
+        raise LabError("pgha1 does not start.")
 
     async with console.app.run_test(size=(100, 30)) as pilot:
         await at_step(console, pilot, "second-start")
@@ -110,7 +111,7 @@ async def test_menu_asks_before_it_removes_and_shows_results(folder):
         await until(pilot, lambda: isinstance(console.app.screen, HomeScreen))
         await until(pilot, lambda: "3 of 7: copying [files]" in shown(console))
         failing.set()
-        await until(pilot, lambda: "Start nodes: failed after 2.0 s. Press L" in notified(console))
+        await until(pilot, lambda: re.search(r"Start nodes: failed after [\d.]+ s. Press L", notified(console)))
 
 
 async def test_snapshots_are_saved_restored_and_removed(folder, monkeypatch):

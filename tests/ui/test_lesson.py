@@ -212,13 +212,13 @@ async def test_enter_runs_only_a_visible_command(folder, lessons):
 async def test_lesson_opens_while_a_lab_command_runs(folder):
     console = Console(folder)
 
-    async def endless():
-        yield Output("stdout", "creating the nodes\n")
+    async def endless(backend, report):
+        report("creating the nodes\n")
         await asyncio.Event().wait()
 
     async with console.app.run_test(size=(120, 40)) as pilot:
         await opened(console, pilot)
-        assert console.app.session.task_runner.run_lab_command("Up", lambda backend: endless())
+        assert console.app.session.task_runner.run_lab_command("Up", endless)
         await until(pilot, lambda: console.app.session.task_runner.busy)
         screen = await at_step(console, pilot, "second-start")
         await until(pilot, lambda: "◐ Up" in shown(console) and screen.query_one("#run", Button).disabled)
@@ -440,7 +440,7 @@ async def test_diagnosis_disappears_once_the_mistake_is_fixed(folder, lessons):
         await pilot.press("r")
         await until(pilot, lambda: "✗ refused" in shown(console) and "Problems found in the lab" in shown(console))
         assert "pgha1 is stopped. Run `pghalab up`" in shown(console)
-        assert console.app.session.task_runner.run_lab_command("Start", lambda _: console.lab.start())
+        assert console.app.session.task_runner.run_lab_command("Start", lambda _, report: console.lab.start(report))
         await until(pilot, lambda: "pgha1 is stopped" not in shown(console) and "refused" not in shown(console))
 
 
@@ -467,7 +467,9 @@ async def test_commands_name_the_current_leader(folder, lessons):
         assert not any(node.shells for node in console.lab.nodes.values())
         assert "not pgha9" in shown(console)
         await console.lab.configure(replace(console.lab.settings, prefix="cr"))
-        assert console.app.session.task_runner.run_lab_command("Create nodes", lambda backend: backend.lab.up())
+        assert console.app.session.task_runner.run_lab_command(
+            "Create nodes", lambda backend, report: backend.lab.up(report)
+        )
         await until(pilot, lambda: "not cr9" in shown(console))
 
 
@@ -475,8 +477,8 @@ async def test_steps_of_a_lesson_with_needs_notes_and_an_expected_failure(folder
     console = Console(folder, lessons=lessons)
     console.lab.put("absent")
 
-    async def taken(*, auto=False):
-        yield Output("stdout", "looking\n")
+    async def taken(report, *, auto=False):
+        report("looking\n")
         raise LabError("192.168.50 is taken.", todo="The next free subnet is 192.168.51.", kind="taken")
 
     async with console.app.run_test(size=(120, 40)) as pilot:

@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 import json
 import time
-from collections.abc import AsyncGenerator, Callable, Iterator, Mapping
-from contextlib import aclosing, asynccontextmanager, suppress
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator, Mapping
+from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from itertools import chain
 from pathlib import Path
@@ -26,7 +26,7 @@ from pghalab.course.journal.storage import (
     get_time,
 )
 from pghalab.course.models import Course, hash_course
-from pghalab.lab.types import CommandResult, CommandStream, Lab, LabError
+from pghalab.lab.types import Lab, LabError
 from pghalab.redact import Secrets
 
 if TYPE_CHECKING:
@@ -215,15 +215,12 @@ def read_info(journal: Journal) -> JournalInfo:
     )
 
 
-async def record_lab_command(journal: Journal, title: str, output: CommandStream) -> CommandStream:
-    """Pass on the output of a lab command, and add its result to the journal, also when it fails or is cancelled."""
+async def record_lab_command(journal: Journal, title: str, command: Awaitable[None]) -> None:
+    """Await a lab command, and add its result to the journal, also when it fails or is cancelled."""
     began, succeeded = time.monotonic(), False
     try:
-        async with aclosing(output) as pieces:
-            async for piece in pieces:
-                if isinstance(piece, CommandResult):
-                    succeeded = piece.exit_status == 0
-                yield piece
+        await command
+        succeeded = True
     finally:
         journal.append(VerbRan(title, succeeded, time.monotonic() - began))
 

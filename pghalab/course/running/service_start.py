@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable, Collection
+from collections.abc import Collection
 from contextlib import aclosing
 from typing import Final
 
@@ -15,10 +15,8 @@ from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, PGDA
 from pghalab.cluster.patroni import SCOPE
 from pghalab.course.running.evaluator import CONNECT_TIMEOUT, StepEvaluator
 from pghalab.course.running.patroni_start_order import LEADER_TIMEOUT, RETRY_EVERY, StartOrderGuard, read_situation
-from pghalab.lab.types import LabError, Node, Output
+from pghalab.lab.types import LabError, Node, Report
 
-Report = Callable[[str], object]
-"""Receives a line for each repair."""
 _COMMAND_SECONDS: Final = 20.0
 _REACHABLE: Final = ("up", "connecting")
 # A step's end stops the processes that carry its mark, but these have to keep running.
@@ -93,12 +91,8 @@ async def _start_nodes(evaluator: StepEvaluator, report: Report) -> bool:
         return True
     if states == {"absent"} and not await lab.data_created():
         return False
-    async with aclosing(lab.action("up" if "absent" in states else "start")) as pieces:
-        async for piece in pieces:
-            if isinstance(piece, Output):
-                report(piece.text.rstrip("\n"))
-            elif piece.exit_status:
-                raise LabError("the nodes cannot be started.", todo="Find the cause: pghalab doctor")
+    start = lab.up if "absent" in states else lab.start
+    await start(lambda line: report(line.rstrip("\n")))
     return True
 
 

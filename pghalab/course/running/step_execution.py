@@ -8,6 +8,7 @@ import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import replace
+from functools import partial
 from itertools import chain
 
 from pghalab.advice import complete_commands
@@ -35,7 +36,7 @@ from pghalab.course.running.patroni_start_order import StartOrderGuard
 from pghalab.course.steps import EVERY_NODE, ActionStep, CommandStep, CommandTarget, EditStep
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, LabNames, fill_placeholders, find_placeholders
 from pghalab.lab.parallel import run_on_all
-from pghalab.lab.types import CommandStream, Lab, LabError, Node, Output
+from pghalab.lab.types import CommandResult, CommandStream, Lab, LabError, Node, Output, Report
 from pghalab.text import HeadTailBuffer
 
 _log = logging.getLogger(__name__)
@@ -78,6 +79,25 @@ async def fetch_target(step: Step, evaluator: StepEvaluator, command: str | None
     if command is None:
         return target
     return replace(target, command=fill_placeholders(command, {**members, "auth_method": evaluator.names.auth_method}))
+
+
+async def stream_lab_command(command: Callable[[Report], Awaitable[None]]) -> CommandStream:
+    """Yield the output and the result of a lab command, like those of a command on a node; raises its error.
+
+    Closing the generator cancels the command and waits for its clean-up.
+    """
+    began = time.monotonic()
+    lines: asyncio.Queue[str | None] = asyncio.Queue()
+    task = asyncio.ensure_future(command(lines.put_nowait))
+    task.add_done_callback(lambda _: lines.put_nowait(None))
+    try:
+        while (line := await lines.get()) is not None:
+            yield Output("stdout", line)
+        await task
+    finally:
+        task.cancel()
+        await asyncio.gather(task, return_exceptions=True)
+    yield CommandResult("exited", 0, time.monotonic() - began)
 
 
 class StepExecution:
@@ -215,7 +235,8 @@ class StepExecution:
         match self.step.kind:
             case ActionStep(action=action):
                 target = CommandTarget("", "postgres", f"pghalab {action}")
-                source = self.lab.action(action, auto=self._free_subnet)
+                up = partial(self.lab.up, auto=self._free_subnet)
+                source = stream_lab_command(up if action == "up" else getattr(self.lab, action))
             case CommandStep(node=node, timeout=timeout):
                 target = await self._fetch_target()
                 source = (

@@ -1,12 +1,14 @@
-"""Run long engine calls, such as a build, as streams of lines that can be cancelled."""
+"""Run long engine calls, such as a build, in threads that can be cancelled."""
 
 from __future__ import annotations
 
 import asyncio
 import logging
 import threading
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import Callable
 from typing import Any
+
+from pghalab.lab.types import Report
 
 log = logging.getLogger(__name__)
 
@@ -62,10 +64,10 @@ class Cancellation:
             log.info("cancelling a task failed", exc_info=True)
 
 
-async def stream_task(work: Callable[[Callable[[str], None], Cancellation], None]) -> AsyncGenerator[str, None]:
-    """Run `work(report, cancel)` in a thread, and yield the text that it passes to `report`; raises its exceptions.
+async def run_in_thread(work: Callable[[Report, Cancellation], None], report: Report) -> None:
+    """Run `work(report, cancel)` in a thread, and call `report` in the event loop; raises the exceptions of both.
 
-    Closing the generator, or cancelling its consumer, cancels the task and waits for its end.
+    A cancellation of the caller cancels the task and waits for its end.
     """
     loop = asyncio.get_running_loop()
     items: asyncio.Queue[str | BaseException | None] = asyncio.Queue()
@@ -98,7 +100,7 @@ async def stream_task(work: Callable[[Callable[[str], None], Cancellation], None
             if isinstance(item, BaseException):
                 raise item
             if item is not None:
-                yield item
+                report(item)
     finally:
         if not ended:
             cancel.cancel()

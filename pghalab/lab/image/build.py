@@ -11,9 +11,8 @@ import re
 import shlex
 import tarfile
 import tempfile
-import time
 from collections import deque
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 from pathlib import Path, PurePosixPath
 from typing import TYPE_CHECKING, Any
@@ -21,12 +20,12 @@ from typing import TYPE_CHECKING, Any
 from pghalab import __version__
 from pghalab.lab.docker import resources
 from pghalab.lab.docker.resources import RELEASE_LABEL
-from pghalab.lab.docker.tasks import Cancellation, open_client, stream_task
+from pghalab.lab.docker.tasks import Cancellation, open_client, run_in_thread
 from pghalab.lab.host.environment import proxies
 from pghalab.lab.host.process import ProcessIdentity, this_process
 from pghalab.lab.image.base_image import LABEL, ensure_base, find_image, is_own, labels_of, relabel, require_own
 from pghalab.lab.lab_lock import HOLDER_LABEL
-from pghalab.lab.types import CommandResult, CommandStream, LabError, Output, ProgressText
+from pghalab.lab.types import LabError, ProgressText, Report
 from pghalab.text import truncate
 
 if TYPE_CHECKING:
@@ -187,23 +186,22 @@ def remove_overwritten_text(text: str) -> str:
     return _ESCAPE.sub("", text).rstrip("\r").rsplit("\r", 1)[-1]
 
 
-async def build_image(engine: Engine, tag: str, packages: Sequence[str] = ()) -> CommandStream:
-    """Build the nodes' image and its base image, and yield the build log; raises LabError that names the failed step.
+async def build_image(engine: Engine, tag: str, report: Report, packages: Sequence[str] = ()) -> None:
+    """Build the nodes' image and its base image, and report the build log; raises LabError that names the failed step.
 
-    `packages` are Debian packages to add in a layer of their own. Closing the generator, or cancelling its consumer,
-    stops the build on the engine. Unchanged steps come from the cache.
+    `packages` are Debian packages to add in a layer of their own. A cancellation stops the build on the engine.
+    Unchanged steps come from the cache.
     """
-    began = time.monotonic()
-    if not await engine.query("Looking for the image", _require_free, engine.api, tag):
-        yield Output("stdout", FIRST_BUILD_NOTICE)
-    for work in (ensure_base, _build_task(tag, packages)):
-        lines = stream_task(work)
+
+    def report_line(line: str) -> None:
+        text = line + "\n"
+        report(ProgressText(text, line.number, line.of, line.words) if isinstance(line, ProgressText) else text)
+
+    def work(send: Report, cancel: Cancellation) -> None:
         try:
-            async for line in lines:
-                text = line + "\n"
-                if isinstance(line, ProgressText):
-                    text = ProgressText(text, line.number, line.of, line.words)
-                yield Output("stdout", text)
+            ensure_base(send, cancel)
+            cancel.check()
+            _build_nodes_image(tag, packages, send, cancel)
         except LabError:
             raise
         except Exception as error:
@@ -211,9 +209,10 @@ async def build_image(engine: Engine, tag: str, packages: Sequence[str] = ()) ->
             raise LabError(
                 f"The container engine aborted the build: {error}", todo="Check the engine: pghalab doctor"
             ) from error
-        finally:
-            await lines.aclose()
-    yield CommandResult("exited", 0, time.monotonic() - began)
+
+    if not await engine.query("Looking for the image", _require_free, engine.api, tag):
+        report(FIRST_BUILD_NOTICE)
+    await run_in_thread(work, report_line)
 
 
 async def image_versions(engine: Engine, tag: str) -> Mapping[str, str] | None:
@@ -246,38 +245,35 @@ def add_packages(packages: Sequence[str]) -> str:
     )
 
 
-def _build_task(tag: str, packages: Sequence[str]) -> Callable[[Callable[[str], None], Cancellation], None]:
-    def work(report: Callable[[str], None], cancel: Cancellation) -> None:
-        files = image_files()
-        if packages:
-            files["Dockerfile"] += add_packages(packages).encode()
-        bundle = ca_bundle()
-        if bundle is not None:
-            files[CA_PLACE] = bundle.read_bytes()
-        api = open_client(cancel)
-        # The labels are added in a separate step, because the versions are only known after the build.
-        build_log = BuildLog(extra=1)
-        for chunk in build(api, files, forcerm=True, buildargs=proxies(), nocache=bool(os.environ.get(NO_CACHE))):
-            for line in build_log.feed(chunk):
-                report(line)
-        cancel.check()
-        if not build_log.image_id:
-            raise build_log.failure("the engine ended the build without a result")
-        last = build_log.steps + 1
-        report(ProgressText(f"step {last} of {last}: record the versions", last, last, "record the versions"))
-        if not _is_labelled(api, tag, build_log.image_id):
-            text = _read_file(api, build_log.image_id, VERSIONS_FILE).strip()
-            if parse_versions(text) is None:
-                raise LabError(f"{VERSIONS_FILE} in the image contains no versions: {text[:200]}")
-            before = _require_free(api, tag)
-            relabel(api, build_log.image_id, tag, {VERSIONS_LABEL: text, RELEASE_LABEL: current_release()})
-            remove_replaced_image(api, before)
-        _remove_abandoned_containers(api)
-        versions = _versions(api, tag) or {}
-        report("  " + ", ".join(f"{name} {version}" for name, version in versions.items()))
-        report(f"{tag} is ready")
-
-    return work
+def _build_nodes_image(tag: str, packages: Sequence[str], report: Report, cancel: Cancellation) -> None:
+    files = image_files()
+    if packages:
+        files["Dockerfile"] += add_packages(packages).encode()
+    bundle = ca_bundle()
+    if bundle is not None:
+        files[CA_PLACE] = bundle.read_bytes()
+    api = open_client(cancel)
+    # The labels are added in a separate step, because the versions are only known after the build.
+    build_log = BuildLog(extra=1)
+    for chunk in build(api, files, forcerm=True, buildargs=proxies(), nocache=bool(os.environ.get(NO_CACHE))):
+        for line in build_log.feed(chunk):
+            report(line)
+    cancel.check()
+    if not build_log.image_id:
+        raise build_log.failure("the engine ended the build without a result")
+    last = build_log.steps + 1
+    report(ProgressText(f"step {last} of {last}: record the versions", last, last, "record the versions"))
+    if not _is_labelled(api, tag, build_log.image_id):
+        text = _read_file(api, build_log.image_id, VERSIONS_FILE).strip()
+        if parse_versions(text) is None:
+            raise LabError(f"{VERSIONS_FILE} in the image contains no versions: {text[:200]}")
+        before = _require_free(api, tag)
+        relabel(api, build_log.image_id, tag, {VERSIONS_LABEL: text, RELEASE_LABEL: current_release()})
+        remove_replaced_image(api, before)
+    _remove_abandoned_containers(api)
+    versions = _versions(api, tag) or {}
+    report("  " + ", ".join(f"{name} {version}" for name, version in versions.items()))
+    report(f"{tag} is ready")
 
 
 def _is_labelled(api: Any, tag: str, built: str) -> bool:

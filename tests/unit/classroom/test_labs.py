@@ -28,7 +28,6 @@ from pghalab.lab.snapshots.store import AUTOMATIC, CoursePosition, restore_volum
 from pghalab.lab.types import LabError
 from tests.fake_lab.engine import FakeDocker
 from tests.paths import ROOT
-from tests.unit.lab.test_local_lab import output_of
 
 SOURCE = replace(default_settings("pgha"), password="secret", origin="file")
 DONE = ("leader-start", "replicas-pgha3")
@@ -92,7 +91,7 @@ def disk(docker):
 async def take_snapshot(settings, name, done=DONE):
     lab = LocalLab(settings)
     await lab.open(link=False)
-    await output_of(lab.snapshot(name, place=CoursePosition("", done[-1], done)))
+    await lab.snapshot(name, place=CoursePosition("", done[-1], done))
     snapshot = next(each for each in await lab.snapshots() if each.name == name)
     await lab.close()
     return snapshot

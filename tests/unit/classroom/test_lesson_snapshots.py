@@ -23,7 +23,7 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.node_pool import NodePool
 from pghalab.lab.settings import NodeLimits, load_settings
 from pghalab.lab.snapshots.store import list_finished
-from pghalab.lab.types import CommandResult, LabError, Output, ProgressText
+from pghalab.lab.types import LabError, ProgressText
 from pghalab.session import lesson_start
 from pghalab.session.lesson_start import LessonStart
 from tests.unit.classroom.test_labs import disk, docker, nodes
@@ -37,11 +37,11 @@ def ran(monkeypatch, disk):
     fails: list[str] = []
     found: list[object] = [fails]
 
-    async def run(runner, lesson):
+    async def run(runner, lesson, report):
         found.append(lesson)
-        yield Output("stdout", ProgressText("1/2  Start etcd\n", 1, 2, "Start etcd"))
-        yield Output("stdout", "It does not start.\n" if fails else "done\n")
-        yield CommandResult("exited", 1 if fails else 0, 0.1)
+        report(ProgressText("1/2  Start etcd\n", 1, 2, "Start etcd"))
+        if fails:
+            raise LabError("It does not start.", kind="reported")
 
     async def connected(lab):
         pass

@@ -3,17 +3,20 @@
 import asyncio
 from contextlib import aclosing
 from dataclasses import replace
+from functools import partial
 from unittest.mock import AsyncMock
 
 import pytest
 
+from pghalab.course.running.step_execution import stream_lab_command
 from pghalab.lab.deploy import planning
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.lab_lock import RIGHT_LABEL
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import default_settings, load_settings
-from pghalab.lab.types import CommandResult, Container, LabError, Output
+from pghalab.lab.types import Container, LabError, Output
 from tests.fake_lab.engine import FakeDocker, refusal
+from tests.reported import output_of
 
 SETTINGS = replace(default_settings("pgha"), nodes=3, password="secret", origin="file")
 
@@ -36,12 +39,8 @@ async def lab(docker):
     await opened.close()
 
 
-async def output_of(verb):
-    async with aclosing(verb) as pieces:
-        found = [piece async for piece in pieces]
-    ended = found.pop()
-    assert isinstance(ended, CommandResult) and (ended.how, ended.exit_status) == ("exited", 0)
-    return sorted(piece.text for piece in found if isinstance(piece, Output) and piece.text)
+async def sorted_lines(command, **options):
+    return sorted((await output_of(command, **options)).splitlines(keepends=True))
 
 
 def fails(change):
@@ -52,11 +51,11 @@ def rights(docker):
     return [name for name, labels in docker.vols.items() if RIGHT_LABEL in labels]
 
 
-async def test_command_yields_output_and_result(lab, docker):
-    assert await output_of(lab.stop()) == ["pgha1 stopped\n", "pgha2 stopped\n", "pgha3 stopped\n"]
+async def test_commands_report_their_progress(lab, docker):
+    assert await sorted_lines(lab.stop) == ["pgha1 stopped\n", "pgha2 stopped\n", "pgha3 stopped\n"]
     assert {one.state for one in docker.held.values()} == {"exited"}
-    assert await output_of(lab.rm()) == ["pgha1 removed\n", "pgha2 removed\n", "pgha3 removed\n"]
-    assert await output_of(lab.down(volumes=True)) == [
+    assert await sorted_lines(lab.rm) == ["pgha1 removed\n", "pgha2 removed\n", "pgha3 removed\n"]
+    assert await sorted_lines(lab.down, volumes=True) == [
         "network pghanet removed\n",
         *(f"volume {name} removed\n" for name in sorted(["pgha-keys", *(f"pgha{n}-{what}" for n in (1, 2, 3)
           for what in ("pgdata", "pgha"))])),
@@ -90,14 +89,18 @@ async def test_failed_command_releases_the_lock(lab, docker):
     docker.fails["stop", "pgha2"] = refusal(500, "it does not want to")
     said = []
     with pytest.raises(LabError, match="it does not want to"):
-        async for piece in lab.stop():
-            said.append(piece)
-    assert sum(piece.text != "" for piece in said if isinstance(piece, Output)) == 2
-    assert not any(isinstance(piece, CommandResult) for piece in said)
+        await lab.stop(said.append)
+    assert sum(line != "" for line in said) == 2
     assert rights(docker) == []
 
 
-async def test_cancelled_command_finishes_its_cleanup(lab):
+async def read_stream(command):
+    async with aclosing(stream_lab_command(command)) as pieces:
+        return [piece async for piece in pieces]
+
+
+@pytest.mark.parametrize("run", [lambda command: command(print), read_stream], ids=["awaited", "in a step"])
+async def test_cancelled_command_finishes_its_cleanup(lab, run):
     begun, taken_back, over = asyncio.Event(), asyncio.Event(), False
 
     async def work(report):
@@ -109,7 +112,7 @@ async def test_cancelled_command_finishes_its_cleanup(lab):
             await taken_back.wait()
             over = True
 
-    reading = asyncio.create_task(output_of(lab._stream("works", work)))
+    reading = asyncio.create_task(run(partial(lab._run, "works", work)))
     await begun.wait()
     for _ in range(4):
         reading.cancel()
@@ -122,23 +125,36 @@ async def test_cancelled_command_finishes_its_cleanup(lab):
     assert over
 
 
-async def test_closed_command_is_cancelled(lab, docker):
-    begun, ended = asyncio.Event(), []
+async def test_closed_stream_cancels_its_command(lab, docker):
+    ended = []
 
     async def slow(report):
-        begun.set()
+        report("begun\n")
         try:
             await asyncio.Event().wait()
         finally:
             ended.append("here")
 
-    verb = lab._stream("works", slow)
-    waiting = asyncio.create_task(anext(verb))
-    await begun.wait()
-    assert len(rights(docker)) == 1
-    waiting.cancel()
-    await asyncio.wait({waiting})
-    await verb.aclose()
+    async with aclosing(stream_lab_command(partial(lab._run, "works", slow))) as pieces:
+        assert await anext(pieces) == Output("stdout", "begun\n")
+        assert len(rights(docker)) == 1
+    assert ended == ["here"] and rights(docker) == []
+
+
+async def test_failing_report_stops_the_command_but_not_its_cleanup(lab, docker):
+    ended = []
+
+    async def work(report):
+        try:
+            report("created\n")
+            await asyncio.Event().wait()
+        finally:
+            report("removed\n")
+            await asyncio.sleep(0)
+            ended.append("here")
+
+    with pytest.raises(ZeroDivisionError):
+        await lab._run("works", work, fails)
     assert ended == ["here"] and rights(docker) == []
 
 
@@ -150,7 +166,7 @@ async def test_silent_node_is_reported_with_a_next_step(lab):
 async def test_command_within_a_change_needs_no_second_lock(lab, docker):
     async with lab.changing("runs the course"):
         assert len(rights(docker)) == 1
-        await output_of(lab.stop())
+        await lab.stop()
         assert len(rights(docker)) == 1
     assert rights(docker) == []
 
@@ -160,7 +176,7 @@ async def test_read_only_lab_changes_nothing(docker, tmp_path):
     await looking.open(link=False)
     for verb in (looking.stop(), looking.up(), looking.down(volumes=True)):
         with pytest.raises(LabError) as refused:
-            await output_of(verb)
+            await verb
         assert (refused.value.kind, refused.value.todo) == ("controlled", "Press `T` to take control.")
     await looking.close()
     assert len(docker.held) == 3 and list(tmp_path.iterdir()) == []
@@ -175,7 +191,7 @@ async def test_lab_opens_without_an_engine(monkeypatch, tmp_path):
     lab = LocalLab(SETTINGS)
     await lab.open(link=False)
     with pytest.raises(LabError, match="No container engine answers"):
-        await output_of(lab.stop())
+        await lab.stop()
     with pytest.raises(LabError, match="No container engine answers"):
         await lab.containers()
     await lab.wait_for_connections()
@@ -266,7 +282,7 @@ async def test_connecting_to_a_stopped_node_fails_at_once(lab, docker, state, wh
 @pytest.fixture
 async def lost_race(docker, lab, monkeypatch):
     """An engine that gives the subnet to another network, and lists that one later."""
-    await output_of(lab.down(volumes=True))
+    await lab.down(volumes=True)
     create_network = docker.create_network
 
     def refuse(name, **options):
@@ -278,7 +294,7 @@ async def lost_race(docker, lab, monkeypatch):
 
 async def test_subnet_that_another_lab_takes_meanwhile_is_named(lab, lost_race):
     with pytest.raises(LabError) as refused:
-        await output_of(lab.up())
+        await lab.up()
     assert f"in {SETTINGS.subnet}.0/24, which is in use by another network." in refused.value.what
     assert "or --auto" in refused.value.todo
 
@@ -286,5 +302,5 @@ async def test_subnet_that_another_lab_takes_meanwhile_is_named(lab, lost_race):
 async def test_subnet_that_another_lab_takes_meanwhile_is_replaced(docker, lab, lost_race, monkeypatch):
     monkeypatch.setattr(lab._nodes, "can_log_in", AsyncMock(return_value=True))
     monkeypatch.setattr(lab._nodes, "wait_for_hooks", AsyncMock())
-    await output_of(lab.up(auto=True))
+    await lab.up(auto=True)
     assert lab.settings.subnet != SETTINGS.subnet and len(docker.held) == 3

@@ -263,8 +263,7 @@ async def test_lab_that_did_not_exist_is_removed_without_its_snapshots(lab):
 
 
 async def test_snapshot_of_an_interrupted_rehearsal_is_not_overwritten(lab):
-    async for _ in lab.snapshot(SNAPSHOT):
-        pass
+    await lab.snapshot(SNAPSHOT)
     with pytest.raises(LabError, match=f"restore {SNAPSHOT}"):
         async with restored_lab(lab, lambda _: None):
             raise AssertionError("nothing is rehearsed")

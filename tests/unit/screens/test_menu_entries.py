@@ -15,6 +15,6 @@ def test_titles_are_unique():
 def test_destructive_entries_ask_for_confirmation():
     for entry in (entry for entry in MENU_ENTRIES if entry.run is not None and entry.title != "Export lab"):
         lab = Mock()
-        entry.run(lab)
+        entry.run(lab, print)
         called = {call[0] for call in lab.method_calls}
         assert called and bool(entry.warning) == bool(ENDS_SERVICES & called), entry.title

@@ -61,13 +61,13 @@ class Lab(FakeLab):
     async def should_build(self):
         return False
 
-    def rmvolumes(self):
+    async def rmvolumes(self, report):
         self.created = ""
-        return self._told("rmvolumes")
+        await super().rmvolumes(report)
 
-    def up(self, *, auto=False):
+    async def up(self, report, *, auto=False):
         self.created = self.created or f"after {len(self.acted)} commands"
-        return super().up(auto=auto)
+        await super().up(report, auto=auto)
 
 
 @pytest.fixture

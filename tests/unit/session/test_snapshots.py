@@ -22,6 +22,7 @@ from tests.fake_lab.lab import FakeLab
 from tests.fake_lab.shell import FakeTerminal, mark
 from tests.fake_lab.sources import FakeSources
 from tests.paths import ROOT
+from tests.reported import output_of
 from tests.shipped import shipped_course
 from tests.unit.course.running.test_cluster_identity import new_containers
 from tests.unit.course.running.test_preparation import starts, starts_etcd
@@ -136,12 +137,11 @@ async def test_restart_forgets_typed_commands_and_failed_runs(bench, has_snapsho
 async def test_no_snapshot_or_restore_while_a_step_runs(bench):
     until = asyncio.Event()
 
-    async def runs():
+    async def runs(backend, report):
         await until.wait()
-        yield CommandResult("exited", 0, 0.1)
 
     async with opened(bench, *STEPS) as (session, published):
-        assert session.task_runner.run_lab_command("Something", lambda _: runs())
+        assert session.task_runner.run_lab_command("Something", runs)
         assert (
             not session.snapshot_controller.save("mine")
             and not session.snapshot_controller.restore("mine")
@@ -167,10 +167,6 @@ async def test_refused_restore_keeps_the_progress(bench):
 # Commands
 
 
-async def drained(stream):
-    return "".join([getattr(piece, "text", "") async for piece in stream])
-
-
 @pytest.fixture
 def progress(tmp_path, monkeypatch):
     monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path))
@@ -182,17 +178,17 @@ def progress(tmp_path, monkeypatch):
 
 async def test_commands_save_and_restore_the_progress(progress):
     lab = FakeLab()
-    await drained(save_without_console(lab, name="mine"))
+    await save_without_console(lab, name="mine")
     since = Progress.load(progress)
     since.mark_done("etcd-alone")
     since.record("welcome").read = True
     since.mark_done("welcome")
     since.save()
-    assert "1 step is marked as not done" in await drained(restore_without_console(lab))
+    assert "1 step is marked as not done" in await output_of(restore_without_console, lab)
     noted = list(Journal(progress.parent / "journal").entries())
     assert [(entry["event"], entry["title"], entry["well"]) for entry in noted] == [("VerbRan", "Restore mine", True)]
     assert set(Progress.load(progress).done()) == {"etcd-start-pgha1", "welcome"}
-    await drained(save_without_console(lab, name="mine", remove=True))
+    await save_without_console(lab, name="mine", remove=True)
     assert lab.kept == []
 
 
@@ -202,19 +198,19 @@ async def test_position_in_another_course_is_saved(progress):
     since.save()
     lab = FakeLab()
     with use_course(str(ROOT / "examples" / "acme-rules")):
-        await drained(save_without_console(lab))
+        await save_without_console(lab)
     assert lab.kept[-1].place.last == "idle-limit"
 
 
 async def test_unreadable_progress_is_not_saved(progress):
     progress.write_text("{")
     lab = FakeLab()
-    await drained(save_without_console(lab))
+    await save_without_console(lab)
     assert lab.kept[-1].place.done is None
     since = Progress.load(progress)
     since.mark_done("etcd-alone")
     since.save()
-    await drained(restore_without_console(lab))
+    await restore_without_console(lab)
     assert Progress.load(progress).done() == ("etcd-alone",)
 
 
@@ -319,7 +315,9 @@ async def test_rebuilt_lab_has_a_snapshot_again(saving_bench):
     async with opened(saving_bench, *STEPS) as (session, published):
         await finished(session, published, "pgha1")
         saving_bench.lab.kept.clear()
-        assert session.task_runner.run_lab_command("Remove all", lambda backend: backend.lab.down(volumes=True))
+        assert session.task_runner.run_lab_command(
+            "Remove all", lambda backend, report: backend.lab.down(report, volumes=True)
+        )
         await session.task_runner.wait()
         saving_bench.lab.put("running")
         new_containers(saving_bench.lab, 2, "ssh-ed25519 second")
@@ -352,7 +350,6 @@ async def test_step_waits_for_the_snapshot(saving_bench, monkeypatch):
     async def slow(**_):
         await may.wait()
         order.append("kept")
-        yield CommandResult("exited", 0, 0.1)
 
     monkeypatch.setattr(saving_bench.lab, "snapshot", slow)
     async with opened(saving_bench, *STEPS) as (session, published):
@@ -386,7 +383,6 @@ async def test_snapshot_is_saved_once_all_nodes_run(saving_bench):
 async def test_snapshot_that_was_stopped_is_saved_before_the_next_run(saving_bench, monkeypatch):
     async def slow(**_):
         await asyncio.Event().wait()
-        yield CommandResult("exited", 0, 0.1)
 
     async with opened(saving_bench, *STEPS) as (session, published):
         with monkeypatch.context() as patch:
@@ -408,8 +404,7 @@ async def test_snapshots_can_be_turned_off(saving_bench, monkeypatch):
 
 async def test_lab_that_was_moved_to_the_lesson_needs_no_snapshot(saving_bench):
     lab = saving_bench.lab
-    async for _ in lab.snapshot("lesson", place=CoursePosition(KEPT.rpartition(" ")[2])):
-        pass
+    await lab.snapshot("lesson", place=CoursePosition(KEPT.rpartition(" ")[2]))
     lab.kept, lab.acted = [replace(each, origin="class-lesson") for each in lab.kept], []
     async with opened(saving_bench, *STEPS) as (session, published):
         assert (await finished(session, published, "pgha1")).outcome == "done"
@@ -419,7 +414,6 @@ async def test_lab_that_was_moved_to_the_lesson_needs_no_snapshot(saving_bench):
 async def test_failed_snapshot_does_not_stop_the_step(saving_bench, monkeypatch):
     async def full(**_):
         raise LabError("The disk is full.", kind="no-space")
-        yield
 
     monkeypatch.setattr(saving_bench.lab, "snapshot", full)
     async with opened(saving_bench, *STEPS) as (session, published):

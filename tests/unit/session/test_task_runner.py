@@ -110,23 +110,35 @@ async def test_task_stopped_before_its_start_publishes_its_end(bench):
         session.task_runner.stop()
         await session.task_runner.wait()
         assert events.events[-1] == RunFinished("start", "stopped") and session.task_runner.active is None
-        session.task_runner.run_lab_command("Up", lambda backend: backend.lab.up())
+        session.task_runner.run_lab_command("Up", lambda backend, report: backend.lab.up(report))
         session.task_runner.stop()
         await session.task_runner.wait()
         assert LabCommandFinished() in events.events and session.task_runner.lab_result.how == "stopped"
 
 
 async def test_full_disk_is_reported_as_such(bench, caplog):
-    async def full():
-        yield Output("stdout", "writing\n")
+    async def full(backend, report):
+        report("writing\n")
         raise OSError(errno.ENOSPC, "No space left on device", "/state/settings.json")
 
     async with opened(bench, READ) as (session, _):
-        assert session.task_runner.run_lab_command("Up", lambda _: full())
+        assert session.task_runner.run_lab_command("Up", full)
         await session.task_runner.wait()
         lines = session.task_runner.lab_output.lines
         assert lines[:3] == ["writing", "", "The disk is full: cannot write /state/settings.json."]
         assert session.task_runner.lab_outcome()[1] and not caplog.records
+
+
+async def test_reported_failure_is_shown_once(bench):
+    async def fails(backend, report):
+        report("It does not start.\n")
+        raise LabError("It does not start.", kind="reported")
+
+    async with opened(bench, READ) as (session, _):
+        assert session.task_runner.run_lab_command("Prepare the lab", fails)
+        await session.task_runner.wait()
+        assert list(session.task_runner.lab_output.lines) == ["It does not start."]
+        assert session.task_runner.lab_outcome()[1]
 
 
 async def test_open_step_is_checked_unless_paused(bench, monkeypatch):

@@ -87,7 +87,7 @@ async def test_new_step_state_and_lab_command_are_recorded(lab, sources, tmp_pat
     lab.nodes["pgha1"].processes["etcd"] = "postgres"
     session.progress_actions.open_step("seen")
     await published.until(lambda: session.state.steps.get("seen") == "done")
-    session.task_runner.run_lab_command("Stop", lambda _: lab.stop())
+    session.task_runner.run_lab_command("Stop", lambda _, report: lab.stop(report))
     await session.task_runner.wait()
     kept = list(bench.runner.journal.entries())
     await session.close()
@@ -102,9 +102,8 @@ def test_command_line_records_lab_commands(lab, tmp_path, monkeypatch):
     async def connect(**options):
         pass
 
-    async def fail():
+    async def fail(report):
         raise LabError("no engine")
-        yield
 
     monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path))
     monkeypatch.setattr(lab, "open", connect)

@@ -28,8 +28,8 @@ from pghalab.lab.snapshots.store import (
 )
 from pghalab.lab.types import LabError
 from tests.fake_lab.engine import FakeDocker, refusal
+from tests.reported import output_of
 from tests.substitution import substitute
-from tests.unit.lab.test_local_lab import output_of
 from tests.waiting import until
 
 SETTINGS = replace(default_settings("pgha"), nodes=3, password="secret", origin="file")
@@ -122,7 +122,7 @@ RUNNING = dict.fromkeys(("pgha1", "pgha2", "pgha3"), "running")
 
 
 async def test_snapshot_records_services_and_keeps_lab_running(lab, docker, disk):
-    printed = await output_of(lab.snapshot("a"))
+    printed = await output_of(lab.snapshot, "a")
     assert "snapshot a: 42 MB\n" in printed
     assert "etcd is running on pgha1, pgha2 and pgha3, Patroni on pgha1 and pgha2, pgha2 is the leader\n" in printed
     (about,) = await lab.snapshots()
@@ -139,10 +139,10 @@ async def test_snapshot_records_services_and_keeps_lab_running(lab, docker, disk
 
 
 async def test_restore_starts_last_leader_first(lab, docker, disk):
-    await output_of(lab.snapshot("a"))
+    await lab.snapshot("a")
     disk.now = "tomorrow"
     disk.done.clear()
-    printed = await output_of(lab.restore())
+    printed = await output_of(lab.restore)
     assert disk.now == "today" and states(docker) == RUNNING
     assert "pgha2 is the leader again\n" in printed and "Patroni started on pgha1\n" in printed
     started = [(words[4], name) for name, words, _ in docker.ran if words[2] == scripts.START]
@@ -155,43 +155,43 @@ async def test_restore_starts_last_leader_first(lab, docker, disk):
 
 async def test_proxies_and_writer_start_after_the_cluster(lab, docker, disk):
     disk.running["pgha3"] = "etcd haproxy writer"
-    await output_of(lab.snapshot("a"))
+    await lab.snapshot("a")
     (about,) = await lab.snapshots()
     assert about.writers == about.proxies == ("pgha3",)
-    await output_of(lab.restore())
+    await lab.restore()
     started = [(words[4], name) for name, words, _ in docker.ran if words[2] == scripts.START]
     assert started[-3:] == [("haproxy", "pgha3"), ("pgbouncer", "pgha3"), ("writer", "pgha3")]
 
 
 async def test_restore_works_without_nodes_and_data(lab, docker, disk):
-    await output_of(lab.snapshot("a"))
-    await output_of(lab.down())
-    await output_of(lab.rmvolumes())
+    await lab.snapshot("a")
+    await lab.down()
+    await lab.rmvolumes()
     assert not docker.held and len(volumes(docker)) == 2 == len(docker.vols)
     disk.now = ""
-    await output_of(lab.restore("a"))
+    await lab.restore("a")
     assert disk.now == "today" and states(docker) == RUNNING
-    await output_of(lab.down(volumes=True))
+    await lab.down(volumes=True)
     assert docker.vols == {}
 
 
 async def test_stopped_node_is_stopped_after_restore(lab, docker, disk):
     docker.named("pgha3").state = "exited"
-    await output_of(lab.snapshot("a"))
+    await lab.snapshot("a")
     docker.named("pgha3").state = "running"
-    await output_of(lab.restore("a"))
+    await lab.restore("a")
     assert states(docker) == {**RUNNING, "pgha3": "exited"}
 
 
 async def test_restore_stops_if_leader_does_not_lead(lab, docker, disk, monkeypatch):
     monkeypatch.setattr(restore, "LEADS_SECONDS", 0.3)
-    await output_of(lab.snapshot("a"))
+    await lab.snapshot("a")
     disk.fails["LEADS"] = (22, "")
     with pytest.raises(LabError, match="did not become the leader") as error:
-        await output_of(lab.restore("a"))
+        await lab.restore("a")
     assert error.value.node == "pgha2"
     assert [name for name, words, _ in docker.ran if words[2:] == [scripts.START, "pghalab", "patroni"]] == ["pgha2"]
-    # It was output_of, and is not done again by the next verb.
+    # The restore is finished, so the next command does not repeat it.
     assert restore_volume("pgha") not in docker.vols
 
 
@@ -214,7 +214,7 @@ async def test_pause_for_snapshot_is_not_reported(lab, docker, monkeypatch):
         assert heard == [] and {one.state for one in await lab.containers()} == {"running"}
     heard_while_copying = []
     monkeypatch.setattr(create, "create_snapshot", still(lab, heard_while_copying))
-    await output_of(lab.snapshot("a"))
+    await lab.snapshot("a")
     assert heard_while_copying == [True]
     await lab._containers.publish()
     assert len(heard) == 3 and {one.state for one in await lab.containers()} == {"paused"}
@@ -222,7 +222,7 @@ async def test_pause_for_snapshot_is_not_reported(lab, docker, monkeypatch):
 
 async def test_restore_calls_begun_before_first_change(lab, docker, disk):
     place = CoursePosition("leader", "leader-start", ("etcd-start-pgha1",))
-    await output_of(lab.snapshot("a", place=place))
+    await lab.snapshot("a", place=place)
     seen = []
 
     def begun(about):
@@ -231,15 +231,15 @@ async def test_restore_calls_begun_before_first_change(lab, docker, disk):
 
     disk.free = disk.taken = 0
     with pytest.raises(LabError, match="needs"):
-        await output_of(lab.restore("a", on_start=begun))
+        await lab.restore("a", on_start=begun)
     with pytest.raises(LabError, match="no snapshot b"):
-        await output_of(lab.restore("b", on_start=begun))
+        await lab.restore("b", on_start=begun)
     disk.versions |= {"etcd": "4.0"}
     with pytest.raises(LabError, match="contains data of"):
-        await output_of(lab.restore("a", on_start=begun))
+        await lab.restore("a", on_start=begun)
     assert seen == []
     disk.free, disk.versions = 10_000_000_000, dict(VERSIONS)
-    await output_of(lab.restore("a", on_start=begun))
+    await lab.restore("a", on_start=begun)
     assert seen == [(place, False, RUNNING)]
 
 
@@ -249,57 +249,57 @@ async def test_restore_calls_begun_before_first_change(lab, docker, disk):
 @pytest.mark.parametrize("name", ["A", "a b", "-a", "../a", "a.about", "x" * 42])
 async def test_invalid_snapshot_name(lab, name):
     with pytest.raises(LabError, match="is not a valid snapshot name"):
-        await output_of(lab.snapshot(name))
+        await lab.snapshot(name)
 
 
 async def test_existing_snapshot_is_not_replaced(lab, disk):
-    await output_of(lab.snapshot("a"))
+    await lab.snapshot("a")
     disk.now = "tomorrow"
     with pytest.raises(LabError, match="A snapshot a already exists"):
-        await output_of(lab.snapshot("a"))
+        await lab.snapshot("a")
     assert disk.kept == "today"
 
 
 async def test_foreign_volume_is_not_changed(lab, docker, disk):
     docker.vols[data_volume("pgha", "a")] = {}
     with pytest.raises(LabError, match="was not changed"):
-        await output_of(lab.snapshot("a"))
+        await lab.snapshot("a")
     assert docker.vols[data_volume("pgha", "a")] == {} and disk.kept == ""
 
 
 async def test_full_disk_is_reported_first(lab, docker, disk):
     disk.free = 400_000_000
     with pytest.raises(LabError, match=r"needs 0\.6 GiB, but the engine's disk has only 0\.4 GiB") as error:
-        await output_of(lab.snapshot("a"))
+        await lab.snapshot("a")
     assert error.value.kind == "no-space"
     assert (volumes(docker), states(docker), disk.kept) == (set(), RUNNING, "")
     disk.free = 10_000_000_000
-    await output_of(lab.snapshot("a"))
+    await lab.snapshot("a")
     disk.now, disk.free = "tomorrow", 0
     with pytest.raises(LabError, match="Restoring snapshot a needs"):
-        await output_of(lab.restore("a"))
+        await lab.restore("a")
     assert (disk.now, states(docker)) == ("tomorrow", RUNNING)
     assert restore_volume("pgha") not in docker.vols
-    await output_of(lab.down())
-    await output_of(lab.rmvolumes())
+    await lab.down()
+    await lab.rmvolumes()
     with pytest.raises(LabError, match="Restoring snapshot a needs"):
-        await output_of(lab.restore("a"))
+        await lab.restore("a")
     assert set(docker.vols) == volumes(docker) and len(docker.vols) == 2
 
 
 async def test_paused_node_refuses_snapshot(lab, docker):
     docker.named("pgha2").state = "paused"
     with pytest.raises(LabError, match="pgha2 is paused"):
-        await output_of(lab.snapshot("a"))
+        await lab.snapshot("a")
     assert states(docker)["pgha2"] == "paused"
 
 
 async def test_unknown_or_foreign_snapshot(lab, docker):
     with pytest.raises(LabError, match="Lab pgha has no snapshots"):
-        await output_of(lab.restore())
-    await output_of(lab.snapshot("a"))
+        await lab.restore()
+    await lab.snapshot("a")
     with pytest.raises(LabError, match="has no snapshot b") as error:
-        await output_of(lab.restore("b"))
+        await lab.restore("b")
     assert "Available snapshots: a" in error.value.todo
     for name in list(volumes(docker)):
         labels = docker.vols.pop(name)
@@ -308,18 +308,18 @@ async def test_unknown_or_foreign_snapshot(lab, docker):
             **labels, "pghalab.lab": "other", **({ABOUT_LABEL: about} if about else {}),
         }  # fmt: skip
     with pytest.raises(LabError, match="Snapshot a belongs to lab other, not to pgha"):
-        await output_of(lab.restore("a"))
+        await lab.restore("a")
 
 
 @pytest.mark.parametrize(("change", "message"), [({"subnet": "10.1.2"}, "subnet 192.168.50 (now 10.1.2)")])
 async def test_snapshot_with_other_settings_is_refused(lab, docker, disk, change, message):
-    await output_of(lab.snapshot("a"))
+    await lab.snapshot("a")
     disk.now = "tomorrow"
-    await output_of(lab.down())
-    await output_of(lab.rmvolumes())
+    await lab.down()
+    await lab.rmvolumes()
     await lab.configure(replace(SETTINGS, **change))
     with pytest.raises(LabError) as error:
-        await output_of(lab.restore("a"))
+        await lab.restore("a")
     assert message in error.value.what and error.value.kind == "differs"
     assert disk.now == "tomorrow" and not docker.held
 
@@ -329,15 +329,15 @@ async def test_snapshot_with_other_settings_is_refused(lab, docker, disk, change
     [({"postgresql": "18.1"}, True), ({"etcd": "3.6.1"}, True), ({"postgresql": "17.7"}, False), ({}, False)],
 )
 async def test_snapshot_with_other_versions_is_refused(lab, disk, now, refused):
-    await output_of(lab.snapshot("a"))
+    await lab.snapshot("a")
     disk.now = "tomorrow"
 
     disk.versions |= now
     if refused:
         with pytest.raises(LabError, match=r"contains data of .* but image"):
-            await output_of(lab.restore("a"))
+            await lab.restore("a")
     else:
-        await output_of(lab.restore("a"))
+        await lab.restore("a")
     assert disk.now == ("tomorrow" if refused else "today")
 
 
@@ -348,14 +348,14 @@ async def test_snapshot_with_other_versions_is_refused(lab, disk, now, refused):
 async def test_failed_snapshot_is_removed(lab, docker, disk, failing):
     disk.fails[failing] = (1, "it does not want to")
     with pytest.raises(LabError, match="it does not want to"):
-        await output_of(lab.snapshot("a"))
+        await lab.snapshot("a")
     assert (volumes(docker), states(docker)) == (set(), RUNNING)
 
 
 async def test_slow_copy_cancels_the_snapshot(lab, docker, disk):
     disk.fails["COPY"] = (scripts.SLOW, "")
     with pytest.raises(LabError, match="paused for at most 8 s"):
-        await output_of(lab.snapshot("a"))
+        await lab.snapshot("a")
     assert (volumes(docker), states(docker)) == (set(), RUNNING)
 
 
@@ -371,23 +371,23 @@ async def test_failed_pause_is_retried(lab, docker, disk, monkeypatch, times):
 
     monkeypatch.setattr(docker, "pause", sometimes)
     if times < PAUSE_ATTEMPTS:
-        await output_of(lab.snapshot("s"))
+        await lab.snapshot("s")
         assert disk.still and left == [0]
     else:
         with pytest.raises(LabError, match=r"Pausing pgha2: .*unable to freeze"):
-            await output_of(lab.snapshot("s"))
+            await lab.snapshot("s")
     assert {one.state for one in docker.held.values()} == {"running"}
 
 
 async def test_failed_pause_resumes_the_other_nodes(lab, docker):
     docker.fails["pause", "pgha2"] = refusal(500, "no freezer")
     with pytest.raises(LabError, match="no freezer"):
-        await output_of(lab.snapshot("a"))
+        await lab.snapshot("a")
     assert (volumes(docker), states(docker)) == (set(), RUNNING)
 
 
 async def half_made(lab, docker, disk):
-    await output_of(lab.snapshot("a"))
+    await lab.snapshot("a")
     del docker.vols["pghalab.pgha.snapshot.a.about"]
     for name in RUNNING:
         docker.pause(docker.named(name).id)
@@ -400,7 +400,7 @@ async def half_made(lab, docker, disk):
 
 async def test_next_command_removes_interrupted_snapshot(lab, docker, disk):
     await half_made(lab, docker, disk)
-    printed = await output_of(lab.snapshot("b"))
+    printed = await output_of(lab.snapshot, "b")
     assert "unfinished snapshot a removed\n" in printed
     assert "pgha1, pgha2 and pgha3 resumed after an interrupted snapshot\n" in printed
     assert states(docker) == RUNNING
@@ -423,39 +423,39 @@ async def test_node_paused_by_the_user_stays_paused(lab, docker, disk):
     one = docker.named("pgha2")
     docker.remove_container(one.id, force=True, v=True)
     docker.add("pgha2", state="paused").labels = one.labels
-    await output_of(lab.stop())
+    await lab.stop()
     assert states(docker)["pgha2"] == "exited" and volumes(docker) == set()
 
 
 @pytest.mark.parametrize("verb", ["up", "snapshot"])
 async def test_interrupted_restore_is_completed_first(lab, docker, disk, verb):
-    await output_of(lab.snapshot("a"))
+    await lab.snapshot("a")
     disk.now = "half of both"
     docker.vols[restore_volume("pgha")] = {"pghalab.lab": "pgha", "pghalab.restore": "a"}
     for one in docker.held.values():
         one.state = "exited"
-    printed = await output_of(getattr(lab, verb)())
+    printed = await output_of(getattr(lab, verb))
     assert "finishing the interrupted restore of snapshot a\n" in printed
     assert (disk.now, states(docker)) == ("today", RUNNING)
     assert restore_volume("pgha") not in docker.vols
 
 
 async def test_removing_lab_skips_interrupted_restore(lab, docker, disk):
-    await output_of(lab.snapshot("a"))
+    await lab.snapshot("a")
     disk.now = "half of both"
     docker.vols[restore_volume("pgha")] = {"pghalab.lab": "pgha", "pghalab.restore": "a"}
-    await output_of(lab.stop())
+    await lab.stop()
     with pytest.raises(LabError, match="being restored from snapshot a"):
-        await output_of(lab.snapshot("a", remove=True))
-    await output_of(lab.down(volumes=True))
+        await lab.snapshot("a", remove=True)
+    await lab.down(volumes=True)
     assert (disk.now, docker.vols, docker.held) == ("half of both", {}, {})
 
 
 async def test_cancelled_restore_is_completed_by_the_next_command(lab, docker, disk):
-    await output_of(lab.snapshot("a"))
+    await lab.snapshot("a")
     disk.now = "tomorrow"
     disk.fails["LEADS"] = (22, "")
-    going = asyncio.ensure_future(output_of(lab.restore("a")))
+    going = asyncio.ensure_future(lab.restore("a"))
     await until(lambda: any(name == "LEADS" for name, _ in disk.done))
     going.cancel()
     with pytest.raises(asyncio.CancelledError):
@@ -463,7 +463,7 @@ async def test_cancelled_restore_is_completed_by_the_next_command(lab, docker, d
     assert restore_volume("pgha") in docker.vols
     disk.fails.clear()
     disk.now = "half of both"
-    await output_of(lab.start())
+    await lab.start()
     assert disk.now == "today" and restore_volume("pgha") not in docker.vols
 
 
@@ -474,9 +474,9 @@ async def test_cancelled_restore_is_completed_by_the_next_command(lab, docker, d
 async def test_lesson_snapshots_are_kept_while_space_is_free(lab, disk, roomy):
     disk.free = store.ROOMY + 42_000_000 - (not roomy)
     lessons = [f"lesson-{number}" for number in range(store.AUTOMATIC + 3)]
-    await output_of(lab.snapshot())
+    await lab.snapshot()
     for lesson in ("lesson-0", *lessons):
-        await output_of(lab.snapshot(place=CoursePosition(lesson)))
+        await lab.snapshot(place=CoursePosition(lesson))
     kept = [about.name for about in await lab.snapshots()]
     if roomy:
         assert kept[0][:1].isdigit() and kept[1:] == ["before-lesson-0-2", *(f"before-{one}" for one in lessons[1:])]
@@ -486,18 +486,18 @@ async def test_lesson_snapshots_are_kept_while_space_is_free(lab, disk, roomy):
 
 async def test_newest_automatic_snapshots_are_kept(lab, docker, monkeypatch):
     monkeypatch.setattr(create, "automatic_name", lambda now, have, before: f"n{len(have)}-{len(docker.ran)}")
-    await output_of(lab.snapshot("mine"))
+    await lab.snapshot("mine")
     names = []
     for _ in range(store.AUTOMATIC + 2):
-        await output_of(lab.snapshot())
+        await lab.snapshot()
         names.append((await lab.snapshots())[-1].name)
     assert [about.name for about in await lab.snapshots()] == ["mine", *names[-store.AUTOMATIC :]]
-    await output_of(lab.snapshot("mine", remove=True))
+    await lab.snapshot("mine", remove=True)
     assert [about.name for about in await lab.snapshots()] == names[-store.AUTOMATIC :]
     with pytest.raises(LabError, match="has no snapshot mine"):
-        await output_of(lab.snapshot("mine", remove=True))
+        await lab.snapshot("mine", remove=True)
     with pytest.raises(LabError, match="name is missing"):
-        await output_of(lab.snapshot(remove=True))
+        await lab.snapshot(remove=True)
 
 
 def test_automatic_names_are_unique():
@@ -510,8 +510,8 @@ async def test_command_lists_snapshots(lab, capsys):
     assert await asyncio.to_thread(cli.main, ["snapshots"]) == 0
     printed = capsys.readouterr().out
     assert printed.startswith("The lab pgha has no snapshots. To save one: ") and printed.endswith("pghalab snapshot\n")
-    await output_of(lab.snapshot("mine"))
-    await output_of(lab.snapshot(place=CoursePosition("leader")))
+    await lab.snapshot("mine")
+    await lab.snapshot(place=CoursePosition("leader"))
     assert await asyncio.to_thread(cli.main, ["snapshots"]) == 0
     ran = "etcd on pgha1, pgha2 and pgha3; Patroni on pgha1 and pgha2 (leader: pgha2)"
     head, *rows = capsys.readouterr().out.splitlines()
@@ -527,7 +527,7 @@ async def test_command_lists_snapshots(lab, capsys):
 
 
 async def test_invalid_description_is_ignored(lab, docker):
-    await output_of(lab.snapshot("a"))
+    await lab.snapshot("a")
     known = await docker.engine().volumes()
     (about,) = store.list_finished(known, "pgha").values()
     assert SnapshotInfo.from_json(about.to_json()) == about
