@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import json
 import re
 from dataclasses import dataclass
 from functools import cached_property
 from hashlib import sha256
-from pathlib import Path
 
 from pghalab.course.definition import to_local_id
 from pghalab.course.models import Course, Lesson, Step
@@ -16,8 +14,8 @@ from pghalab.course.running.preparation import find_building_steps, find_conditi
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.course.running.runner import Runner
 from pghalab.lab.deploy import lifecycle
-from pghalab.lab.host.files import UnusableFile, read_json, write_atomic
-from pghalab.lab.host.paths import lab_folder
+from pghalab.lab.host.files import write_atomic
+from pghalab.lab.host.paths import state_dir
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.snapshots import scripts
 from pghalab.lab.snapshots.restore import wait_on_nodes
@@ -77,14 +75,19 @@ async def return_to_start(
     stays, and the preparation continues on it.
     """
     snapshots = {snapshot.name: snapshot for snapshot in await lab.snapshots()}
+    # The file has the date of the data that this function created. The user's data has another date.
+    created, stamp = await lab.data_created(), state_dir(lab.name) / "prepared"
+    is_ours = stamp.is_file() and stamp.read_bytes() == created.encode()
     if start.snapshot in snapshots:
         await _restore(lab, runner, snapshots[start.snapshot], report)
+        if is_ours:
+            # With Docker, a restore changes the date.
+            write_atomic(stamp, await lab.data_created())
         # The step of `then` may have broken the cluster on purpose.
         if start.then is None:
             await run_prerequisites(runner, start.lesson.id, report)
         return
-    created = await lab.data_created()
-    is_disposable = wipe or not created or created == _read_creation(lab)
+    is_disposable = wipe or not created or is_ours
     for name in filter(start.is_outdated, snapshots):
         if not is_disposable:
             raise LabError(
@@ -97,6 +100,7 @@ async def return_to_start(
         await lab.snapshot(name, report, remove=True)
     if is_disposable:
         await _create_nodes(lab, runner, report, has_data=bool(created))
+        write_atomic(stamp, await lab.data_created())
     await run_prerequisites(runner, start.lesson.id, report)
     if start.then is not None:
         result = await run_step(runner, start.then, SilentReporter(), again=True)
@@ -131,16 +135,3 @@ async def _create_nodes(lab: LocalLab, runner: Runner, report: Report, *, has_da
         await lab.rmvolumes(report)
     runner.reset_to((), "")
     await lab.up(report, auto=True)
-    write_atomic(_creation_file(lab), json.dumps(await lab.data_created()))
-
-
-def _creation_file(lab: LocalLab) -> Path:
-    """Return the file with the time at which this module created the lab's data. The user's data has another time."""
-    return lab_folder(lab.name) / "prepared.json"
-
-
-def _read_creation(lab: LocalLab) -> object:
-    try:
-        return read_json(_creation_file(lab))
-    except (OSError, UnusableFile):
-        return None

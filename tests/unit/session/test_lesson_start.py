@@ -56,7 +56,11 @@ def edit(path, old, new):
 
 
 class Lab(FakeLab):
-    """A lab whose data gets a new date whenever it is created."""
+    """A lab whose data gets a new date whenever it is created or restored, as with Docker."""
+
+    async def restore(self, *arguments, **options):
+        self.created += ", restored"
+        return await super().restore(*arguments, **options)
 
     async def should_build(self):
         return False
@@ -126,6 +130,7 @@ async def test_changed_content_is_built_on_new_nodes(folder, lab):
 
 async def test_data_of_the_user_is_not_deleted(folder, lab):
     assert await go(lab, load_start(folder)) == (["snapshot"], ["make one"])
+    await go(lab, load_start(folder))
     edit(folder / "01-one.md", "make one", "make more")
     with pytest.raises(LabError, match="it has your data"):
         await go(lab, load_start(folder))
