@@ -1,4 +1,7 @@
-"""The arguments and the help of each command. This module imports little, so that the help appears at once."""
+"""`define_NAME` defines the arguments and the help of `pghalab NAME`.
+
+This module imports little, so that the help appears at once.
+"""
 
 from __future__ import annotations
 
@@ -15,12 +18,10 @@ _CLASS_ACTIONS = ("plan", "prepare", "start", "add", "watch", "stop")
 
 
 def define_build(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab build`."""
     parser.add_argument("-i", dest="image", metavar="IMAGE", help="name of the image (default: the lab's)")
 
 
 def define_up(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab up`."""
     parser.describe(
         "Nodes that exist are only started. With `-p -`, pghalab asks for the password of the postgres superuser, or "
         "reads it from standard input.",
@@ -46,16 +47,10 @@ def define_up(parser: CommandParser) -> None:
     parser.add_force()
 
 
-def _define_force(parser: CommandParser) -> None:
-    """Define the only argument of several commands."""
-    parser.add_force()
-
-
-define_start = define_stop = define_restart = _define_force
+define_start = define_stop = define_restart = CommandParser.add_force
 
 
 def define_rm(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab rm`."""
     parser.describe(
         "Keeps the data, and changed files in /etc, /home, /root, /srv, /usr/local and /var. Other changes, such as "
         "installed packages, are deleted."
@@ -64,13 +59,11 @@ def define_rm(parser: CommandParser) -> None:
 
 
 def define_rmvolumes(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab rmvolumes`."""
     parser.add_argument("--yes", action="store_true", help="do not ask for confirmation")
     parser.add_force()
 
 
 def define_down(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab down`."""
     parser.describe(example="pghalab down -f")
     parser.add_argument("-f", dest="volumes", action="store_true", help="delete their data and snapshots too")
     parser.add_argument("--yes", action="store_true", help="do not ask for confirmation")
@@ -78,12 +71,10 @@ def define_down(parser: CommandParser) -> None:
 
 
 def define_ls(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab ls`."""
     parser.add_argument("--all", action="store_true", help="list those of every lab")
 
 
 def define_shell(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab shell`."""
     parser.describe(
         "Press Ctrl-] to leave it, even if the node hangs. The exit status is the shell's.",
         example="pghalab shell pgha1 -u postgres",
@@ -93,7 +84,6 @@ def define_shell(parser: CommandParser) -> None:
 
 
 def define_export(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab export`."""
     parser.describe(
         "To print to standard output, use `-` as FILE. `--real` needs no lab: it writes the course's configuration for "
         "your own Debian 13 machines, with TLS, backups and alerts, and a README.md with the steps to install it. With "
@@ -112,7 +102,6 @@ def define_export(parser: CommandParser) -> None:
 
 
 def define_snapshot(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab snapshot`."""
     parser.describe(
         "Pauses all nodes for a moment and saves their data, configuration, logs and running services. Named "
         "snapshots are kept until you remove them. Of the others, the last 5 are kept, and the last one from the "
@@ -125,12 +114,10 @@ def define_snapshot(parser: CommandParser) -> None:
 
 
 def define_snapshots(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab snapshots`."""
     parser.add_argument("--json", action="store_true", help="print JSON")
 
 
 def define_restore(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab restore`."""
     parser.describe(
         "Works even if the nodes were removed. Changes made since the snapshot are lost, and completed steps are reset "
         "to match. Pages you read and questions you answered stay completed.",
@@ -141,7 +128,6 @@ def define_restore(parser: CommandParser) -> None:
 
 
 def define_run(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab run`."""
     parser.describe(
         "Runs steps in order until one fails. Completed steps are skipped. With `--prove`, it tests the course itself: "
         "the checks of each step have to fail before the step and pass after it, and a second run has to do nothing.",
@@ -162,7 +148,6 @@ def define_run(parser: CommandParser) -> None:
 
 
 def define_goto(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab goto`."""
     parser.describe(
         "Starts what has stopped, ends an unfinished lesson, and runs the missing steps that build the cluster. If you "
         "interrupt it, completed steps are kept.",
@@ -174,7 +159,6 @@ def define_goto(parser: CommandParser) -> None:
 
 
 def define_reset(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab reset`."""
     parser.describe(
         "`pghalab reset LESSON` puts back what the lesson has changed, after you confirm. A lesson that builds the "
         "cluster restores the snapshot from its start; without one, only its progress is reset.",
@@ -191,7 +175,6 @@ def define_reset(parser: CommandParser) -> None:
 
 
 def define_course(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab course`."""
     parser.describe(
         "Without an action, it lists the installed courses. `pghalab course new FOLDER` creates a small course that "
         "works, to change. `pghalab course try LESSON` runs a lesson from its start until a step fails, and writes the "
@@ -221,7 +204,6 @@ def define_course(parser: CommandParser) -> None:
 
 
 def define_night(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab night`."""
     parser.describe(
         "Without a name, it lists the nights and your best results. A night begins with an alert and a shell. Type "
         "`exit` when you think the cluster is safe. A second failure then tests it. The nights have a lab of their "
@@ -237,7 +219,6 @@ def define_night(parser: CommandParser) -> None:
 
 
 def define_lint(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab lint`."""
     parser.describe(
         "Prints a line for each problem, as FILE:LINE: MESSAGE.",
         example="pghalab lint ./acme --watch",
@@ -251,7 +232,6 @@ def define_lint(parser: CommandParser) -> None:
 
 
 def define_status(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab status`."""
     parser.describe(
         "Also lists common mistakes that may explain a problem. `pghalab doctor --lab` shows how to fix them. While a "
         "`writer` runs, also shows its last minute: `█` all rows accepted, `▄` fewer, `×` none.",
@@ -272,7 +252,6 @@ def define_status(parser: CommandParser) -> None:
 
 
 def define_doctor(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab doctor`."""
     parser.describe(example="pghalab doctor --lab", exit_statuses={0: "no problems", 1: "problems were found"})
     parser.add_argument(
         "--lab", nargs="?", const="", dest="lab_to_check", metavar="NAME", help="check the lab too (default: pgha)"
@@ -281,7 +260,6 @@ def define_doctor(parser: CommandParser) -> None:
 
 
 def define_journal(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab journal`."""
     parser.describe(
         "Shows the journal's folder, size and age. `pghalab journal export` writes the commands, outputs and checks of "
         "the current nodes, without passwords, tokens and keys. The format `md` is a runbook, `html` is a handout with "
@@ -300,7 +278,6 @@ def define_journal(parser: CommandParser) -> None:
 
 
 def define_keys(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab keys`."""
     parser.describe(
         "To change a key, use the action's id under [keymap] in the settings file.",
         exit_statuses={0: "the keymap is valid", 1: "the keymap has invalid entries"},
@@ -308,7 +285,6 @@ def define_keys(parser: CommandParser) -> None:
 
 
 def define_demo(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab demo`."""
     parser.describe(
         "Shows each step, then types and runs its command. Press Right or PageDown to continue and ? for help. Missing "
         "prerequisites run first. Errors appear only in the presenter's view, `pghalab notes`. The same lessons "
@@ -328,7 +304,6 @@ def define_demo(parser: CommandParser) -> None:
 
 
 def define_notes(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab notes`."""
     parser.describe(
         "Shows the notes, the next step, the time and the cluster. The arrow keys, PageDown and PageUp control the "
         "presentation. If the console closes, the notes reconnect once it is open again."
@@ -336,7 +311,6 @@ def define_notes(parser: CommandParser) -> None:
 
 
 def define_rehearse(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab rehearse`."""
     parser.describe(
         "Checks the engine, image, disk, subnet and terminal. Then it runs the lessons and adds the time for typing "
         "and reading. Steps that are already done are not measured. Afterwards it restores the lab and your progress, "
@@ -353,7 +327,6 @@ def define_rehearse(parser: CommandParser) -> None:
 
 
 def define_serve(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab serve`."""
     parser.describe(
         "Prints the address of the page and its QR code. The page shows each step with its text, command, output and "
         "checks, and questions to answer. Passwords, keys, your home folder and this machine's name are hidden. By "
@@ -375,7 +348,6 @@ def define_serve(parser: CommandParser) -> None:
 
 
 def define_class(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab class`."""
     parser.describe(
         "`pghalab class start N` prepares N labs and prints the address that participants open. The server runs in "
         "the background. `pghalab class` shows the board: who needs help, who is stuck, and keys to move all labs to "
@@ -413,7 +385,6 @@ def define_class(parser: CommandParser) -> None:
 
 
 def define_replay(parser: CommandParser) -> None:
-    """Define the arguments of `pghalab replay`."""
     parser.describe(
         "Nothing is executed, and the recorded lab cannot be changed. To record your own lab: "
         "pghalab journal export --format recording FILE"

@@ -5,10 +5,12 @@ from __future__ import annotations
 import asyncio
 import sys
 import time
+from functools import partial
 
 from pghalab.course.nights.night import Act, Night, NightResult, run_night_step
 from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
+from pghalab.lab.ssh.node import SshNode
 from pghalab.lab.ssh.shell import run_shell
 from pghalab.lab.types import CommandResult, LabError
 from pghalab.out import confirm, is_terminal, say, say_markdown
@@ -31,24 +33,20 @@ def choose_player(lab: LocalLab, runner: Runner, night: Night, *, quiet: bool) -
                 if not isinstance(piece, CommandResult) and not quiet:
                     say(piece.text, end="")
 
-    async def work(result: NightResult) -> None:
-        await _work_in_shell(lab, runner, night, result)
-
     if not sys.stdin.isatty():
         return read_commands
     if not is_terminal():
         raise LabError("A night needs a terminal.", todo="Or pass commands on standard input.", kind="no-terminal")
-    return work
+    return partial(_work_in_shell, node, runner, night)
 
 
-async def _work_in_shell(lab: LocalLab, runner: Runner, night: Night, result: NightResult) -> None:
+async def _work_in_shell(node: SshNode, runner: Runner, night: Night, result: NightResult) -> None:
     """Show the alert, and open shells until the player goes to bed."""
 
     def note(command: ShellCommand) -> None:
         if command.command and command.command != "exit":
             result.commands.append(command)
 
-    node = lab.nodes[runner.names.adapt_text(night.begin.kind.target.node)]
     if result.rang_again:
         say("\n** The phone rings again: the shop is closed. **\n")
     else:
