@@ -17,6 +17,8 @@ from pghalab.lab.types import LabError
 RECOVERY_SECONDS: Final = 90.0
 """The most seconds until a cluster that was just started is healthy. After a crash, its lease of 30 s ends first."""
 RETRY_EVERY: Final = 1.0
+_LASTING: Final[tuple[ClusterCondition, ...]] = ("cluster", "replicas", "leader", "etcd", "nodes")
+"""The conditions that later lessons keep, the most complete one first."""
 
 RunStep = Callable[[Step, bool], Awaitable[bool]]
 """Runs a step, with True even if it is done, and returns whether it succeeded. Steps can run at the same time."""
@@ -59,6 +61,21 @@ def needs_lab(lesson: Lesson) -> bool:
 def is_passive(step: Step) -> bool:
     """Return whether a step only prints something, or waits for the result of others."""
     return isinstance(step.kind, WaitStep) or step.reads_output
+
+
+def is_built(runner: Runner, steps: Sequence[Step]) -> bool:
+    """Return whether some building steps are done, apart from those that a preparation may leave out."""
+    return all(runner.progress.record(step.id).done or step.reads_output for step in steps)
+
+
+def find_built_condition(runner: Runner) -> ClusterCondition | None:
+    """Return the most complete condition whose building steps are done."""
+    for condition in _LASTING:
+        lesson = next((lesson for lesson in runner.course.lessons if lesson.begins_with == condition), None)
+        steps = [] if lesson is None else find_building_steps(runner.course, lesson)
+        if steps and is_built(runner, steps):
+            return condition
+    return None
 
 
 async def has_effect(runner: Runner, step: Step) -> bool:
@@ -120,13 +137,10 @@ class Preparation:
             if needs_lab(self._lesson):
                 await runner.forget_removed_cluster()
             started = needs_lab(self._lesson) and await runner.start_services(self._report, self._without)
-            # What was never built does not appear by waiting.
-            restarts = started and all(map(self._is_done, self._building))
-            patience = RECOVERY_SECONDS if restarts or self._was_complete() else 0.0
             unfinished = runner.find_unfinished_lesson()
             # A lesson that has begun has changed the cluster on purpose.
             continues = unfinished is not None and unfinished.id == self._lesson.id
-            ready = continues or (await self._end_lesson(unfinished) and await self._build(patience))
+            ready = continues or (await self._end_lesson(unfinished) and await self._build(started))
             return ready and await self._run_missing(earlier)
         except LabError as error:
             self._report_problem(str(error))
@@ -144,14 +158,10 @@ class Preparation:
         self._report(f"{title} Running its last step, “{text(end.title)}”.")
         return await self._run(end, False)
 
-    async def _build(self, patience: float) -> bool:
+    async def _build(self, started: bool) -> bool:
         """Run the building steps that were never done, then those whose result is gone, until the cluster is there."""
         runner, condition = self._runner, self._condition
-        if condition is None:
-            is_built = all(self._is_done(step) or step.reads_output for step in self._building)
-        else:
-            is_built = not await wait_for_condition(runner, condition, patience)
-        if is_built:
+        if await self._wait_for_cluster(started):
             # A condition knows nothing of what the lessons of another course add to the cluster.
             return await self._run_missing([step for step in self._building if get_course_id(step.id) != BUILTIN])
         if await runner.remove_incomplete_cluster(self._report):
@@ -170,6 +180,18 @@ class Preparation:
         if missing:
             self._report_problem(describe_unready(missing))
         return not missing
+
+    async def _wait_for_cluster(self, started: bool) -> bool:
+        """Wait for a cluster that may be starting, and return whether it is the one that the lesson needs."""
+        runner, condition = self._runner, self._condition
+        built = is_built(runner, self._building)
+        may_start = started or (condition is not None and self._was_complete())
+        if condition is not None and built:
+            return not await wait_for_condition(runner, condition, RECOVERY_SECONDS if may_start else 0.0)
+        # What was never built does not appear by waiting.
+        if may_start and (existing := find_built_condition(runner)):
+            await wait_for_condition(runner, existing, RECOVERY_SECONDS)
+        return built if condition is None else not await runner.find_missing(condition)
 
     def _list_earlier_steps(self) -> list[Step]:
         """Return the steps of the lesson before the goal."""

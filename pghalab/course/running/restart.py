@@ -7,20 +7,18 @@ from typing import Final
 
 from pghalab.advice import complete_commands
 from pghalab.course.definition import BUILTIN, get_course_id
-from pghalab.course.models import CheckSpec, ClusterCondition, Lesson
+from pghalab.course.models import CheckSpec, Lesson
 from pghalab.course.progress.lesson_progress import has_ended
 from pghalab.course.running.preparation import (
     RECOVERY_SECONDS,
     describe_unready,
-    find_building_steps,
+    find_built_condition,
     has_effect,
     wait_for_condition,
 )
 from pghalab.course.running.runner import Runner
 from pghalab.lab.types import LabError
 
-_LASTING: Final[tuple[ClusterCondition, ...]] = ("cluster", "replicas", "leader", "etcd", "nodes")
-"""The conditions that later lessons keep, the most complete one first."""
 _SERVICES: Final = tuple(CheckSpec("process", {"name": name}, within=0.0, line=0) for name in ("etcd", "patroni"))
 
 
@@ -29,7 +27,7 @@ async def restart_cluster(runner: Runner, report: Callable[[str], object], witho
 
     A fault that a lesson has caused on purpose stays. `without` is as in `Runner.run`.
     """
-    condition, faulty = _find_built_condition(runner), _find_lesson_with_fault(runner)
+    condition, faulty = find_built_condition(runner), _find_lesson_with_fault(runner)
     try:
         if faulty is not None and not await _was_restarted(runner, faulty):
             if condition is not None and await runner.find_missing(condition):
@@ -45,16 +43,6 @@ async def restart_cluster(runner: Runner, report: Callable[[str], object], witho
         report(f"The cluster differs from the one that was built: {missing}.")
         return ""
     return missing and describe_unready(missing)
-
-
-def _find_built_condition(runner: Runner) -> ClusterCondition | None:
-    """Return the most complete condition whose building steps are done."""
-    for condition in _LASTING:
-        lesson = next((lesson for lesson in runner.course.lessons if lesson.begins_with == condition), None)
-        steps = [] if lesson is None else find_building_steps(runner.course, lesson)
-        if steps and all(runner.statuses[step.id].done or step.reads_output for step in steps):
-            return condition
-    return None
 
 
 def _find_lesson_with_fault(runner: Runner) -> Lesson | None:

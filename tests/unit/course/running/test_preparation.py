@@ -16,6 +16,7 @@ from tests.fake_lab.backend import runner_on
 from tests.fake_lab.course import LESSON, write_course
 from tests.fake_lab.lab import FakeLab
 from tests.fake_lab.sources import FakeSources, cluster_of_three
+from tests.paths import ROOT
 from tests.shipped import shipped_course
 
 COURSE = shipped_course()
@@ -308,3 +309,33 @@ async def test_condition_does_not_replace_the_own_lessons_in_needs(tmp_path, lab
     runner = runner_on(lab, FakeSources(), tmp_path / "state", load_course(own_course, strict=False))
     assert not await runner.find_missing("nodes")
     assert (await prepare(runner, "acme/two"))[:2] == (True, ["acme/pgha1", "acme/pgha2"])
+
+
+async def test_running_cluster_does_not_wait_for_the_next_building_lesson(tmp_path, lab, sources, monkeypatch):
+    """The logins of lesson 12 do not appear by waiting, although all servers were started."""
+    monkeypatch.setattr(preparation, "RECOVERY_SECONDS", 3600.0)
+    cluster_of_three(lab, sources)
+    sources.logins["pgha4", "pgha1"] = (False, "no pg_hba.conf entry")
+    runner = runner_on(lab, sources, tmp_path / "state", COURSE)
+    for step in find_building_steps(COURSE, COURSE.lesson_of("hba-proof")):
+        runner.mark_done(step.id)
+
+    async def run(step, again):
+        sources.logins["pgha4", "pgha1"] = (True, "")
+        return True
+
+    async with asyncio.timeout(30):
+        assert await Preparation(runner, "switchover", run, print).prepare()
+
+
+async def test_own_lesson_waits_for_the_restarted_cluster(tmp_path, lab, sources, monkeypatch):
+    monkeypatch.setattr(preparation, "RECOVERY_SECONDS", 3600.0)
+    monkeypatch.setattr(preparation, "RETRY_EVERY", 0.0)
+    course = load_course(ROOT / "examples/acme-rules")
+    runner = runner_on(lab, sources, tmp_path / "state", course)
+    for step in find_building_steps(course, course.lesson_of("acme-rules/report")):
+        runner.mark_done(step.id)
+    monkeypatch.setattr(runner, "start_services", AsyncMock(return_value=True))
+    monkeypatch.setattr(runner, "find_missing", AsyncMock(side_effect=["no leader", ""]))
+    assert await prepare(runner, "acme-rules/on-call") == (True, [], [])
+    assert runner.find_missing.await_count == 2
