@@ -85,6 +85,7 @@ def _summary(course: Course, steps: list[Step], reports: list[StepReport], secon
         first = {report.step.id: report.outcome for report in reversed(reports)}
         count = Counter(first.values())
         parts = [f"{count['done']} done", f"{count['already']} already done"]
+        parts += [f"{count['past']} superseded"] if count["past"] else []
         parts += [f"{len(bad)} failed"] + ([f"{left} not reached"] if left else [])
         say(f"{', '.join(parts)} in {seconds:.1f} s")
     return 1 if bad or left or course.problems else 0

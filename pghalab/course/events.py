@@ -12,8 +12,8 @@ from pghalab.lab.types import CommandResult, Output
 StepState = Literal["todo", "done"]
 """The state of a step. It is done once its checks have passed, and stays so until the user resets it."""
 Outcome = Literal["done", "already", "past", "failed", "stopped", "refused"]
-"""How a run ended. `already`: nothing was run, because the step is done. Only earlier releases wrote `past`, for a step
-with nothing to do."""
+"""How a run ended. `already`: nothing was run, because the step is done. `past`: nothing was run, because later steps
+have superseded it."""
 SUCCESSFUL: tuple[Outcome, ...] = ("done", "already", "past")
 """The outcomes after which the next step can follow."""
 Code = Literal["", "busy", "guard", "unseen", "order", "checks", "command", "lab", "fault", "stopped", "declined"]

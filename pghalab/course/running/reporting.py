@@ -33,7 +33,7 @@ from pghalab.out import ProgressBar, say_error, say_json
 from pghalab.text import HeadTailBuffer, clean, one_line
 
 _OUTCOME_LABELS: Mapping[Outcome, str] = {
-    "done": "done", "already": "already", "past": "done", "failed": "FAILED", "stopped": "stopped",
+    "done": "done", "already": "already", "past": "superseded", "failed": "FAILED", "stopped": "stopped",
     "refused": "REFUSED",
 }  # fmt: skip
 
@@ -252,11 +252,15 @@ async def run_steps(
     if any(step.kind.acts for step in steps):
         await runner.forget_removed_cluster()
     on_lab = [step for step in steps if step.kind.acts and needs_lab(runner.course.lesson_of(step.id))]
-    is_finished = on_lab and all(runner.statuses[step.id].done for step in on_lab)
+    is_finished = on_lab and all(runner.statuses[step.id].done or _is_superseded(runner, step) for step in on_lab)
     if is_finished and (problem := await restart_cluster(runner, reporter.print_line, without)):
         reports.append(_report_unprepared(runner, on_lab[-1], [problem], reporter))
         return
     for step in steps:
+        if _is_superseded(runner, step):
+            reason = "This optional step needs the cluster as it was before the later steps."
+            reports.append(_report_end(runner, step, StepEnded(step.id, "past", 0.0, reason), reporter))
+            continue
         lesson = runner.course.lesson_of(step.id).id
         if lesson != prepared and step.kind.acts and not runner.statuses[step.id].done:
             prepared, lines = lesson, list[str]()
@@ -274,9 +278,24 @@ async def run_steps(
             return
 
 
+def _is_superseded(runner: Runner, step: Step) -> bool:
+    """Return whether a preparation has left out a step that has a guard, and has built the cluster beyond it."""
+    course = runner.course
+    if not (step.optional and step.guard) or runner.statuses[step.id].done:
+        return False
+    builds = any(course.lesson_of(step.id).id in lesson.needs for lesson in course.lessons)
+    later = course.steps[course.steps.index(step) + 1 :]
+    return builds and any(other.kind.acts and runner.statuses[other.id].done for other in later)
+
+
 def _report_unprepared(runner: Runner, step: Step, lines: Sequence[str], reporter: Reporter) -> StepReport:
     """Report that a step cannot run, because the lab is not ready for its lesson."""
-    ended, run = StepEnded(step.id, "failed", 0.0, "\n".join(lines), "lab"), Run(step.id)
+    return _report_end(runner, step, StepEnded(step.id, "failed", 0.0, "\n".join(lines), "lab"), reporter)
+
+
+def _report_end(runner: Runner, step: Step, ended: StepEnded, reporter: Reporter) -> StepReport:
+    """Report the result of a step that was not run."""
+    run = Run(step.id)
     run.apply(ended)
     report = StepReport(step, run, runner.names.adapt_text(step.title))
     reporter.on_event(ended)

@@ -2,6 +2,7 @@
 
 import io
 import json
+import re
 
 import pytest
 
@@ -150,3 +151,12 @@ async def test_first_lessons_need_no_engine(tmp_path, sources):
     assert (await services.run(to="image-build"))[0] == []
     (failed,), _ = await services.run(to="replication-stat")
     assert failed.run.reason == "No engine answers."
+
+
+async def test_optional_step_that_a_preparation_has_left_behind_is_superseded(services):
+    """`goto` leaves out the loss of etcd's quorum. Once Patroni runs, its guard refuses it."""
+    services.runner.reset(["etcd-three-away"])
+    services.kill("pgha3")
+    failed, printed = await services.run(lessons=["etcd-start"])
+    assert not failed and re.search(r"superseded .* etcd-three-away", printed)
+    assert not services.runner.statuses["etcd-three-away"].done and not services.stopped
