@@ -19,7 +19,7 @@ RUN groupadd --system --gid 101 etcd \
 
 RUN apt-get update -q \
  && apt-get install -y -q --no-install-recommends -o Dpkg::Options::=--force-confold -o Dpkg::Use-Pty=0 \
-        ca-certificates curl etcd-client etcd-server haproxy iproute2 iptables iputils-ping jq less nftables \
+        ca-certificates curl etcd-client etcd-server haproxy iproute2 iptables iputils-ping jq less nano nftables \
         openssh-client openssh-server pgbackrest pgbouncer postgresql-17 procps psmisc python3 python3-venv sudo \
         systemd-standalone-sysusers tini vim-tiny \
  && update-ca-certificates \
