@@ -1,7 +1,9 @@
-# `make lab` opens the console, `make test` runs every test. Both set up what they need.
+# `make lab` opens the console, `make test` runs the checks and tests. Each target sets up what it needs.
 #   make lab ARGS="run --all"     pass arguments to pghalab
 #   make test ARGS="-k quorum"    pass arguments to pytest
 #   make unit                     run only tests/unit, without engine and browser
+#   make prove                    prove each lesson, night and example course, and the rest of tests/live, on real labs
+#   make prove ARGS=backup        prove one of them (ARGS=--help lists the names)
 #   make soak                     kill runs, disturb labs, load shells, and take the lessons in any order, for hours
 #                                 (PGHALAB_SOAK_SEED=N repeats a run, PGHALAB_SOAK_MINUTES=N limits the shells)
 #   make bench                    measure performance (ARGS="--json" prints JSON)
@@ -15,7 +17,7 @@ PYTEST := $(PY) -m pytest -n logical --maxprocesses 6 --dist loadgroup --no-load
 # Without cached bytecode, every start recompiles pghalab and is slow.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: lab unit test check compiled soak bench mutants lock clean
+.PHONY: lab unit test prove check soak bench mutants lock clean
 
 lab:
 	@sh scripts/setup.sh run
@@ -29,17 +31,19 @@ unit:
 test:
 	@sh scripts/setup.sh dev
 	@sh scripts/engine.sh
-	@sh scripts/browser.sh
-	@$(MAKE) --no-print-directory -j 2 check compiled
 ifeq ($(strip $(ARGS)),)
 	@PYTEST="$(PYTEST)" sh scripts/tests.sh
 else
+	@sh scripts/browser.sh
+	@$(MAKE) --no-print-directory check
 	@$(PYTEST) $(ARGS)
 endif
 
-# Otherwise each test process compiles all tests itself. Errors are reported when the tests run.
-compiled:
-	@$(PY) -m pytest --collect-only -q $(or $(ARGS),tests) >/dev/null 2>&1 || true
+prove:
+	@sh scripts/setup.sh dev
+	@sh scripts/engine.sh
+	@sh scripts/browser.sh
+	@PGHALAB_REQUIRE_ENGINE=1 $(PY) -m tests.prove $(ARGS)
 
 check:
 	@sh scripts/setup.sh dev

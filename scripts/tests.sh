@@ -1,46 +1,45 @@
 #!/bin/sh
-# Runs every test. UI and ssh tests run first, because they are sensitive to load. Unit and program tests run beside the
-# live tests, which often wait, and print their output afterwards. Browser tests run last.
+# Runs the checks, the tests that need no engine, and the tutorial on a real lab. Prints the time of each part.
 # PYTEST is the command that runs pytest.
 set -u
 folder=$(mktemp -d)
-build_pid=
-unit_pid=
-trap 'for pid in $build_pid $unit_pid; do kill -- "-$pid" || kill "$pid"; done 2>/dev/null; rm -rf "$folder"' EXIT
+tutorial_pid=
+# With SIGINT, pytest removes its lab.
+trap '[ -z "$tutorial_pid" ] || { kill -INT -- "-$tutorial_pid" || kill -INT "$tutorial_pid"; } 2>/dev/null; rm -rf "$folder"' EXIT
 trap 'exit 130' INT TERM HUP
 
-# start_in_background NAME COMMAND...: runs a command beside the tests, and saves its output under that name.
-# On Linux, nice values apply only within a session, so it gets one with a low priority.
-start_in_background() {
-  output=$folder/$1
+# part TITLE COMMAND...: runs a command, and notes its result and time.
+part() {
+  title=$1
   shift
-  low='{ echo 10 >/proc/self/autogroup; } 2>/dev/null; exec nice -n 10 "$@"'
-  $(command -v setsid) sh -c "$low" low "$@" >"$output" 2>&1 &
+  began=$(date +%s)
+  if "$@"; then result=passed; else result=FAILED; fi
+  printf '%s in %3d s: %s\n' "$result" $(($(date +%s) - began)) "$title" >>"$folder/results"
+  [ "$result" = passed ]
 }
 
-# Live tests need the image. The first build mostly waits for downloads. If it fails, the tests repeat it and say why.
-if [ -z "${PGHALAB_TEST_IMAGE-}" ]; then
-  start_in_background build env PGHALAB_STATE_DIR="$folder/state" .venv/bin/python -m pghalab build
-  build_pid=$!
+# The tutorial mostly waits, for the downloads of its image and for Patroni, so it runs beside the other tests.
+$(command -v setsid) .venv/bin/python -m tests.prove tutorial >"$folder/tutorial" 2>&1 &
+tutorial_pid=$!
+
+wait_for_tutorial() {
+  wait "$tutorial_pid"
+  status=$?
+  tutorial_pid=
+  cat "$folder/tutorial"
+  return $status
+}
+
+if part "checks" make --no-print-directory check; then
+  sh scripts/browser.sh
+  # Otherwise each process compiles all tests itself. Errors are reported when the tests run.
+  .venv/bin/python -m pytest --collect-only -q tests >/dev/null 2>&1
+  part "unit, ssh and program tests" $PYTEST --maxprocesses 2 tests/unit tests/ssh tests/programs
+  part "UI tests" $PYTEST tests --ignore tests/live --ignore tests/unit --ignore tests/ssh --ignore tests/programs \
+    --ignore tests/pages
+  part "the rest of the tutorial" wait_for_tutorial
+  # Alone, because Chromium drops its requests whenever the network of a lab appears or disappears.
+  part "browser tests" $PYTEST --maxprocesses 2 tests/pages
 fi
-
-$PYTEST tests --ignore tests/live --ignore tests/unit --ignore tests/programs --ignore tests/pages
-ui=$?
-
-start_in_background unit $PYTEST --maxprocesses 2 tests/unit tests/programs
-unit_pid=$!
-[ -z "$build_pid" ] || wait "$build_pid"
-build_pid=
-# One more process than cores: live tests often wait.
-$PYTEST -n $(($(getconf _NPROCESSORS_ONLN) + 1)) tests/live
-live=$?
-wait "$unit_pid"
-unit=$?
-unit_pid=
-echo "Unit and program tests:"
-cat "$folder/unit"
-
-# Alone, because Chromium drops its requests whenever the network of a lab appears or disappears.
-$PYTEST --maxprocesses 2 tests/pages
-pages=$?
-[ "$ui" = 0 ] && [ "$live" = 0 ] && [ "$unit" = 0 ] && [ "$pages" = 0 ]
+cat "$folder/results"
+! grep -q ^FAILED "$folder/results"

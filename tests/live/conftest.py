@@ -14,52 +14,48 @@ from typing import get_args
 
 import pytest
 
+from pghalab.classroom import labs
 from pghalab.lab.deploy import lifecycle, planning, subnets
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.lab_lock import RIGHT_LABEL, Right
 from pghalab.lab.local_lab import LocalLab
-from pghalab.lab.settings import DEFAULT_IMAGE, LabSettings, default_settings
+from pghalab.lab.settings import DEFAULT_IMAGE, LabSettings, default_settings, load_settings, save_settings
 from pghalab.lab.types import LabError
 from pghalab.session.snapshots import DISABLE_VARIABLE
+from tests.live.course_lab import CourseLab
 from tests.live.gate import Gate
+from tests.live.snapshot_source import SnapshotSource
 
 # Of the processes that test side by side: which one this is, and how many there are.
 WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
 WORKERS = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
 
 # Each of these builds images and lists the builds of the engine, so they run one after the other.
-BUILDING = {"test_recovery", "test_faults_console", "test_image"}
-# The longest groups begin first, or the last of them would run on alone. Each process gets two groups at the start:
-# with three processes, the first and the fourth, and so on.
-ORDER = (
-    "test_lessons_run[hba-trap]",
-    "test_lessons_run[lost-rows]",
-    "test_course",
+BUILDING = ("test_recovery", "test_faults_console", "test_image")
+# The longest tests begin first, or the last of them would run on alone. The others follow in their order.
+LONGEST = (
+    *BUILDING,
     "test_diagnoses",
-    "test_lessons_run[backup]",
-    "images",
+    "test_released_commands",
     "test_exercises",
-    "test_cluster",
-    "test_clone",
+    "test_nights",
+    "test_lessons",
     "test_terminal",
+    "test_cluster",
+    "test_example_courses",
 )
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items):
-    """Mark the tests in this folder, keep each group in one process, and order the groups."""
+    """Mark the tests in this folder, and order them."""
     here = Path(__file__).parent
-    places = {}
     for item in items:
-        places[item] = len(ORDER) + 1
         if here in item.path.parents:
-            # Each lab of test_lessons can have a process of its own.
-            own = item.name if item.path.stem == "test_lessons" else item.path.stem
-            name = "images" if item.path.stem in BUILDING else own
             item.add_marker(pytest.mark.live)
-            item.add_marker(pytest.mark.xdist_group(name))
-            places[item] = ORDER.index(name) if name in ORDER else len(ORDER)
-    items.sort(key=places.__getitem__)
+            if item.path.stem in BUILDING:
+                item.add_marker(pytest.mark.xdist_group("images"))
+    items.sort(key=lambda item: LONGEST.index(item.path.stem) if item.path.stem in LONGEST else len(LONGEST))
 
 
 @pytest.fixture(scope="session")
@@ -77,7 +73,14 @@ def engine():
 
 
 @pytest.fixture(scope="session")
-def image(engine, tmp_path_factory):
+def shared_folder(tmp_path_factory):
+    """A folder of all processes that test side by side."""
+    own = tmp_path_factory.getbasetemp()
+    return own.parent if "PYTEST_XDIST_WORKER" in os.environ else own
+
+
+@pytest.fixture(scope="session")
+def image(engine, shared_folder):
     """The tag of the nodes' image, built from these files (at once if they did not change), or PGHALAB_TEST_IMAGE."""
     from pghalab.lab.image.build import build_image
 
@@ -85,8 +88,7 @@ def image(engine, tmp_path_factory):
         return named
 
     # Tests that run side by side have one engine; the first of them builds.
-    shared = tmp_path_factory.getbasetemp()
-    with ((shared.parent if WORKERS > 1 else shared) / "image.lock").open("w") as lock:
+    with (shared_folder / "image.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         asyncio.run(build_image(engine, DEFAULT_IMAGE, lambda line: print(line, end="")))
     return DEFAULT_IMAGE
@@ -140,6 +142,43 @@ async def make_settings(engine, image):
     for settings in made:
         await lifecycle.down(engine, settings, print, volumes=True)
         await asyncio.to_thread(_remove_claims, engine, settings.name)
+
+
+@pytest.fixture(scope="session")
+def cluster_snapshot(engine, image, shared_folder):
+    """A snapshot of the cluster that the tutorial builds. The first process takes it, and the last one removes it."""
+    folder = shared_folder / "cluster"
+    with (shared_folder / "cluster.lock").open("w") as lock, (shared_folder / "cluster.users").open("w") as users:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        fcntl.flock(users, fcntl.LOCK_SH)
+        source = SnapshotSource(engine, folder)
+        if not folder.exists():
+            source.create(asyncio.run(free_settings(engine, image, 5)))
+        fcntl.flock(lock, fcntl.LOCK_UN)
+        yield source.read_snapshot()
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        fcntl.flock(users, fcntl.LOCK_UN)
+        with contextlib.suppress(BlockingIOError):
+            fcntl.flock(users, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            source.remove()
+
+
+@pytest.fixture
+async def cluster(cluster_snapshot, make_settings, engine):
+    """A lab with the cluster that the tutorial builds, and with the progress of these lessons."""
+    settings = await make_settings(5)
+    # The nodes keep the names that they have in the snapshot.
+    save_settings(replace(settings, containers=settings.prefix))
+    async with labs.open_lab(settings.name) as opened:
+        await labs.restore_lab(opened, cluster_snapshot, print)
+    return CourseLab(load_settings(settings.name), engine)
+
+
+@pytest.fixture
+async def runner(cluster):
+    """A runner of the course on that lab."""
+    async with cluster.open_runner() as opened:
+        yield opened
 
 
 def _remove_claims(engine, lab):

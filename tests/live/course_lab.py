@@ -6,20 +6,21 @@ import subprocess
 import sys
 import time
 from dataclasses import dataclass, replace
-from pathlib import Path
 
 from docker.errors import ImageNotFound
 
 from pghalab.course.journal import Journal
 from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.loader import load_course
+from pghalab.course.running.runner import Runner
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host.paths import log_file, state_dir
 from pghalab.lab.lab_lock import LabLock
+from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings, load_settings, save_settings
+from tests.paths import ROOT
 from tests.terminal import Terminal
 
-ROOT = Path(__file__).parents[2]
 PGHALAB = [sys.executable, "-m", "pghalab"]
 EXIT_STATUS = {
     signal.SIGKILL: -signal.SIGKILL,
@@ -60,6 +61,17 @@ class CourseLab:
         print(f"{time.monotonic() - began:5.1f} s  pghalab {' '.join(words)}", flush=True)
         assert done.returncode == 0, f"{' '.join(words)}:\n{done.stdout}{done.stderr}\n{log_file().read_text()[-4000:]}"
         return done.stdout
+
+    @contextlib.asynccontextmanager
+    async def open_runner(self, course=None):
+        """A runner in this process, with the progress that the programs use."""
+        lab = LocalLab(self.settings)
+        await lab.open()
+        try:
+            await lab.wait_for_connections()
+            yield Runner.open(lab, state_dir(self.name), course=course)
+        finally:
+            await lab.close()
 
     @contextlib.contextmanager
     def killed(self, *words):

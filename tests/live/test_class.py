@@ -20,8 +20,6 @@ from pghalab.classroom.engine_labs import list_class_labs, list_other_labs
 from pghalab.classroom.store import class_folder
 from tests.browser import Browser, chromium
 
-pytestmark = pytest.mark.soak
-
 TEAMS = ("Team Lisbon", "Team Malmö", "Team Oslo", "Team Porto")
 BREAK = "sed -i 's/^name: /name /' /pgha/config/etcd.yaml"
 REPAIR = "sed -i 's/^name /name: /' /pgha/config/etcd.yaml"

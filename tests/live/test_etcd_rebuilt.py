@@ -6,10 +6,7 @@ import asyncio
 
 import pytest
 
-from pghalab.lab.local_lab import LocalLab
-from pghalab.lab.settings import save_settings
 from tests.live.cluster import START_ETCD, START_PATRONI, wait_on_node
-from tests.live.course_lab import CourseLab
 from tests.live.mistakes import END_PATRONI
 
 ROWS = 300_000
@@ -19,27 +16,14 @@ CRASH = "pkill -9 -x patroni; pkill -9 -x postgres; while pgrep -x postgres; do 
 LOSE_ETCD = "pkill -9 -x etcd; while pgrep -x etcd; do sleep 0.1; done; rm -r /pgha/data/etcd/member"
 
 
-@pytest.fixture
-async def lab(make_settings, engine):
-    """A lab after part 1. Before that, an old leader cannot log in on the new one to be rewound."""
-    settings = await make_settings(5)
-    save_settings(settings)
-    await asyncio.to_thread(CourseLab(settings, engine).pghalab, "goto", "failover")
-    opened = LocalLab(settings)
-    await opened.open()
-    yield opened
-    await opened.close()
-
-
-@pytest.mark.soak
 @pytest.mark.parametrize(("first", "rows"), [(0, ROWS), (1, 0)], ids=["last-leader", "replica"])
-async def test_first_server_decides_about_the_newest_rows(lab, first, rows):
+async def test_first_server_decides_about_the_newest_rows(runner, first, rows):
     async def run(node, command):
         done = await node.run(command, user="postgres", timeout=120)
         assert done.exit_status == 0, f"{node.name}: {command}: {done.stdout}{done.stderr}"
         return done.stdout.strip()
 
-    nodes = list(lab.nodes.values())
+    nodes = list(runner.lab.nodes.values())
     leader, *replicas = servers = nodes[:3]
     await run(leader, "psql -c 'create table orders (id int)'")
     for replica in replicas:

@@ -10,7 +10,6 @@ from pghalab.lab.settings import save_settings
 from tests.live.course_lab import CourseLab
 
 
-@pytest.mark.soak
 async def test_rehearsal_measures_a_lesson_and_leaves_the_lab_as_it_was(make_settings, engine):
     settings = await make_settings(5)
     save_settings(settings)

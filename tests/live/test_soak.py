@@ -78,7 +78,7 @@ def _kill_runs(course, chance, kills):
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace",
         ) as run:  # fmt: skip
             while run.poll() is None and len(_done(course)) < at:
-                time.sleep(0.1)
+                time.sleep(0.5)
             with contextlib.suppress(subprocess.TimeoutExpired):
                 run.wait(seconds)
             run.send_signal(signals[kill])

@@ -32,7 +32,6 @@ async def lab(make_settings):
     await opened.close()
 
 
-@pytest.mark.soak
 async def test_slots_and_an_old_replica_survive_the_takeover(lab, state):
     await lab.up()
     await start_cluster(lab)

@@ -34,7 +34,6 @@ SWITCH = "psql -h /tmp -qAtc 'select pg_switch_wal()' > /dev/null; "
 ARCHIVED = "psql -h /tmp -Atc 'select archived_count > 0, failed_count from pg_stat_archiver'"
 
 
-@pytest.mark.soak
 @pytest.mark.nodes(5)
 @pytest.mark.parametrize("forgotten", [False, True])
 async def test_wal_is_archived_after_the_upgrade(lab, state, forgotten):

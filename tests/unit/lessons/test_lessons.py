@@ -6,6 +6,7 @@ from pghalab.course.reading.loader import LESSONS_FOLDER as LESSONS_FOLDER
 from pghalab.course.steps import EditStep, QuestionStep
 from tests.shipped import shipped_course
 
+# The released lessons. New ones follow them.
 LESSONS = [
     "welcome", "quorum", "image", "deploy", "names", "folders", "etcd-config", "etcd-start", "patroni-config", "leader",
     "replicas", "pg-hba", "replication", "switchover", "failover", "member", "looking-back", "lost-rows",
@@ -63,10 +64,12 @@ def command_lines(course):
 
 
 def test_lessons_are_complete_and_in_order(course):
-    assert [lesson.id for lesson in course.lessons] == LESSONS
+    assert [lesson.id for lesson in course.lessons[: len(LESSONS)]] == LESSONS
     numbers = [lesson.number for lesson in course.lessons]
     assert numbers == sorted(set(numbers))
-    assert [lesson.id for lesson in course.lessons if lesson.optional] == ["folders", *LESSONS[17:]]
+    assert [lesson.id for lesson in course.lessons if not lesson.optional] == [
+        name for name in LESSONS[:17] if name != "folders"
+    ]
 
 
 def test_author_is_credited(course):

@@ -1,4 +1,4 @@
-"""The tutorial's lessons on real containers: each check fails before its step and passes after it."""
+"""Steps that run a second time, and a cluster that starts again after all its nodes have stopped."""
 
 from __future__ import annotations
 
@@ -6,43 +6,17 @@ import asyncio
 import contextlib
 import shlex
 import time
-from dataclasses import replace
 
-import pytest
-from docker.errors import ImageNotFound
-
-from pghalab.course.authoring import output_recorder
-from pghalab.course.authoring.self_test import prove_steps, to_tap
 from pghalab.course.checks import evaluate
 from pghalab.course.checks.base import CheckContext
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.events import StepEnded, explain
+from pghalab.course.events import SUCCESSFUL, StepEnded, explain
 from pghalab.course.models import CheckSpec
-from pghalab.course.reading.loader import load_course
-from pghalab.course.running.reporting import SilentReporter
-from pghalab.course.running.runner import Runner
-from pghalab.lab.deploy import lifecycle
-from pghalab.lab.local_lab import LocalLab
 from tests.live.cluster import START_ETCD
-from tests.live.lost_files import find_lost_files
 from tests.live.mistakes import END_PATRONI
 
 STREAMS = (CheckSpec("cluster", {"streaming": 2}, 60, 1), CheckSpec("replication", {"streaming": 2}, 60, 1))
 ARRIVES = CheckSpec("marker", {}, 60, 1)
-
-
-@pytest.fixture
-async def lab(make_settings, engine):
-    """A lab of five nodes with its own image tag, so that the image is missing at first."""
-    settings = await make_settings(5)
-    settings = replace(settings, image=f"pghalab-test-{settings.name}:latest")
-    opened = LocalLab(settings)
-    await opened.open()
-    yield opened
-    await opened.close()
-    await lifecycle.down(engine, settings, print, volumes=True)
-    with contextlib.suppress(ImageNotFound):
-        engine.client.images.remove(settings.image)
 
 
 async def run(runner, step, *, again=False):
@@ -83,43 +57,14 @@ async def leader(lab):
         await facts.aclose()
 
 
-async def test_course_is_proved_and_survives_a_restart(lab, engine, tmp_path):
-    # The other lessons are proved in test_lessons.
-    lessons = tuple(lesson for lesson in load_course().lessons if lesson.part == "build")
-    course = replace(load_course(), lessons=lessons)
-    runner = Runner.open(lab, tmp_path / "course", course=course)
-    proofs = 0
-    for lesson in lessons:
-        # The lessons that need this one cannot begin yet, unless it only checks the cluster.
-        later = [one for one in lessons if lesson.id in one.needs and one.begins_with != lesson.begins_with]
-        assert [one.id for one in later if not await runner.find_missing(one.begins_with)] == []
-        async for proof in prove_steps(runner, lesson.steps, SilentReporter()):
-            proofs += 1
-            print(to_tap(proofs, proof))
-            assert proof.ok, proof.faults
-    assert proofs == len(course.steps)
-    recorded = output_recorder.read_recorded_outputs(course, runner.journal, runner.names, lab.password)
-    assert len(recorded) == sum(bool(step.kind.target.command) for step in course.steps)
-    misfits = [str(problem) for problem in output_recorder.find_outdated_outputs(recorded)]
-    print("\n".join(misfits))
-
-    await nothing_left(runner)
-    assert await find_lost_files(engine, lab.name) == []
-    # A second run repeats a step, or refuses one without effect, which stays done.
+async def test_second_run_repeats_a_step_or_refuses_one_without_effect(runner):
+    for step in runner.course.lesson_of("switchover-pgha1").steps:
+        assert (await run(runner, step)).outcome in SUCCESSFUL
     for name, outcome in (("etcd-majority", "done"), ("hba-proof", "done"), ("switchover-pgha1", "refused")):
-        ended = await run(runner, course.step(name), again=True)
+        ended = await run(runner, runner.course.step(name), again=True)
         assert ended.outcome == outcome, f"{name}: {ended.outcome}: {ended.reason}"
         assert runner.statuses[name].done, name
-    await streams_again(lab, runner)
-
-    await back_without_a_loss(lab, runner, engine)
-    assert misfits == []
-
-
-async def nothing_left(runner):
-    """Check that every step is done, and that the next lesson can begin."""
-    assert [step.id for step in runner.course.steps if not runner.statuses[step.id].done] == []
-    assert await runner.find_missing("free") == ""
+    await streams_again(runner.lab, runner)
 
 
 async def sql(lab, node, text):
@@ -128,8 +73,9 @@ async def sql(lab, node, text):
     return result.stdout.strip()
 
 
-async def back_without_a_loss(lab, runner, engine):
+async def test_last_leader_starts_first(runner, engine):
     """After a failover and a restart of all nodes, the last leader starts first, and no row is lost."""
+    lab = runner.lab
     old = await leader(lab)
     await sql(lab, old, "create table kept (n int)")
     await streams_again(lab, runner)
@@ -168,4 +114,4 @@ async def back_without_a_loss(lab, runner, engine):
     await streams_again(lab, runner)
     for name in start:
         assert await sql(lab, name, "select count(*) from kept") == "1000", name
-    await nothing_left(runner)
+    assert await runner.find_missing("free") == ""

@@ -1,0 +1,21 @@
+"""The lessons, nights and example courses to prove. They are found by their files, so a new one needs no entry."""
+
+from pghalab.course.nights.night import list_nights
+from pghalab.course.reading.loader import load_course
+from pghalab.course.reading.selection import LESSONS_FOLDER, NIGHTS_FOLDER
+from tests.paths import ROOT
+
+COURSE = load_course(LESSONS_FOLDER)
+_TUTORIAL_END = COURSE.lessons.index(COURSE.lesson_of("failover-question")) + 1
+TUTORIAL = COURSE.lessons[:_TUTORIAL_END]
+"""The lessons from an empty machine to a failover, which share one lab."""
+LATER_LESSONS = COURSE.lessons[_TUTORIAL_END:]
+"""The lessons that get a lab each."""
+NIGHT_COURSE = load_course(NIGHTS_FOLDER)
+NIGHTS = {night.name: night for night in list_nights(NIGHT_COURSE)}
+EXAMPLES = {
+    folder.name: definition.parent
+    for folder in sorted((ROOT / "examples").iterdir())
+    for definition in folder.rglob("course.yaml")
+}
+"""The folder of each example course."""

@@ -1,0 +1,102 @@
+"""Run the live proofs: `python -m tests.prove [NAME ...]`.
+
+A name is a lesson, a night, an example course, or a file of `tests/live` without `test_`. Without a name, all proofs
+run except the tutorial, which is part of `make test`. A proof that fails is repeated once on a new lab, and named.
+"""
+
+import argparse
+import os
+import sys
+import time
+from collections import defaultdict
+
+import pytest
+
+from tests.live.subjects import EXAMPLES, LATER_LESSONS, NIGHTS, TUTORIAL
+from tests.paths import ROOT
+
+LIVE = "tests/live"
+TUTORIAL_FILE = f"{LIVE}/test_tutorial.py"
+ALONE = f"{LIVE}/test_class.py"
+"""It has browsers, and Chromium drops its requests whenever the network of another lab appears or disappears."""
+LABS = min(8, 2 * (os.cpu_count() or 1) + 1)
+"""Labs at the same time. They mostly wait for Patroni."""
+MOST_REPEATS = 4
+"""More failures are no accident, and repeating them would take too long."""
+
+
+def list_proofs():
+    """Return the tests of each name."""
+    proofs = defaultdict(list)
+    for path in sorted((ROOT / LIVE).glob("test_*.py")):
+        proofs[path.stem.removeprefix("test_").replace("_", "-")].append(f"{LIVE}/{path.name}")
+    for lesson in TUTORIAL:
+        proofs[lesson.id].append(TUTORIAL_FILE)
+    for lesson in LATER_LESSONS:
+        proofs[lesson.id].append(f"{LIVE}/test_lessons.py::test_lesson_is_proven[{lesson.id}]")
+    for name in NIGHTS:
+        proofs[name].append(f"{LIVE}/test_nights.py::test_night_is_proven[{name}]")
+    for name in EXAMPLES:
+        proofs[name].append(f"{LIVE}/test_example_courses.py::test_example_course_is_proven[{name}]")
+    return proofs
+
+
+class Failures:
+    """A plugin of pytest that collects the failed tests."""
+
+    def __init__(self):
+        self.tests = {}
+
+    def pytest_runtest_logreport(self, report):
+        if report.failed:
+            # xdist appends the name of a group.
+            self.tests[report.nodeid.partition("@")[0]] = None
+
+
+def run_pytest(tests, labs):
+    """Run tests, and return pytest's status and the failed tests."""
+    failures = Failures()
+    options = ["-n", str(labs), "--dist", "loadgroup", "--no-loadscope-reorder", "--durations", "0"]
+    status = pytest.main([*options, "--durations-min", "20", *tests], plugins=[failures])
+    if status == pytest.ExitCode.INTERRUPTED:
+        sys.exit(status)
+    return status, list(failures.tests)
+
+
+def prove(tests, labs, run=run_pytest):
+    """Run tests, and once more those that fail. Return whether all passed, and the repeated ones."""
+    status, failed = run(tests, labs)
+    if status != pytest.ExitCode.TESTS_FAILED or not 0 < len(failed) <= MOST_REPEATS:
+        return status == pytest.ExitCode.OK, []
+    print("Repeating on a new lab:", *failed, sep="\n  ", flush=True)
+    status, _ = run(failed, min(labs, len(failed)))
+    return status == pytest.ExitCode.OK, failed
+
+
+def plan(names):
+    """Return the parts that run one after the other: title, arguments of pytest, and labs at the same time."""
+    if not names:
+        return [("side by side", [LIVE, "--ignore", TUTORIAL_FILE, "--ignore", ALONE], LABS), ("class", [ALONE], 1)]
+    proofs = list_proofs()
+    return [(name, proofs[name], LABS if name in ("lessons", "nights") else 1) for name in names]
+
+
+def main():
+    parser = argparse.ArgumentParser(prog="make prove", usage='make prove [ARGS="NAME ..."]')
+    parser.add_argument("names", nargs="*", metavar="NAME", help=", ".join(sorted(list_proofs())))
+    names = parser.parse_args().names
+    if unknown := sorted(set(names) - set(list_proofs())):
+        parser.error(f"there is no proof {', '.join(unknown)}; to list the names: make prove ARGS=--help")
+    summary, status = [], 0
+    for title, tests, labs in plan(names):
+        began = time.monotonic()
+        passed, repeated = prove(tests, labs)
+        summary.append(f"{'passed' if passed else 'FAILED'} in {(time.monotonic() - began) / 60:4.1f} min: {title}")
+        summary += [f"  REPEATED, find the cause of its first failure above: {test}" for test in repeated]
+        status |= not passed
+    print(*summary, sep="\n")
+    return status
+
+
+if __name__ == "__main__":
+    sys.exit(main())
