@@ -18,5 +18,5 @@ def test_etcd_answers_are_read_with_the_newest_protobuf(tmp_path):
     pip = [python, "-m", "pip", "install", "-q", "--disable-pip-version-check"]
     subprocess.run([*pip, "--require-hashes", "--no-deps", "-r", ROOT / "requirements-dev.lock"], check=True)
     subprocess.run([*pip, "--upgrade", "--pre", "--no-deps", "protobuf", "grpcio"], check=True)
-    tests = [ROOT / "tests" / "unit" / name for name in ("test_etcd.py", "test_etcd_members.py")]
+    tests = [ROOT / "tests" / "unit" / "cluster" / name for name in ("test_etcd.py", "test_etcd_members.py")]
     subprocess.run([python, "-m", "pytest", "-q", "-p", "no:cacheprovider", *tests], cwd=ROOT, check=True)

@@ -1,15 +1,20 @@
-"""The nights on a real cluster: who does nothing loses, the solution wins, and the old runbook loses orders."""
+"""The nights on a real cluster: doing nothing loses, the solution wins, and a wrong idea does not help."""
 
 import json
-import os
 import subprocess
-import sys
+from functools import partial
 
 import pytest
 
 from pghalab.advice import NIGHT_LAB
+from pghalab.course.nights.night import play
+from pghalab.course.nights.proof import prove_night
+from pghalab.course.reading.selection import NIGHTS_FOLDER, use_course
+from pghalab.lab.deploy import planning
+from pghalab.session.night_lab import return_to_evening
+from tests.live.course_lab import PGHALAB
+from tests.live.subjects import NIGHT_COURSE, NIGHTS
 
-pytestmark = pytest.mark.soak
 RUNBOOKS = {
     "gitlab": """
 ssh pgha1 'rm -rf /pgdata/17/data/*'; sleep 25
@@ -33,34 +38,36 @@ MISTAKES = {
 """What someone would do who does not look for the cause."""
 
 
-@pytest.fixture(scope="module")
-def pghalab(tmp_path_factory):
-    env = os.environ | {"PGHALAB_STATE_DIR": str(tmp_path_factory.mktemp("nights"))}
-
-    def run(*words, stdin=""):
-        command = [sys.executable, "-m", "pghalab", *words]
-        return subprocess.run(command, input=stdin, capture_output=True, text=True, check=False, env=env)
-
-    yield run
-    run("--lab", NIGHT_LAB, "down", "-f", "--force")
-
-
-@pytest.mark.parametrize("night", [*RUNBOOKS, *MISTAKES])
-def test_night_is_lost_by_doing_nothing_and_won_by_its_solution(pghalab, night):
-    proven = pghalab("night", night, "--prove")
-    assert proven.returncode == 0, proven.stdout + proven.stderr
+@pytest.mark.parametrize("night", NIGHTS.values(), ids=NIGHTS)
+async def test_night_is_proven(cluster, night):
+    with use_course(str(NIGHTS_FOLDER)):
+        async with cluster.open_runner(NIGHT_COURSE) as runner:
+            go_back = partial(return_to_evening, runner.lab, runner, night, print)
+            proofs = [proof async for proof in prove_night(runner, night, go_back)]
+            assert [proof.faults for proof in proofs] == [(), ()], [proof.title for proof in proofs]
+            if plan := (RUNBOOKS | MISTAKES).get(night.name):
+                await go_back()
+                result = await play(runner, night, partial(type_plan, runner, night, plan))
+                assert not result.safe and not result.error and not result.summary.startswith("0 orders"), result
+                assert night.name not in RUNBOOKS or int(result.summary.split()[0]) > 0, result.summary
 
 
-@pytest.mark.parametrize(("night", "plan"), MISTAKES.items(), ids=MISTAKES)
-def test_first_idea_does_not_help(pghalab, night, plan):
-    played = pghalab("night", night, "--json", stdin=plan)
-    result = json.loads(played.stdout)
-    assert played.returncode == 1 and not result["safe"] and not result["summary"].startswith("0 orders")
+async def type_plan(runner, night, plan, result):
+    if not result.rang_again:
+        adapt = runner.names.adapt_text
+        node = runner.lab.nodes[adapt(night.begin.kind.target.node)]
+        print(await node.run(adapt(plan), user="postgres", timeout=60 * night.lesson.minutes))
 
 
-@pytest.mark.parametrize(("night", "plan"), RUNBOOKS.items(), ids=RUNBOOKS)
-def test_old_runbook_loses_orders(pghalab, night, plan):
-    played = pghalab("night", night, "--json", stdin=plan)
-    result = json.loads(played.stdout)
-    assert played.returncode == 1 and not result["safe"]
-    assert int(result["summary"].split()[0]) > 0, result["summary"]
+async def test_program_plays_through_standard_input(engine, image):
+    if (await planning.survey_engine(engine)).has_data(NIGHT_LAB):
+        pytest.skip(f"the lab {NIGHT_LAB} of your own nights would be deleted")
+    night = NIGHTS["password"]
+    plan = night.solution.kind.target.command.replace("{{leader}}", "pgha1")
+    try:
+        played = subprocess.run([*PGHALAB, "night", night.name, "--json"], input=plan, capture_output=True, text=True)
+        assert played.returncode == 0, played.stdout + played.stderr
+        assert json.loads(played.stdout)["summary"].startswith("0 orders lost")
+        assert {container.state for container in await engine.lab_containers(NIGHT_LAB)} == {"exited"}
+    finally:
+        subprocess.run([*PGHALAB, "--lab", NIGHT_LAB, "down", "-f", "--force"], stdin=subprocess.DEVNULL, check=True)
