@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 from pghalab.classroom.status import LONGEST_TEXT, Answer, LabProblem, ParticipantStatus
 from pghalab.cluster.alerts import Health, find_alerts, judge_health
 from pghalab.codec import from_json, to_json
+from pghalab.course.models import Lesson, Step
 from pghalab.course.reading.timing import plan_times
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.lab.host.json_lines import JsonLines
@@ -21,7 +22,6 @@ from pghalab.session.events import HintShown, Noticed, RunFinished, SessionEvent
 from pghalab.text import clean
 
 if TYPE_CHECKING:
-    from pghalab.course.models import Lesson, Step
     from pghalab.session.session import Session
 
 UPDATE_INTERVAL = 1.0

@@ -20,6 +20,7 @@ from pghalab.lab.deploy.planning import survey_engine
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host import disk_space, engine_address, install, paths
 from pghalab.lab.host.access import suggest_access
+from pghalab.lab.image.build import image_versions
 from pghalab.lab.lab_lock import fetch_controller
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings, settings_file
@@ -184,8 +185,6 @@ def check_disk(info: Mapping[str, Any] | None) -> list[Finding]:
 
 
 async def _check_image(engine: Engine, settings: LabSettings) -> Finding:
-    from pghalab.lab.image.build import image_versions
-
     versions = await image_versions(engine, settings.image)
     if versions is None:
         # An image of this name without the versions was not built by pghalab.

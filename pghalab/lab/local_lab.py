@@ -17,6 +17,7 @@ from pghalab.lab.deploy.planning import plan_deployment
 from pghalab.lab.docker.client import Engine, finish_uncancelled
 from pghalab.lab.docker.resources import SNAPSHOT_LABEL
 from pghalab.lab.host import disk_space, paths
+from pghalab.lab.image.build import build_image, image_versions
 from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.node_pool import NodePool
 from pghalab.lab.settings import LabSettings, save_settings
@@ -193,8 +194,6 @@ class LocalLab:
 
     async def image_versions(self) -> Mapping[str, str] | None:
         """Return the program versions in the image, or None if it does not exist; raises LabError."""
-        from pghalab.lab.image.build import image_versions
-
         return await image_versions(await self.engine(), self._settings.image)
 
     async def should_build(self) -> bool:
@@ -203,8 +202,6 @@ class LocalLab:
 
     async def build(self, report: Report = report_nothing) -> None:
         """Build the image and report the build log."""
-        from pghalab.lab.image.build import build_image
-
         engine = await self.engine()
         disk_space.require_free_space(await engine.info())
         await build_image(engine, self._settings.image, report, self._settings.packages)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import os
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from textual.app import App
+from textual.filter import LineFilter
 
 from pghalab import keymap
 from pghalab.keymap import Keymap
@@ -14,9 +14,6 @@ from pghalab.screens import shutdown
 from pghalab.screens.shutdown import ConsoleDriver
 from pghalab.theme import DARK, LIGHT
 from pghalab.widgets.text import CONTROL_CHARACTER_FILTER
-
-if TYPE_CHECKING:
-    from textual.filter import LineFilter
 
 
 class CompanionApp(App[int]):

@@ -16,6 +16,7 @@ from textual.screen import ModalScreen, Screen
 from textual.widgets import Button, Checkbox, Input, Label, Markdown, OptionList, Static, TextArea
 from textual.widgets.option_list import Option
 
+from pghalab import __version__
 from pghalab.lab.settings import LabSettings, checked
 from pghalab.lab.types import LabError
 from pghalab.policy import UNRESTRICTED, ConsolePolicy
@@ -191,8 +192,6 @@ class About(ModalScreen[None]):
 
     def compose(self) -> ComposeResult:
         """Create the text."""
-        from pghalab import __version__
-
         with Vertical(classes="box"):
             yield Static(
                 Content.assemble(

@@ -15,6 +15,7 @@ from textual.widgets import Button, OptionList, Static
 
 from pghalab.course.definition import BUILTIN, CourseDefinition
 from pghalab.course.models import Course, Step
+from pghalab.course.reading.selection import list_other_courses
 from pghalab.screens.base import FREQUENT, ActivityLine, ConsoleScreen, SessionMessage, on_session_event
 from pghalab.session.events import (
     ClusterSeen,
@@ -191,8 +192,6 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
     @work(group="courses", thread=True, exit_on_error=False)
     def _find_other_courses(self) -> None:
         """List the installed courses, once the lessons are shown."""
-        from pghalab.course.reading.selection import list_other_courses
-
         self._other_courses = list_other_courses()
         if self._other_courses:
             self.app.call_from_thread(self._show)

@@ -13,7 +13,9 @@ from textual.widgets.option_list import Option
 
 from pghalab.lab.settings import LabSettings
 from pghalab.screens.base import ActivityLine, ConsoleScreen, SessionMessage, describe_activity, on_session_event
+from pghalab.screens.dialogs import SettingsDialog
 from pghalab.screens.menu_entries import MENU_ENTRIES, MenuEntry, find_entry, start_entry
+from pghalab.screens.snapshots import SNAPSHOT_DIALOGS
 from pghalab.session.events import (
     ClusterSeen,
     LabCommandFinished,
@@ -116,8 +118,6 @@ class LabMenuScreen(ConsoleScreen):
 
     @work(exclusive=True, group="settings", exit_on_error=False)
     async def _choose_settings(self, entry: MenuEntry) -> None:
-        from pghalab.screens.dialogs import SettingsDialog
-
         press = self.console.last_press
         session = self.console.session
         backend = session.state.backend
@@ -138,8 +138,6 @@ class LabMenuScreen(ConsoleScreen):
 
     @work(exclusive=True, group="going back", exit_on_error=False)
     async def _open_dialog(self, name: str) -> None:
-        from pghalab.screens.snapshots import SNAPSHOT_DIALOGS
-
         if await SNAPSHOT_DIALOGS[name](self.console):
             self._shown = -1
             self._show()

@@ -3,19 +3,21 @@
 from __future__ import annotations
 
 import asyncio
+import importlib
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
 
+from pghalab.cluster.models import ClusterState, Publish
+from pghalab.cluster.polling import ServiceName
 from pghalab.course.models import Course
+from pghalab.lab.host.paths import state_dir
+from pghalab.lab.settings import LabSettings, load_settings
 from pghalab.lab.types import Lab, LabError, Report
 
 if TYPE_CHECKING:
-    from pghalab.cluster.models import ClusterState, Publish
-    from pghalab.cluster.polling import ServiceName
     from pghalab.course.running.runner import Runner
-    from pghalab.lab.settings import LabSettings
     from pghalab.lab.snapshots.manager import OnStart
     from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
 
@@ -134,10 +136,8 @@ async def connect(lab_name: str, course: Course, *, read_only_reason: str = "") 
     from pghalab.cluster.monitor import Monitor
     from pghalab.course.reading.lab_settings import fit_settings
     from pghalab.course.running.runner import Runner
-    from pghalab.lab.host.paths import state_dir
     from pghalab.lab.lab_lock import LabLock
     from pghalab.lab.local_lab import LocalLab
-    from pghalab.lab.settings import load_settings
 
     lock = LabLock(lab_name)
     stays_read_only = bool(read_only_reason)
@@ -164,8 +164,6 @@ async def connect(lab_name: str, course: Course, *, read_only_reason: str = "") 
 
 def _import() -> None:
     """Import the slow libraries, so that the event loop does not wait for them."""
-    import importlib
-
     from pghalab.lab.host import environment
 
     environment.prepare_grpc()

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING
 
 from pghalab.course.events import CommandEnded, CommandStarted
 from pghalab.course.models import Step
+from pghalab.course.progress.progress import Progress
 from pghalab.course.steps import AS_POSTGRES, EVERY_NODE, CommandTarget
 from pghalab.course.templating import find_placeholders
 from pghalab.lab.types import CommandResult
@@ -33,7 +34,6 @@ from pghalab.session.task_runner import Background, TaskRunner, compare_output
 if TYPE_CHECKING:
     from pghalab.course.diagnostics import Diagnosis
     from pghalab.course.journal import Journal
-    from pghalab.course.progress.progress import Progress
 
 RECENT_COMMANDS = 16
 """Recent commands whose output is kept, for steps of several lines."""

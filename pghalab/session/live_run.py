@@ -18,6 +18,7 @@ from pghalab.course.events import (
     StepSeen,
     StepStarted,
 )
+from pghalab.course.models import Step
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.run import Run
 from pghalab.lab.types import ProgressText
@@ -26,7 +27,6 @@ from pghalab.session.shell_commands import ShellCommand
 from pghalab.text import clean, truncate
 
 if TYPE_CHECKING:
-    from pghalab.course.models import Step
     from pghalab.course.output_diff.models import Comparison
 
 

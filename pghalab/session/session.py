@@ -11,10 +11,15 @@ from collections.abc import Coroutine
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from pghalab.cluster.alerts import find_alerts
+from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.lesson_progress import has_ended
 from pghalab.course.progress.step_status import StepStatuses
+from pghalab.course.reading.loader import load_course, read_titles
+from pghalab.course.steps import CommandTarget
 from pghalab.lab.host.files import disk_full_error
+from pghalab.lab.settings import load_settings
 from pghalab.lab.types import LabError
 from pghalab.session.backend import Backend, Connect
 from pghalab.session.backend import connect as connect_lab
@@ -32,7 +37,6 @@ from pghalab.session.task_runner import Background, TaskRunner
 
 if TYPE_CHECKING:
     from pghalab.course.diagnostics import Diagnosis
-    from pghalab.course.steps import CommandTarget
     from pghalab.lab.doctor import Finding
 
 log = logging.getLogger(__name__)
@@ -94,14 +98,10 @@ class Session:
 
     def read_titles(self) -> Course:
         """Return the lessons without their steps, which is fast enough for the first screen."""
-        from pghalab.course.reading.loader import read_titles
-
         return read_titles(self._lessons)
 
     async def read_course(self) -> None:
         """Read the lessons; raises LabError."""
-        from pghalab.course.reading.loader import load_course
-
         self.state.course = await asyncio.to_thread(load_course, self._lessons)
         self.state.use_statuses(StepStatuses(self.state.course))
         self.state.mark_notices_published()
@@ -112,8 +112,6 @@ class Session:
 
         If they have new mistakes, report the first one and keep the old lessons.
         """
-        from pghalab.course.reading.loader import load_course
-
         state = self.state
         before = state.course
         assert before is not None
@@ -132,7 +130,6 @@ class Session:
 
     async def watch_course(self) -> None:
         """Reload the lessons whenever an author saves one, until cancelled. The built-in course does not change."""
-        from pghalab.course.definition import BUILTIN
         from pghalab.course.reading.file_watch import INTERVAL, FileWatch
 
         if self.state.course is None or self.state.course.definition.id == BUILTIN:
@@ -376,10 +373,8 @@ class Session:
 
         There are none about the lab while the user looks for a fault.
         """
-        from pghalab.cluster.alerts import find_alerts
         from pghalab.course.diagnostics.lab_diagnosis import to_findings
         from pghalab.lab.doctor import check_machine
-        from pghalab.lab.settings import load_settings
 
         facts = list(await check_machine(load_settings(self.state.lab_name))) if with_machine else []
         if (backend := self.state.backend) is not None and not self.state.in_exercise:

@@ -20,6 +20,7 @@ from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import read_chosen_definition
 from pghalab.course.templating import LabNames, use_lesson_names
+from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.types import LabError, Report, report_nothing
 from pghalab.session.backend import Backend, SessionLab
 from pghalab.session.events import LabCommandFinished, SessionEvent
@@ -85,7 +86,6 @@ async def restore_without_console(
     """
     from pghalab.course.journal import Journal
     from pghalab.course.journal.journal import record_lab_command
-    from pghalab.lab.host.paths import lab_folder
 
     def restore_progress(place: CoursePosition) -> Sequence[str]:
         progress, course = _progress(lab), load_course()
@@ -131,8 +131,6 @@ def _progress(lab: SessionLab) -> Progress:
 
 
 def _progress_file(lab: str) -> Path:
-    from pghalab.lab.host.paths import lab_folder
-
     return lab_folder(lab) / "progress.json"
 
 

@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from pghalab.course.models import Step
 from pghalab.course.templating import PLACEHOLDERS, fill_placeholders, find_placeholders
 from pghalab.session.live_run import LiveRun, describe_typed_command
-
-if TYPE_CHECKING:
-    from pghalab.session.shell_commands import ShellCommand
-    from pghalab.session.state import SessionState
+from pghalab.session.shell_commands import ShellCommand
+from pghalab.session.state import SessionState
 
 
 @dataclass(frozen=True, slots=True)

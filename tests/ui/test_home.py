@@ -209,7 +209,7 @@ async def test_installed_course_can_be_opened(folder, tmp_path, monkeypatch):
     course = tmp_path / "course"
     shutil.copytree(COURSE, course)
     (course / "course.yaml").write_text("id: acme\ntitle: Rules of Acme\ncredit: Written by Acme\n")
-    monkeypatch.setattr("pghalab.course.reading.selection.list_other_courses", lambda: {"other": "Other rules"})
+    monkeypatch.setattr("pghalab.screens.home.list_other_courses", lambda: {"other": "Other rules"})
     console = Console(folder, lessons=course)
     async with console.app.run_test(size=(100, 30)) as pilot:
         await opened(console, pilot)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from textual import on, work
 from textual.app import ComposeResult, SuspendNotSupported
@@ -26,6 +26,7 @@ from pghalab.classroom.screens.board_widgets import (
     render_title,
 )
 from pghalab.classroom.screens.dialogs import ClassText, JoinAddress, MessageDialog
+from pghalab.course.models import Course
 from pghalab.lab.types import LabError
 from pghalab.screens.companion_app import CompanionApp
 from pghalab.screens.dialogs import Choose, Confirm, HelpScreen
@@ -34,9 +35,6 @@ from pghalab.widgets.common import StableStatic
 from pghalab.widgets.keys import KeyLine, bindings, format_keys, sort_bindings
 from pghalab.widgets.outline import Choices
 from pghalab.widgets.text import plain
-
-if TYPE_CHECKING:
-    from pghalab.course.models import Course
 
 CONNECTING = "Connecting to the server of the class…"
 NOT_RUNNING = "The server of the class is not running. Close the board and run `pghalab class` to start it again."

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import logging
 import secrets
 import shlex
@@ -421,8 +422,6 @@ class ClusterProbe:
 
     async def config(self) -> Mapping[str, Any]:
         """Return Patroni's dynamic configuration from etcd."""
-        import json
-
         text = (await self.dcs()).get("config")
         if not text:
             raise LabError("etcd has no dynamic configuration of Patroni yet")

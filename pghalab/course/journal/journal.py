@@ -10,7 +10,7 @@ from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from itertools import chain
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pghalab import __version__
 from pghalab.cluster.models import Change, ClusterEvent, ClusterState, Reading, Source
@@ -26,11 +26,9 @@ from pghalab.course.journal.storage import (
     get_time,
 )
 from pghalab.course.models import Course, hash_course
+from pghalab.course.output_diff.models import Comparison, summarize
 from pghalab.lab.types import Lab, LabError
 from pghalab.redact import Secrets
-
-if TYPE_CHECKING:
-    from pghalab.course.output_diff.models import Comparison
 
 
 @wire_name("Answered")
@@ -165,7 +163,6 @@ def record_comparison(journal: Journal, step_id: str, comparison: Comparison) ->
     """Add the comparison of a step's output with the expected one."""
     # Imported here because the first screen does not need it.
     from pghalab.course.output_diff.compare import describe_differences
-    from pghalab.course.output_diff.models import summarize
 
     misfits = tuple(describe_differences(comparison))[:MOST_MISFITS]
     journal.append(Compared(step_id, comparison.fits, summarize(comparison), misfits))

@@ -15,10 +15,11 @@ from collections import deque
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 from pathlib import Path, PurePosixPath
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pghalab import __version__
 from pghalab.lab.docker import resources
+from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.resources import RELEASE_LABEL
 from pghalab.lab.docker.tasks import Cancellation, open_client, run_in_thread
 from pghalab.lab.host.environment import proxies
@@ -27,9 +28,6 @@ from pghalab.lab.image.base_image import LABEL, ensure_base, find_image, is_own,
 from pghalab.lab.lab_lock import HOLDER_LABEL
 from pghalab.lab.types import LabError, ProgressText, Report
 from pghalab.text import truncate
-
-if TYPE_CHECKING:
-    from pghalab.lab.docker.client import Engine
 
 log = logging.getLogger(__name__)
 

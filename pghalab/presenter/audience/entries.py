@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Literal
 
@@ -13,8 +14,6 @@ from pghalab.course.steps.types import Unit
 from pghalab.text import clean
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-
     from pghalab.session.live_run import LiveRun
     from pghalab.session.shell_commands import ShellCommand
     from pghalab.session.state import SessionState

@@ -12,9 +12,11 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
+from pghalab.cluster.models import Writes
 from pghalab.cluster.render import describe_writer
 from pghalab.cluster.tables import Cell, format_cell
 from pghalab.codec import from_json, to_json
+from pghalab.course.models import Step
 from pghalab.lab.host.json_lines import JsonLines
 from pghalab.presenter.audience.entries import PageEntry, add_results, build_entry, open_question, redact_entry
 from pghalab.presenter.audience.redaction import AudienceRedactor, machine_names
@@ -30,8 +32,6 @@ from pghalab.session.live_run import hides_solution
 from pghalab.session.step_command import StepCommand
 
 if TYPE_CHECKING:
-    from pghalab.cluster.models import Writes
-    from pghalab.course.models import Step
     from pghalab.presenter.presentation import Presentation
     from pghalab.session.session import Session
 

@@ -31,10 +31,12 @@ from pghalab.presenter.screens.audience_widgets import (
     build_text,
     build_waiting_page,
 )
+from pghalab.presenter.screens.dialogs import EndPresentation, PresenterWarnings
 from pghalab.presenter.screens.redaction import OutputRedactor
 from pghalab.presenter.status import Phase, PresentationChanged, cluster_line
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.screens.base import ConsoleScreen, SessionMessage, on_session_event
+from pghalab.screens.dialogs import Choose
 from pghalab.session.events import (
     ClusterSeen,
     LabCommandProgressed,
@@ -183,8 +185,6 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
             self._leave()
             return
 
-        from pghalab.presenter.screens.dialogs import EndPresentation
-
         question = format_keys(
             self, "End the presentation? {demo-end.continue} continues, {demo-end.end} twice ends it."
         )
@@ -197,8 +197,6 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     @work(group="jump", exclusive=True, exit_on_error=False)
     async def action_jump(self) -> None:
         """Ask for a lesson and go there."""
-        from pghalab.screens.dialogs import Choose
-
         text = self.console.session.state.text
         lessons = [
             (lesson.id, f"{lesson.number:>2}  {text(lesson.title)}")
@@ -210,8 +208,6 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
 
     def action_why(self) -> None:
         """Show the presenter's warnings on this screen."""
-        from pghalab.presenter.screens.dialogs import PresenterWarnings
-
         self.app.push_screen(PresenterWarnings(self.presentation.warnings))
 
     def _leave(self) -> None:
