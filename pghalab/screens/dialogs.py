@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import Any, ClassVar
+from typing import Any, ClassVar, TypeVar
 
 from textual import on
 from textual.app import ComposeResult
@@ -27,6 +27,8 @@ from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import bindings, find_named_actions, format_keys, label
 from pghalab.widgets.outline import Choices
 from pghalab.widgets.text import plain
+
+T = TypeVar("T")
 
 BOX_CSS = """
     .box { width: 90%; max-width: 96; height: auto; max-height: 90%; background: $surface; border: round $primary;
@@ -115,10 +117,30 @@ def _diff_line(line: str) -> Content:
     return Content.styled(line, BAD if line.startswith("-") else "")
 
 
-class EditCommand(ModalScreen[str | None]):
-    """Lets the user edit a step's command before it runs; returns the command or None."""
+class FormDialog(ModalScreen[T | None]):
+    """Asks for input, with a button to accept it and one to cancel; returns None if it is cancelled."""
 
     DEFAULT_CSS = BOX_CSS
+
+    def compose_buttons(self, text: str, action: str) -> ComposeResult:
+        """Create the two buttons. The first has the key of an action such as `edit.run`, and then the id `run`."""
+        place, _, name = action.partition(".")
+        with Horizontal(classes="buttons"):
+            yield Button(label(self, text, action), id=name, variant="primary", compact=True)
+            yield Button(label(self, "Cancel", f"{place}.cancel"), id="cancel", compact=True)
+
+    def on_mount(self) -> None:
+        """Focus the first field."""
+        self.query("Input, TextArea").first().focus()
+
+    @on(Button.Pressed, "#cancel")
+    def _cancel(self) -> None:
+        self.dismiss(None)
+
+
+class EditCommand(FormDialog[str]):
+    """Lets the user edit a step's command before it runs; returns the command or None."""
+
     BINDINGS: ClassVar[list[BindingType]] = bindings("edit")
 
     def __init__(self, who: str, command: str) -> None:
@@ -130,28 +152,19 @@ class EditCommand(ModalScreen[str | None]):
         with Vertical(classes="box"):
             yield Static(Content.assemble((f"{self._who} $", f"bold {ACCENT}"), "  edit, then run"))
             yield TextArea(self._command.rstrip("\n"), soft_wrap=True, tab_behavior="focus", show_line_numbers=False)
-            with Horizontal(classes="buttons"):
-                yield Button(label(self, "Run", "edit.run"), id="run", variant="primary", compact=True)
-                yield Button(label(self, "Cancel", "edit.cancel"), id="cancel", compact=True)
+            yield from self.compose_buttons("Run", "edit.run")
 
     def on_mount(self) -> None:
         """Place the cursor at the end of the command."""
         editor = self.query_one(TextArea)
         editor.cursor_blink = False
-        editor.focus()
         editor.move_cursor(editor.document.end)
 
+    @on(Button.Pressed, "#run")
     def action_run_it(self) -> None:
         """Return the edited command."""
         text = self.query_one(TextArea).text
         self.dismiss(text if text.strip() else None)
-
-    @on(Button.Pressed)
-    def _pressed(self, event: Button.Pressed) -> None:
-        if event.button.id == "run":
-            self.action_run_it()
-        else:
-            self.dismiss(None)
 
 
 class Choose(ModalScreen[str | None]):
@@ -225,7 +238,7 @@ FIELDS = {
 }
 
 
-class SettingsDialog(ModalScreen[LabSettings | None]):
+class SettingsDialog(FormDialog[LabSettings]):
     """Asks for the settings of a new lab; returns valid settings or None."""
 
     DEFAULT_CSS = (
@@ -259,15 +272,10 @@ class SettingsDialog(ModalScreen[LabSettings | None]):
                     compact=True,
                 )
             yield Static("", id="wrong")
-            with Horizontal(classes="buttons"):
-                yield Button(label(self, "Create", "settings.create"), id="create", variant="primary", compact=True)
-                yield Button(label(self, "Cancel", "settings.cancel"), id="cancel", compact=True)
-
-    def on_mount(self) -> None:
-        """Focus the first field."""
-        self.query_one("#nodes", Input).focus()
+            yield from self.compose_buttons("Create", "settings.create")
 
     @on(Input.Submitted)
+    @on(Button.Pressed, "#create")
     def action_create(self) -> None:
         """Return the settings if they are valid, else show the error."""
         texts: dict[str, Any] = {name: self.query_one(f"#{name}", Input).value.strip() for name in FIELDS}
@@ -283,13 +291,6 @@ class SettingsDialog(ModalScreen[LabSettings | None]):
             self.query_one("#wrong", Static).update(plain(str(error), BAD))
             return
         self.dismiss(settings)
-
-    @on(Button.Pressed)
-    def _pressed(self, event: Button.Pressed) -> None:
-        if event.button.id == "create":
-            self.action_create()
-        else:
-            self.dismiss(None)
 
 
 class HelpScreen(ModalScreen[None]):

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, ClassVar
 from textual import on
 from textual.app import ComposeResult
 from textual.binding import BindingType
-from textual.containers import Horizontal, Vertical
+from textual.containers import Vertical
 from textual.screen import ModalScreen
 from textual.widgets import Button, Input, OptionList, Static
 from textual.widgets.option_list import Option
@@ -17,10 +17,10 @@ from textual.widgets.option_list import Option
 from pghalab.cluster.tables import format_size
 from pghalab.lab.types import LabError
 from pghalab.out import table
-from pghalab.screens.dialogs import BOX_CSS, Confirm
+from pghalab.screens.dialogs import BOX_CSS, Confirm, FormDialog
 from pghalab.theme import BAD, QUIET
 from pghalab.widgets.key_links import link_keys
-from pghalab.widgets.keys import bindings, label
+from pghalab.widgets.keys import bindings
 from pghalab.widgets.outline import Choices
 from pghalab.widgets.text import plain
 
@@ -29,10 +29,9 @@ if TYPE_CHECKING:
     from pghalab.screens.base_app import BaseApp, KeyPress
 
 
-class SnapshotName(ModalScreen[str | None]):
+class SnapshotName(FormDialog[str]):
     """Asks for the name of a snapshot; an empty one stands for the current time."""
 
-    DEFAULT_CSS = BOX_CSS
     BINDINGS: ClassVar[list[BindingType]] = bindings("snapshot-name")
 
     def compose(self) -> ComposeResult:
@@ -42,15 +41,10 @@ class SnapshotName(ModalScreen[str | None]):
             yield Static("All nodes pause for a moment, too short to trigger a failover.")
             yield Input(placeholder="for example before-lunch; unnamed ones expire", compact=True)
             yield Static("", id="wrong")
-            with Horizontal(classes="buttons"):
-                yield Button(label(self, "Keep", "snapshot-name.keep"), id="keep", variant="primary", compact=True)
-                yield Button(label(self, "Cancel", "snapshot-name.cancel"), id="cancel", compact=True)
-
-    def on_mount(self) -> None:
-        """Focus the input."""
-        self.query_one(Input).focus()
+            yield from self.compose_buttons("Keep", "snapshot-name.keep")
 
     @on(Input.Submitted)
+    @on(Button.Pressed, "#keep")
     def action_keep(self) -> None:
         """Return the name if it is valid, else show the error."""
         from pghalab.lab.snapshots.store import require_name
@@ -60,13 +54,6 @@ class SnapshotName(ModalScreen[str | None]):
             self.dismiss(require_name(name) if name else "")
         except LabError as error:
             self.query_one("#wrong", Static).update(plain(error.what + " Small letters, digits, - and _.", BAD))
-
-    @on(Button.Pressed)
-    def _pressed(self, event: Button.Pressed) -> None:
-        if event.button.id == "keep":
-            self.action_keep()
-        else:
-            self.dismiss(None)
 
 
 class Snapshots(ModalScreen[tuple[str, str] | None]):

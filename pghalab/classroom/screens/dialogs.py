@@ -15,10 +15,10 @@ from textual.widgets import Button, Input, Static
 
 from pghalab.classroom.status_reporter import LONGEST_NOTICE
 from pghalab.lab.types import LabError
-from pghalab.screens.dialogs import BOX_CSS
+from pghalab.screens.dialogs import BOX_CSS, FormDialog
 from pghalab.theme import ACCENT, BAD, QUIET
 from pghalab.widgets.common import KeyScroll
-from pghalab.widgets.keys import bindings, format_keys, label
+from pghalab.widgets.keys import bindings, format_keys
 from pghalab.widgets.text import plain, render_qr_code
 
 
@@ -81,10 +81,9 @@ class JoinAddress(ModalScreen[None]):
                 yield Static("Open this address in your browser and type your name.")
 
 
-class MessageDialog(ModalScreen[str | None]):
+class MessageDialog(FormDialog[str]):
     """Asks for a message; returns it or None."""
 
-    DEFAULT_CSS = BOX_CSS
     BINDINGS: ClassVar[list[BindingType]] = bindings("class-message")
 
     def __init__(self, to: str) -> None:
@@ -96,22 +95,10 @@ class MessageDialog(ModalScreen[str | None]):
         with Vertical(classes="box"):
             yield Static(plain(f"Message to {self._to}", "bold"))
             yield Input(placeholder="for example: We continue at two", max_length=LONGEST_NOTICE, compact=True)
-            with Horizontal(classes="buttons"):
-                yield Button(label(self, "Send", "class-message.send"), id="send", variant="primary", compact=True)
-                yield Button(label(self, "Cancel", "class-message.cancel"), id="cancel", compact=True)
-
-    def on_mount(self) -> None:
-        """Focus the input."""
-        self.query_one(Input).focus()
+            yield from self.compose_buttons("Send", "class-message.send")
 
     @on(Input.Submitted)
+    @on(Button.Pressed, "#send")
     def action_send(self) -> None:
         """Return the message."""
         self.dismiss(self.query_one(Input).value.strip() or None)
-
-    @on(Button.Pressed)
-    def _pressed(self, event: Button.Pressed) -> None:
-        if event.button.id == "send":
-            self.action_send()
-        else:
-            self.dismiss(None)
