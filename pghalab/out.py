@@ -14,7 +14,7 @@ from pghalab.text import Cleaner, clean, one_line, to_ascii
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from types import TracebackType
-    from typing import Any, Literal, TextIO
+    from typing import Any, Literal, Self, TextIO
 
     from rich.progress import Progress, TaskID
 
@@ -188,7 +188,7 @@ class ProgressBar:
         self._bar: Progress | None = None
         self._task: TaskID | None = None
 
-    def __enter__(self) -> ProgressBar:
+    def __enter__(self) -> Self:
         """Show the bar if the output is a terminal."""
         if self._to.isatty():
             from rich.console import Console
@@ -221,6 +221,7 @@ class ProgressBar:
 
     def set_total(self, total: int) -> None:
         """Set the number of parts."""
+        self._total = total
         self._update(total=total)
 
     def print_line(self, text: str) -> None:

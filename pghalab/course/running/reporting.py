@@ -6,8 +6,7 @@ import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass
-from types import TracebackType
-from typing import Protocol, TextIO
+from typing import TextIO
 
 from pghalab.codec import tagged
 from pghalab.course.diagnostics import Diagnosis
@@ -69,8 +68,8 @@ class StepReport:
         return self.outcome in SUCCESSFUL and not self.faults
 
 
-class Reporter(Protocol):
-    """Reports the progress of a run."""
+class Reporter:
+    """Reports the progress of a run. A method that is not overridden does nothing."""
 
     def on_event(self, event: RunEvent) -> None:
         """Handle an event of the running step."""
@@ -83,8 +82,8 @@ class Reporter(Protocol):
 
 
 @dataclass(slots=True)
-class JsonReporter:
-    """Prints each event as a line of JSON."""
+class JsonReporter(Reporter):
+    """Prints each event as a line of JSON. The last event of a step has its result."""
 
     out: TextIO | None = None
 
@@ -92,28 +91,16 @@ class JsonReporter:
         """Print the event."""
         say_json({"at": round(time.time(), 3), **tagged(event)}, to=self.out)
 
-    def on_step_end(self, report: StepReport) -> None:
-        """Do nothing: the step's last event has the result."""
-
     def print_line(self, line: str) -> None:
         """Print a message on standard error, because it is no event."""
         say_error(line)
 
 
-class SilentReporter:
+class SilentReporter(Reporter):
     """Reports nothing."""
 
-    def on_event(self, event: RunEvent) -> None:
-        """Do nothing."""
 
-    def on_step_end(self, report: StepReport) -> None:
-        """Do nothing."""
-
-    def print_line(self, line: str) -> None:
-        """Do nothing."""
-
-
-class TextReporter:
+class TextReporter(ProgressBar, Reporter):
     """Prints a line for each step, and on a terminal a progress bar with the running step.
 
     Steps for which `counts` is false are not numbered.
@@ -122,57 +109,38 @@ class TextReporter:
     def __init__(
         self, total: int, out: TextIO | None = None, counts: Callable[[Step], bool] = lambda step: True
     ) -> None:
-        self._total = total
+        super().__init__(total, out)
         self._counts = counts
         self._numbers: dict[str, int] = {}
-        self._bar = ProgressBar(total, out)
-
-    def __enter__(self) -> TextReporter:
-        """Show the progress bar."""
-        self._bar.__enter__()
-        return self
-
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:
-        """Remove the progress bar."""
-        self._bar.__exit__(kind, error, at)
-
-    def total(self, steps: int) -> None:
-        """Update the number of steps to run."""
-        self._total = steps
-        self._bar.set_total(steps)
-
-    def print_line(self, line: str) -> None:
-        """Print a line above the bar."""
-        self._bar.print_line(line)
 
     def on_event(self, event: RunEvent) -> None:
         """Show the running step next to the bar."""
         if title := getattr(event, "title", ""):
-            self._bar.set_text(title)
+            self.set_text(title)
 
     def on_step_end(self, report: StepReport) -> None:
         """Print the result of a step, with details if it failed."""
         # A step that had to run early comes again in its usual place.
         counts, again = self._counts(report.step), report.step.id in self._numbers
         number = self._numbers.setdefault(report.step.id, len(self._numbers) + 1) if counts else 0
-        total = max(number, self._total)
+        total = max(number, self._total or 0)
         place = f"{number:>{len(str(total))}}/{total}"
         ended = f"{_OUTCOME_LABELS[report.outcome]:<10} {report.run.duration:7.1f} s"
         title = one_line(report.title or report.step.title)
-        self._bar.print_line(f"{place if counts else ' ' * len(place)}  {ended}  {report.step.id}  {title}")
+        self.print_line(f"{place if counts else ' ' * len(place)}  {ended}  {report.step.id}  {title}")
         if report.run.reason:
-            self._bar.print_line(f"    {report.run.reason}")
+            self.print_line(f"    {report.run.reason}")
         if report.comparison is not None:
-            self._bar.print_line(f"    output: {summarize(report.comparison)}")
+            self.print_line(f"    output: {summarize(report.comparison)}")
         if not report.ok:
             for result in report.failed_checks:
-                self._bar.print_line(f"    check failed: {explain(result)}")
+                self.print_line(f"    check failed: {explain(result)}")
             for diagnosis in report.diagnoses:
-                self._bar.print_line(f"    {diagnosis.problem} {diagnosis.todo}")
+                self.print_line(f"    {diagnosis.problem} {diagnosis.todo}")
             if report.run.log is not None:
-                self._bar.print_line(f"    log: {report.run.log}")
+                self.print_line(f"    log: {report.run.log}")
         if counts and not again:
-            self._bar.advance()
+            self.advance()
 
 
 async def run_step(
