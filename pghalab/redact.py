@@ -10,7 +10,7 @@ import re
 from bisect import bisect_right
 from functools import cache
 
-from pghalab.text import SEQUENCE
+from pghalab.text import SEQUENCE, map_texts
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -129,13 +129,7 @@ class Secrets:
 
     def redact_json(self, value: Any) -> Any:
         """Remove the secrets from every text in a JSON value."""
-        if isinstance(value, str):
-            return self.redact(value)
-        if isinstance(value, dict):
-            return {self.redact(str(key)): self.redact_json(item) for key, item in value.items()}
-        if isinstance(value, (list, tuple)):
-            return [self.redact_json(item) for item in value]
-        return value
+        return map_texts(value, self.redact, lambda key: self.redact(str(key)))
 
     def may_contain_secret(self, text: str) -> bool:
         """Whether a text may contain a secret; a fast check before the exact search."""

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import re
 from collections import deque
+from collections.abc import Callable, Mapping, Sequence
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from typing import Any
 
 # The strings of OSC, DCS, SOS, PM and APC. Of an unterminated one, only the introducer is removed. A string ends before
 # the next introducer, which keeps the search linear.
@@ -141,3 +142,12 @@ class HeadTailBuffer:
         tail = "".join(self._tail)
         cut = self._dropped or len(tail) > self._half
         return f"{self._head}\n[…]\n{tail[-self._half :]}" if cut else self._head + tail
+
+
+def map_texts(value: Any, change: Callable[[str], str], change_key: Callable[[Any], object] = str) -> Any:
+    """Return a JSON value with `change` applied to every text in it, and `change_key` to every key."""
+    if isinstance(value, str):
+        return change(value)
+    if isinstance(value, Mapping):
+        return {change_key(key): map_texts(item, change, change_key) for key, item in value.items()}
+    return [map_texts(item, change, change_key) for item in value] if isinstance(value, (list, tuple)) else value

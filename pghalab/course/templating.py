@@ -10,6 +10,7 @@ from typing import Any, Literal
 from pghalab.advice import add_lab_option
 from pghalab.cluster.models import TOKEN, compute_member_id
 from pghalab.lab.types import LabError
+from pghalab.text import map_texts
 
 MEMBER_PLACEHOLDERS = ("leader", "replica")
 """Placeholders for the current leader and a streaming replica."""
@@ -75,13 +76,7 @@ class LabNames:
 
     def adapt_value(self, value: Any) -> Any:
         """Apply `adapt_command` to every text in a parameter of a check or an edit."""
-        if isinstance(value, str):
-            return self.adapt_command(value)
-        if isinstance(value, Mapping):
-            return {self.adapt_value(key): self.adapt_value(item) for key, item in value.items()}
-        if isinstance(value, (list, tuple)):
-            return [self.adapt_value(item) for item in value]
-        return value
+        return map_texts(value, self.adapt_command, self.adapt_value)
 
 
 LESSON_NODES = tuple(f"{LabNames().prefix}{number}" for number in range(1, 6))

@@ -9,6 +9,7 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 from dataclasses import dataclass, replace
+from operator import itemgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
@@ -17,6 +18,7 @@ from pghalab.lab.host.ipc import LONGEST_LINE
 from pghalab.lab.host.json_lines import JsonLines, encode, keep_connected
 from pghalab.presenter.status import PresentationChanged, PresentationStatus
 from pghalab.session.events import Bus, SessionEvent
+from pghalab.text import map_texts
 
 if TYPE_CHECKING:
     from pghalab.presenter.presentation import Presentation
@@ -95,19 +97,10 @@ def _to_message(status: PresentationStatus | None) -> dict[str, Any]:
                 status, commands=status.commands[len(status.commands) - commands :] if commands else (),
                 checks=status.checks[:items], warnings=status.warnings[:items],
             )  # fmt: skip
-        message = {"standing": _cut(to_json(status), longest)}
+        message = {"standing": map_texts(to_json(status), itemgetter(slice(longest)))}
         if len(encode(message)) < LONGEST_LINE:
             break
     return message
-
-
-def _cut(value: Any, longest: int) -> Any:
-    """Shorten every text in a JSON value."""
-    if isinstance(value, str):
-        return value[:longest]
-    if isinstance(value, dict):
-        return {key: _cut(item, longest) for key, item in value.items()}
-    return [_cut(item, longest) for item in value] if isinstance(value, list) else value
 
 
 @dataclass(frozen=True, slots=True)

@@ -33,7 +33,7 @@ from pghalab.course.steps import AS_POSTGRES, EVERY_NODE
 from pghalab.course.templating import LabNames, names_member
 from pghalab.lab.types import LabError
 from pghalab.redact import Secrets
-from pghalab.text import clean, one_line
+from pghalab.text import clean, map_texts, one_line
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,11 +94,7 @@ class JournalExport:
 
     def plain(self, value: Any) -> Any:
         """Remove secrets and control characters from all texts of a JSON value."""
-        if isinstance(value, str):
-            return self.secrets.redact(clean(value))
-        if isinstance(value, dict):
-            return {self.text(key): self.plain(item) for key, item in value.items()}
-        return [self.plain(item) for item in value] if isinstance(value, list) else value
+        return map_texts(value, lambda text: self.secrets.redact(clean(text)), self.text)
 
     def command(self, run: Run) -> str:
         """Return the command without secrets and control characters."""

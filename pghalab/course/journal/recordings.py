@@ -23,8 +23,9 @@ from pghalab.course.journal.journal import Versions
 from pghalab.course.journal.storage import get_time
 from pghalab.course.recording import RecordingHeader, to_played, write_recording
 from pghalab.course.run import Run
-from pghalab.course.templating import LabNames, require_width, use_lesson_names
+from pghalab.course.templating import require_width, use_lesson_names
 from pghalab.lab.types import LabError
+from pghalab.text import map_texts
 
 COLUMNS, ROWS = 120, 32
 LINES = 60
@@ -160,13 +161,5 @@ def _read_states(export: JournalExport, begin: float, end: float) -> tuple[list[
 
 
 def _to_line(export: JournalExport, value: Any) -> bytes:
-    return json.dumps(_use_lesson_names(export.plain(to_json(value)), export.names)).encode()
-
-
-def _use_lesson_names(value: Any, names: LabNames) -> Any:
-    """Replace the lab's names by the lessons' names in all texts of a JSON value."""
-    if isinstance(value, str):
-        return use_lesson_names(value, names)
-    if isinstance(value, dict):
-        return {key: _use_lesson_names(item, names) for key, item in value.items()}
-    return [_use_lesson_names(item, names) for item in value] if isinstance(value, list) else value
+    data = export.plain(to_json(value))
+    return json.dumps(map_texts(data, lambda text: use_lesson_names(text, export.names))).encode()
