@@ -23,11 +23,10 @@ from pghalab.lab.docker.client import Engine
 from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings, NodeLimits, default_settings, load_settings, save_settings
-from pghalab.lab.snapshots import scripts
 from pghalab.lab.snapshots.clone import fits
-from pghalab.lab.snapshots.restore import wait_on_nodes
 from pghalab.lab.snapshots.store import SnapshotInfo, find, restoring
 from pghalab.lab.types import LabError, Report
+from pghalab.session.lesson_start import wait_for_replicas
 from pghalab.session.snapshots import adopt_progress, restore_without_console
 
 log = logging.getLogger(__name__)
@@ -36,8 +35,6 @@ CONSOLE_SECONDS = 10.0
 """Longest wait for a console that controls the lab. Those of a killed server need a moment to end."""
 ATTEMPTS = 3
 """On a machine that is busy with other labs, a step or a start may miss its time limit. The next attempt continues."""
-REPLICA_SECONDS = 60.0
-"""Longest wait for the replicas of a restored lab."""
 
 
 async def create_labs(
@@ -138,11 +135,7 @@ async def restore_lab(lab: LocalLab, snapshot: SnapshotInfo, report: Report) -> 
             position = await asyncio.to_thread(adopt_progress, lab, source)
     await restore_without_console(lab, report, name=snapshot.name, position=position)
     # A restore ends when the leader accepts writes. Steps of the course need the replicas, too.
-    engine = await lab.engine()
-    nodes = await lifecycle.fetch_nodes(engine, lab.settings)
-    members = {name: nodes[name] for name in snapshot.patroni if name in nodes}
-    if late := await wait_on_nodes(engine, members, scripts.HEALTHY, REPLICA_SECONDS):
-        report(f"PostgreSQL does not run yet on {lifecycle.join_names(late)}\n")
+    await wait_for_replicas(lab, snapshot, report)
     return snapshot.name
 
 

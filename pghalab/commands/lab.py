@@ -6,6 +6,7 @@ import argparse
 import asyncio
 import getpass
 import sys
+from contextlib import closing
 
 from pghalab.commands.lab_access import open_lab, run_on_lab, with_options
 from pghalab.lab.deploy.planning import survey_engine
@@ -120,11 +121,8 @@ def ls(arguments: argparse.Namespace) -> int:
     """List containers, networks and volumes."""
 
     async def list_resources() -> list[tuple[str, ...]]:
-        engine = await asyncio.to_thread(Engine.connect)
-        try:
+        with closing(await asyncio.to_thread(Engine.connect)) as engine:
             resources = await survey_engine(engine)
-        finally:
-            engine.close()
         rows: list[tuple[str, ...]] = []
         for container in resources.containers:
             address = ", ".join(sorted({address for _, address in container.addresses if address}))
