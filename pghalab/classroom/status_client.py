@@ -26,14 +26,12 @@ class StatusClient:
         folder: Path,
         on_status: Callable[[ParticipantStatus], object],
         read_last: Callable[[], ParticipantStatus | None] = lambda: None,
-        on_disconnected: Callable[[], object] = lambda: None,
     ) -> None:
         """`folder` is the folder of the participant's lab.
 
         `read_last` returns the last status that the server knows; a new console continues with it.
         """
-        self._read_last = read_last
-        self._folder, self._on_status, self._on_disconnected = folder, on_status, on_disconnected
+        self._folder, self._on_status, self._read_last = folder, on_status, read_last
         self._console: JsonLines | None = None
         self._late_notice: tuple[float, str] | None = None
         """The last message that could not be sent yet, and when that was."""
@@ -48,7 +46,7 @@ class StatusClient:
 
     async def run(self) -> None:
         """Follow the console until cancelled."""
-        await keep_connected(self._folder, self._follow, self._on_disconnected)
+        await keep_connected(self._folder, self._follow)
 
     async def _follow(self, console: JsonLines) -> None:
         console.send({"iam": NAME})

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import base64
-import logging
 from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
@@ -16,8 +15,6 @@ from typing import Any
 
 from pghalab.lab.host.json_lines import Handler, JsonLines, keep_connected, serve_clients
 from pghalab.session.shell_commands import ShellCommandParser
-
-_log = logging.getLogger(__name__)
 
 
 class IpcServer:

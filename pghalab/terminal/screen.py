@@ -61,7 +61,6 @@ class RowDecoder:
         self._index = new("uint8_t*")
         self._rgb = new("GhosttyColorRgb*")
         self._text = new("uint32_t[]", MAX_CODE_POINTS)
-        self._length = new("size_t*")
         self._text_bits = engine.codepoint.mask << engine.codepoint.shift
         self._style_bits = engine.style.mask << engine.style.shift
         self._special_bits = engine.content.mask << engine.content.shift | engine.wide.mask << engine.wide.shift

@@ -199,15 +199,9 @@ class TerminalView(Widget, can_focus=True):
 
         view: TerminalView
 
-    def __init__(
-        self,
-        send: Callable[[TerminalView, bytes], object],
-        *,
-        id: str | None = None,  # noqa: A002
-        classes: str | None = None,
-    ) -> None:
+    def __init__(self, send: Callable[[TerminalView, bytes], object]) -> None:
         """`send` is called with the bytes for the program: keys, mouse, pastes, and the terminal's own replies."""
-        super().__init__(id=id, classes=classes)
+        super().__init__()
         self._send = send
         self.watched = False
         """Whether the user watches someone else type. Then the cursor looks as if the terminal had the focus."""

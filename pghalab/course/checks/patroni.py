@@ -113,7 +113,6 @@ async def failover(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Che
     return [CheckResult("a failover", ok, "; ".join([saw, *unseen]), expected, known=conclusive)]
 
 
-_ROLES = ("leader", "standby_leader", "replica", "member")
 CHECKS = {
     "patroni": CheckType(
         patroni,

@@ -7,7 +7,6 @@ a running restore. If it is interrupted, the next change of the lab completes it
 from __future__ import annotations
 
 import asyncio
-import logging
 import time
 from collections.abc import Awaitable, Callable, Mapping
 
@@ -21,8 +20,6 @@ from pghalab.lab.snapshots import scripts, store
 from pghalab.lab.snapshots.create import RESERVE, disk_space_error
 from pghalab.lab.snapshots.store import FORMAT, RESTORE_LABEL, SnapshotInfo, megabytes, restore_volume
 from pghalab.lab.types import LabError, ProgressReporter, Report
-
-log = logging.getLogger(__name__)
 
 ETCD_SECONDS = 20.0
 """Seconds to wait for a majority of etcd's members."""
