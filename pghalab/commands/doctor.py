@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import argparse
 import asyncio
+from dataclasses import asdict
 
 from pghalab.advice import NIGHT_LAB
 from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.monitor import Monitor
 from pghalab.course.diagnostics.lab_diagnosis import diagnose_lab_once, to_findings, to_unchecked_finding
-from pghalab.lab.doctor import Finding, all_ok, check_machine
+from pghalab.lab.doctor import all_ok, check_machine
 from pghalab.lab.lab_lock import refuse_during_night
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings, default_settings, load_settings
-from pghalab.lab.types import LabError
+from pghalab.lab.types import Finding, LabError
 from pghalab.out import say, say_error, say_json
 
 
@@ -32,7 +33,7 @@ def doctor(arguments: argparse.Namespace) -> int:
         say_error(notice)
     findings = asyncio.run(check_machine(settings) if arguments.lab_to_check is None else _check_with_lab(settings))
     if arguments.json:
-        say_json({"ok": all_ok(findings), "facts": [finding.as_dict() for finding in findings]}, indent=2)
+        say_json({"ok": all_ok(findings), "facts": [asdict(finding) for finding in findings]}, indent=2)
     else:
         print_findings(findings)
     return 0 if all_ok(findings) else 1

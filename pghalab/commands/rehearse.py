@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 from contextlib import AsyncExitStack
+from dataclasses import asdict
 from typing import Any
 
 from pghalab.cluster.tables import format_duration
@@ -48,7 +49,7 @@ async def _rehearse(arguments: argparse.Namespace) -> int:
         findings += await check_resources(settings)
     ready = all_ok(findings) and not course.problems
     if arguments.json:
-        say_json({"room": [finding.as_dict() for finding in findings], "ok": all_ok(findings)})
+        say_json({"room": [asdict(finding) for finding in findings], "ok": all_ok(findings)})
     else:
         print_findings(findings)
     if arguments.room:

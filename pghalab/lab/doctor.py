@@ -9,11 +9,9 @@ import shutil
 import stat
 import sys
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
-from pghalab.advice import complete_commands
 from pghalab.lab.deploy import lifecycle, node_access, subnets
 from pghalab.lab.deploy.create import RECREATE, find_outdated
 from pghalab.lab.deploy.planning import survey_engine
@@ -25,7 +23,7 @@ from pghalab.lab.lab_lock import fetch_controller
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings, settings_file
 from pghalab.lab.ssh import keys
-from pghalab.lab.types import LabError
+from pghalab.lab.types import Finding, LabError
 from pghalab.out import is_terminal
 
 MIN_PYTHON = (3, 11)
@@ -34,29 +32,6 @@ MIN_MEMORY = 2 * disk_space.GIB
 """Bytes of memory that five nodes with PostgreSQL and etcd need."""
 SMALL_SCREEN = (80, 24)
 ARCHITECTURES = {"x86_64": "amd64", "amd64": "amd64", "aarch64": "arm64", "arm64": "arm64"}
-
-
-@dataclass(frozen=True, slots=True)
-class Finding:
-    """The result of one check."""
-
-    check: str
-    ok: bool
-    found: str
-    todo: str = ""
-    """The fix; empty if the check passed."""
-    command: str = ""
-    """The command that fixes the problem."""
-
-    def __post_init__(self) -> None:
-        """Complete the pghalab commands with the lab's name."""
-        object.__setattr__(self, "found", complete_commands(self.found))
-        object.__setattr__(self, "todo", complete_commands(self.todo))
-        object.__setattr__(self, "command", complete_commands(self.command))
-
-    def as_dict(self) -> dict[str, Any]:
-        """Return the result for JSON."""
-        return asdict(self)
 
 
 async def check_machine(settings: LabSettings) -> list[Finding]:

@@ -155,6 +155,25 @@ class CommandOutput:
 
 
 @dataclass(frozen=True, slots=True)
+class Finding:
+    """The result of one check of the doctor."""
+
+    check: str
+    ok: bool
+    found: str
+    todo: str = ""
+    """The fix; empty if the check passed."""
+    command: str = ""
+    """The command that fixes the problem."""
+
+    def __post_init__(self) -> None:
+        """Complete the pghalab commands with the lab's name."""
+        object.__setattr__(self, "found", complete_commands(self.found))
+        object.__setattr__(self, "todo", complete_commands(self.todo))
+        object.__setattr__(self, "command", complete_commands(self.command))
+
+
+@dataclass(frozen=True, slots=True)
 class Container:
     """A node's container as listed by the engine."""
 

@@ -8,10 +8,10 @@ import stat
 from collections.abc import Iterable
 from pathlib import Path
 
-from pghalab.lab.doctor import Finding, check_machine
+from pghalab.lab.doctor import check_machine
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings
-from pghalab.lab.types import LabError
+from pghalab.lab.types import Finding, LabError
 from pghalab.out import is_terminal
 
 SETUP_CHECKS = ("engine", "image", "disk", "subnet", "terminal", "terminal size", "terminal type")

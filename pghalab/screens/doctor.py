@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from textual import on, work
 from textual.app import ComposeResult
@@ -11,7 +11,7 @@ from textual.content import Content
 from textual.widgets import OptionList, Static
 from textual.widgets.option_list import Option
 
-from pghalab.lab.types import LabError
+from pghalab.lab.types import Finding, LabError
 from pghalab.screens.base import ActivityLine, ConsoleScreen, on_session_event
 from pghalab.session.events import ClusterSeen, LabErrorChanged, NoticesChanged, StatesChanged
 from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN
@@ -19,9 +19,6 @@ from pghalab.widgets.common import KeyScroll
 from pghalab.widgets.keys import KeyLine, bindings
 from pghalab.widgets.outline import Choices
 from pghalab.widgets.text import plain
-
-if TYPE_CHECKING:
-    from pghalab.lab.doctor import Finding
 
 
 class DoctorScreen(ConsoleScreen):

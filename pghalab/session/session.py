@@ -20,7 +20,7 @@ from pghalab.course.reading.loader import load_course, read_titles
 from pghalab.course.steps import CommandTarget
 from pghalab.lab.host.files import disk_full_error
 from pghalab.lab.settings import load_settings
-from pghalab.lab.types import LabError
+from pghalab.lab.types import Finding, LabError
 from pghalab.session.backend import Backend, Connect
 from pghalab.session.backend import connect as connect_lab
 from pghalab.session.cluster_watcher import ClusterWatcher
@@ -37,7 +37,6 @@ from pghalab.session.task_runner import Background, TaskRunner
 
 if TYPE_CHECKING:
     from pghalab.course.diagnostics import Diagnosis
-    from pghalab.lab.doctor import Finding
 
 log = logging.getLogger(__name__)
 

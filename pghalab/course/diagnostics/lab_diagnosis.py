@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import aclosing, suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pghalab.advice import complete_commands
 from pghalab.cluster.alerts import RANK
@@ -29,11 +29,8 @@ from pghalab.course.diagnostics.patroni_yaml import PATRONI_YAML
 from pghalab.course.diagnostics.postgres import HBA_FILE
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.paths import lab_folder
-from pghalab.lab.types import Lab, LabError, Node
+from pghalab.lab.types import Finding, Lab, LabError, Node
 from pghalab.text import join_words
-
-if TYPE_CHECKING:
-    from pghalab.lab.doctor import Finding
 
 TIMEOUT = 8.0
 """Seconds for all mistakes together, after each node has answered or failed."""
@@ -152,8 +149,6 @@ def to_findings(lab_diagnosis: LabDiagnosis, alerts: Sequence[ClusterAlert]) -> 
 
     Mistakes with the same fix are one finding.
     """
-    from pghalab.lab.doctor import Finding
-
     ranked = []
     by_fix: dict[str, list[Diagnosis]] = {}
     for diagnosis in lab_diagnosis.diagnoses:
@@ -177,8 +172,6 @@ def to_findings(lab_diagnosis: LabDiagnosis, alerts: Sequence[ClusterAlert]) -> 
 
 def to_unchecked_finding(reason: str) -> Finding:
     """Return the doctor's finding about a part of the lab that could not be checked."""
-    from pghalab.lab.doctor import Finding
-
     return Finding(
         "lab", False, f"not checked: {reason}", complete_commands("For the state of the lab: pghalab status")
     )

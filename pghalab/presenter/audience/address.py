@@ -14,9 +14,8 @@ from pathlib import Path
 
 from pghalab.codec import from_json
 from pghalab.lab.deploy.subnets import read_host_routes
-from pghalab.lab.doctor import Finding
 from pghalab.lab.host import files
-from pghalab.lab.types import LabError
+from pghalab.lab.types import Finding, LabError
 
 LOOPBACK = "127.0.0.1"
 BACKLOG = 256

@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 import sys
+from dataclasses import asdict
 from pathlib import Path
 
 import pytest
@@ -243,4 +244,4 @@ async def test_other_checks_run_without_an_engine(monkeypatch):
     assert facts[0].todo
     assert {"python", "state folder", "ssh key", "disk"} <= {fact.check for fact in facts}
     assert not doctor.all_ok(facts)
-    assert json.loads(json.dumps([fact.as_dict() for fact in facts]))[0]["ok"] is False
+    assert json.loads(json.dumps([asdict(fact) for fact in facts]))[0]["ok"] is False

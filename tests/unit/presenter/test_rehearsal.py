@@ -186,7 +186,7 @@ def test_page_address_is_reported_without_its_code(tmp_path, monkeypatch):
     save_address(tmp_path, saved)
     finding = address.check_address(tmp_path)
     assert finding.ok and "127.0.0.1:8123" in finding.found and "--listen 192.0.2.7" in finding.found
-    assert saved.code not in str(finding.as_dict())
+    assert saved.code not in repr(finding)
     monkeypatch.setattr(address, "reachable_addresses", lambda host: ["127.0.0.1"])
     assert "not in a network" in address.check_address(tmp_path / "new").found
 
