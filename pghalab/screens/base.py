@@ -161,6 +161,12 @@ class ConsoleScreen(Screen[None]):
         """Whether this screen shows the running command."""
         return False
 
+    def action_watch(self) -> None:
+        """Open the live cluster."""
+        from pghalab.screens.cluster import ClusterScreen
+
+        self.app.push_screen(ClusterScreen())
+
     def action_stop(self) -> None:
         """Stop the running command, and name it if another screen shows it."""
         work = self.console.session.task_runner

@@ -104,12 +104,6 @@ class CourseEndScreen(ConsoleScreen):
         """Return to the home screen."""
         self.console.go_home()
 
-    def action_watch(self) -> None:
-        """Open the live cluster."""
-        from pghalab.screens.cluster import ClusterScreen
-
-        self.app.push_screen(ClusterScreen())
-
 
 def _describe_answers(answered: Sequence[str], total: int) -> Content:
     sign, style = state_symbol("done")

@@ -313,12 +313,6 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
         elif index == 0 or outline.highlighted is None:
             outline.action_first()
 
-    def action_watch(self) -> None:
-        """Open the live cluster."""
-        from pghalab.screens.cluster import ClusterScreen
-
-        self.app.push_screen(ClusterScreen())
-
     @on(OptionList.OptionSelected)
     def _opened(self, event: OptionList.OptionSelected) -> None:
         kind, _, key = (event.option.id or "").partition(":")
