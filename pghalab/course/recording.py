@@ -30,8 +30,6 @@ FORMAT = "pghalab-recording"
 VERSION = 1
 SHIPPED = Path(__file__).parents[1] / "recordings" / "course.gz"
 """The recording of the whole course that comes with pghalab."""
-SIZE = 300_000
-"""The most bytes of a shipped recording."""
 LARGEST = 50_000_000
 """The most bytes of a recording, compressed or not."""
 _GZIP = b"\x1f\x8b"

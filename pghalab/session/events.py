@@ -96,11 +96,8 @@ class RunFinished(SessionEvent):
     outcome: Outcome
 
 
-@dataclass(frozen=True, slots=True)
 class ConfirmationAsked(SessionEvent):
     """The running step waits until a change of the configuration is confirmed with `TaskRunner.confirm`."""
-
-    diff: str
 
 
 class LabCommandProgressed(SessionEvent):

@@ -289,7 +289,7 @@ class TaskRunner:
 
     async def _confirm(self, diff: str) -> bool:
         self._confirmation = asyncio.get_running_loop().create_future()
-        self._state.bus.publish(ConfirmationAsked(diff))
+        self._state.bus.publish(ConfirmationAsked())
         return await self._confirmation
 
     def confirm(self, yes: bool) -> None:

@@ -197,10 +197,6 @@ class JsonLinesFile:
             self._warned = True
             return False
 
-    def lines(self) -> Iterator[bytes]:
-        """Yield all lines of both files, oldest first."""
-        return chain.from_iterable(map(read_lines, (self.before, self.path)))
-
     def newest(self, gaps: list[Gap]) -> Iterator[bytes]:
         """Yield all lines of both files, newest first, and read only as much as needed."""
         return chain.from_iterable(read_newest(path, gaps) for path in (self.path, self.before))

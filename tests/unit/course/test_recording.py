@@ -21,7 +21,6 @@ from pghalab.course.output_diff.compare import compare_step
 from pghalab.course.output_diff.models import summarize
 from pghalab.course.recording import (
     SHIPPED,
-    SIZE,
     VERSION,
     RecordingHeader,
     find_outdated_steps,
@@ -50,7 +49,7 @@ def shipped():
 
 
 def test_shipped_recording_names_its_date_and_versions(shipped):
-    assert SHIPPED.stat().st_size <= SIZE
+    assert SHIPPED.stat().st_size <= 300_000
     assert 1_700_000_000 < shipped.head.made < time.time() + 86_400 * 365
     assert {"postgresql", "patroni", "etcd"} <= set(shipped.head.versions.image) and shipped.head.versions.pghalab
     assert shipped.names == LabNames(), "it is in the names of the lessons"
