@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 from textual.worker import Worker
 
 from pghalab.course.events import Outcome
+from pghalab.session.live_run import LiveRun
+from pghalab.session.shell_commands import ShellCommand
 
 if TYPE_CHECKING:
     from pghalab.screens.lesson import LessonScreen
-    from pghalab.session.live_run import LiveRun
-    from pghalab.session.shell_commands import ShellCommand
 
 DIAGNOSE_FROM = 2
 """The number of the hint that also starts a diagnosis. The first hint is a nudge, the last one is the command."""

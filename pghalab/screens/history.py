@@ -20,6 +20,7 @@ from pghalab.course.journal.reader import RECENT_LINES, History, LabCommandRun
 from pghalab.course.run import Run
 from pghalab.course.steps import EVERY_NODE
 from pghalab.screens.base import ConsoleScreen
+from pghalab.screens.text_viewer import LogScreen
 from pghalab.session.fault_concealment import hide_causes
 from pghalab.text import clean, one_line, shorten
 from pghalab.theme import BAD, OK, QUIET, WARN
@@ -282,8 +283,6 @@ Go back beyond the first moment to load earlier ones.
 
     def action_log(self) -> None:
         """Open the full log of the command."""
-        from pghalab.screens.text_viewer import LogScreen
-
         last, backend = self._last_command, self.console.session.state.backend
         log = last.log if isinstance(last, Run) else None
         path = backend.runner.journal.folder / "logs" / log.name if backend and log is not None else None

@@ -5,18 +5,16 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from functools import partial
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 from rich.markup import escape
 from textual.command import DiscoveryHit, Hit, Hits, Provider
 
 from pghalab.course.models import Course, Step
 from pghalab.course.places import find_place
+from pghalab.screens.base_app import BaseApp
 from pghalab.text import truncate
 from pghalab.widgets.text import plain
-
-if TYPE_CHECKING:
-    from pghalab.screens.base_app import BaseApp
 
 _AROUND = 30
 """Characters shown before a word that was found in a text."""

@@ -13,6 +13,7 @@ from textual.screen import Screen
 from pghalab.course.steps import CommandTarget
 from pghalab.lab.types import LabError, User
 from pghalab.out import clear, say
+from pghalab.screens.base_app import BaseApp
 from pghalab.screens.dialogs import Choose
 from pghalab.session.events import SessionEvent, StatesChanged
 from pghalab.session.live_run import LiveRun
@@ -23,7 +24,6 @@ from pghalab.widgets.shell_pane import MISSING_VARIABLES, ShellPane
 from pghalab.widgets.terminal import TerminalView
 
 if TYPE_CHECKING:
-    from pghalab.screens.base_app import BaseApp
     from pghalab.screens.lesson import LessonScreen
 
 
@@ -266,8 +266,6 @@ class ShellArea(ShellPane):
 
 def ask_for_shell(screen: Screen[Any], question: str, then: Callable[[str, User], object]) -> None:
     """Ask for the node and user of a new shell, and pass them to `then`."""
-    from pghalab.screens.base_app import BaseApp
-
     assert isinstance(screen.app, BaseApp)
     session = screen.app.session
     backend = session.state.backend

@@ -17,6 +17,7 @@ from textual.widgets.option_list import Option
 from pghalab.cluster.tables import format_size
 from pghalab.lab.types import LabError
 from pghalab.out import table
+from pghalab.screens.base_app import BaseApp, KeyPress
 from pghalab.screens.dialogs import BOX_CSS, Confirm, FormDialog
 from pghalab.theme import BAD, QUIET
 from pghalab.widgets.key_links import link_keys
@@ -26,7 +27,6 @@ from pghalab.widgets.text import plain
 
 if TYPE_CHECKING:
     from pghalab.lab.snapshots.store import SnapshotInfo
-    from pghalab.screens.base_app import BaseApp, KeyPress
 
 
 class SnapshotName(FormDialog[str]):

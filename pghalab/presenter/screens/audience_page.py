@@ -3,19 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
 from textual.widgets import Static
 
 from pghalab.lab.types import LabError
+from pghalab.presenter.screens.app import PresentingApp
 from pghalab.screens.dialogs import BOX_CSS, Choose, Confirm
 from pghalab.theme import ACCENT
 from pghalab.widgets.text import plain, render_qr_code
-
-if TYPE_CHECKING:
-    from pghalab.presenter.screens.app import PresentingApp
 
 LOCAL, NETWORK = "127.0.0.1", "0.0.0.0"
 _WARNING = (

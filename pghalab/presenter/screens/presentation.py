@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, ClassVar, Literal, cast
+from typing import ClassVar, Literal, cast
 
 from textual import events, on, work
 from textual.app import ComposeResult
@@ -21,6 +21,7 @@ from pghalab.presenter.notes_server import ORDERS
 from pghalab.presenter.playlist import Playlist, is_typed
 from pghalab.presenter.presentation import Presentation
 from pghalab.presenter.recorded_playback import StepRecording
+from pghalab.presenter.screens.app import PresentingApp
 from pghalab.presenter.screens.audience_widgets import (
     AudienceCard,
     AudiencePage,
@@ -52,9 +53,6 @@ from pghalab.widgets.shell_pane import ShellPane
 from pghalab.widgets.step_card import TaskProgressBar
 from pghalab.widgets.terminal import TerminalView
 from pghalab.widgets.text import plain
-
-if TYPE_CHECKING:
-    from pghalab.presenter.screens.app import PresentingApp
 
 HELP = """\
 # Presenting lessons
