@@ -74,11 +74,6 @@ class ConsoleProcess:
         return self._process is not None and self._process.returncode is None
 
     @property
-    def pid(self) -> int | None:
-        """The process, or None."""
-        return self._process.pid if self._process is not None else None
-
-    @property
     def attended(self) -> bool:
         """Whether the participant's browser is connected."""
         return self.typist is not None

@@ -42,14 +42,6 @@ class _Visit:
     hints: int = 0
 
 
-@dataclass(frozen=True, slots=True)
-class HelpChanged(SessionEvent):
-    """The participant asked for help, or no longer needs it."""
-
-    since: float
-    """When they asked, as `time.time`; 0 if they need none."""
-
-
 class StatusReporter:
     """Follows the participant, and reports each change to the server of the class."""
 
@@ -70,16 +62,11 @@ class StatusReporter:
 
     def ask_for_help(self) -> None:
         """Put the participant on the instructor's list."""
-        self._set_help(self.help_since or self._clock())
+        self.help_since = self.help_since or self._clock()
 
     def end_help(self) -> None:
         """Take the participant off the list."""
-        self._set_help(0.0)
-
-    def _set_help(self, since: float) -> None:
-        if since != self.help_since:
-            self.help_since = since
-            self._session.bus.publish(HelpChanged(since))
+        self.help_since = 0.0
 
     async def serve_client(self, server: JsonLines) -> None:
         """Report to one server until it disconnects; raises ValueError if it sends anything unexpected."""
@@ -164,7 +151,7 @@ class StatusReporter:
             visit.since = min(visit.since, last.since)
             visit.failures += last.failures
             visit.hints = max(visit.hints, last.hints)
-        self._set_help(self.help_since or last.help_since)
+        self.help_since = self.help_since or last.help_since
 
     def _on_event(self, event: SessionEvent) -> None:
         match event:

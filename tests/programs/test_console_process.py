@@ -154,7 +154,7 @@ async def test_console_ends_with_its_server():
         f"    console = ConsoleProcess('class-a1', {APP!r})\n"
         "    await console.open()\n"
         "    while not console.modes: await asyncio.sleep(0.01)\n"
-        "    print(console.pid, flush=True)\n"
+        "    print(console._process.pid, flush=True)\n"
         "    await asyncio.sleep(60)\n"
         "asyncio.run(main())\n"
     )

@@ -10,7 +10,7 @@ import pytest
 from pghalab.classroom import status_reporter
 from pghalab.classroom.status import NAME, Answer, LabProblem, ParticipantStatus
 from pghalab.classroom.status_client import StatusClient
-from pghalab.classroom.status_reporter import HelpChanged, StatusReporter
+from pghalab.classroom.status_reporter import StatusReporter
 from pghalab.lab.host import json_lines
 from pghalab.lab.types import CommandResult, LabError
 from pghalab.session.events import Noticed
@@ -123,11 +123,6 @@ async def test_help_and_messages(bench):
             await server.until(lambda seen: not seen.help_since)
             assert server.client.set_help(needed=True)
             await server.until(lambda seen: seen.help_since == 1000.0)
-        assert [event for event in published.events if isinstance(event, HelpChanged)] == [
-            HelpChanged(1000.0),
-            HelpChanged(0.0),
-            HelpChanged(1000.0),
-        ]
         (notice,) = (event for event in published.events if isinstance(event, Noticed) and event.seconds)
         assert notice.text == "Message from the instructor:\nWe continue at two."
     assert not server.client.connected and not server.client.set_help(needed=False)
