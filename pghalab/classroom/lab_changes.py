@@ -6,9 +6,11 @@ import asyncio
 import logging
 import time
 from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from pghalab.classroom.capacity import PARALLEL
+from pghalab.classroom.consoles import ParticipantConsoles
+from pghalab.classroom.engine_labs import EngineLabs
 from pghalab.classroom.handouts import keep_handout, name_folder
 from pghalab.classroom.models import EARLIER_STATE, Participant
 from pghalab.classroom.state import ClassState
@@ -17,10 +19,6 @@ from pghalab.course.models import Course
 from pghalab.course.places import find_lesson
 from pghalab.lab.types import LabError, Report
 from pghalab.text import one_line
-
-if TYPE_CHECKING:
-    from pghalab.classroom.consoles import ParticipantConsoles
-    from pghalab.classroom.engine_labs import EngineLabs
 
 log = logging.getLogger(__name__)
 

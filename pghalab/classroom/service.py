@@ -8,7 +8,6 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from pghalab.classroom.board import (
     Board,
@@ -21,6 +20,8 @@ from pghalab.classroom.board import (
     merge_answers,
 )
 from pghalab.classroom.board_server import Command
+from pghalab.classroom.consoles import ParticipantConsoles
+from pghalab.classroom.engine_labs import EngineLabs
 from pghalab.classroom.handouts import build_handout
 from pghalab.classroom.lab_changes import CREATING, REOPENS, LabChanges
 from pghalab.classroom.models import EARLIER_STATE, MOST_PARTICIPANTS, Classroom, Participant, create_participant
@@ -34,10 +35,6 @@ from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.types import LabError
 from pghalab.presenter.audience.code_server import hide_in_log
 from pghalab.text import one_line, truncate
-
-if TYPE_CHECKING:
-    from pghalab.classroom.consoles import ParticipantConsoles
-    from pghalab.classroom.engine_labs import EngineLabs
 
 log = logging.getLogger(__name__)
 

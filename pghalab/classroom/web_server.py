@@ -18,7 +18,6 @@ from contextlib import suppress
 from functools import cache
 from html import escape
 from pathlib import Path
-from typing import TYPE_CHECKING
 from urllib.parse import quote
 
 import textual_serve
@@ -29,6 +28,7 @@ from pghalab.classroom.board_server import Command, answer_command, watch_change
 from pghalab.classroom.browser_view import WRITE_TIMEOUT, BrowserView, read_size
 from pghalab.classroom.consoles import ParticipantConsoles
 from pghalab.classroom.models import Participant
+from pghalab.classroom.service import ClassService
 from pghalab.codec import to_json
 from pghalab.lab.types import LabError
 from pghalab.presenter.audience.address import is_loopback
@@ -42,9 +42,6 @@ from pghalab.presenter.audience.code_server import (
     is_same_code,
     read_code,
 )
-
-if TYPE_CHECKING:
-    from pghalab.classroom.service import ClassService
 
 log = logging.getLogger(__name__)
 

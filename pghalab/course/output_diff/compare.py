@@ -12,17 +12,14 @@ from dataclasses import dataclass, replace
 from difflib import SequenceMatcher
 from functools import cache
 from itertools import takewhile
-from typing import TYPE_CHECKING
 
 from pghalab.cluster.models import NodeHealth
+from pghalab.course.models import Step
 from pghalab.course.output_diff.explanations import explain_difference
 from pghalab.course.output_diff.models import FITTING, Comparison, Difference, Row, RowVerdict
 from pghalab.course.output_diff.rules import AUTOMATIC, TYPES, VOLATILE_COLUMNS, Rules, mask_values
 from pghalab.course.templating import LabNames
 from pghalab.text import clean
-
-if TYPE_CHECKING:
-    from pghalab.course.models import Step
 
 MOST_LINES = 400
 """The most lines that are compared."""
