@@ -19,7 +19,7 @@ LIVE = "tests/live"
 TUTORIAL_FILE = f"{LIVE}/test_tutorial.py"
 ALONE = f"{LIVE}/test_class.py"
 """It has browsers, and Chromium drops its requests whenever the network of another lab appears or disappears."""
-LABS = min(8, 2 * (os.cpu_count() or 1) + 1)
+LABS = min(8, 2 * (os.cpu_count() or 1))
 """Labs at the same time. They mostly wait for Patroni."""
 MOST_REPEATS = 4
 """More failures are no accident, and repeating them would take too long."""
