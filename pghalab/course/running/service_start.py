@@ -14,7 +14,13 @@ from typing import Final
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, PGDATA
 from pghalab.cluster.patroni import SCOPE
 from pghalab.course.running.evaluator import CONNECT_TIMEOUT, StepEvaluator
-from pghalab.course.running.patroni_start_order import LEADER_TIMEOUT, RETRY_EVERY, StartOrderGuard, read_situation
+from pghalab.course.running.patroni_start_order import (
+    ANSWER_TIMEOUT,
+    LEADER_TIMEOUT,
+    RETRY_EVERY,
+    StartOrderGuard,
+    read_situation,
+)
 from pghalab.lab.types import LabError, Node, Report
 
 _COMMAND_SECONDS: Final = 20.0
@@ -56,15 +62,20 @@ async def start_services(
     waiting = await _find_stopped_servers(evaluator)
     if waiting:
         await _refuse_second_leader(evaluator)
-    until = time.monotonic() + LEADER_TIMEOUT
+    began = time.monotonic()
     while waiting:
         decisions = await start_order.decide_nodes([node.name for node in waiting], without)
         startable = [node for node in waiting if decisions[node.name].verdict == "start"]
         await _run_on_all(startable, _START_PATRONI, report)
         waiting = [node for node in waiting if node not in startable]
-        if waiting and not startable:
+        if startable:
+            began = time.monotonic()
+        else:
             decision = decisions[waiting[0].name]
-            if decision.verdict == "refuse" or time.monotonic() > until:
+            # Nodes that have just started are busy, and may answer late.
+            can_answer = any(evaluator.links().get(name) in _REACHABLE for name in decision.unreachable)
+            limit = LEADER_TIMEOUT if decision.verdict != "refuse" else ANSWER_TIMEOUT if can_answer else 0.0
+            if time.monotonic() - began >= limit:
                 raise LabError(decision.reason)
             await asyncio.sleep(RETRY_EVERY)
 

@@ -339,3 +339,20 @@ async def test_own_lesson_waits_for_the_restarted_cluster(tmp_path, lab, sources
     monkeypatch.setattr(runner, "find_missing", AsyncMock(side_effect=["no leader", ""]))
     assert await prepare(runner, "acme-rules/on-call") == (True, [], [])
     assert runner.find_missing.await_count == 2
+
+
+async def test_exercise_stays_done_if_the_step_before_it_ends_later(tmp_path, lab):
+    exercise = starts("pgha3").replace("kind: command", "kind: repair") + "\nhints: [Start it.]\nneeds: pgha1"
+    runner = open_runner(tmp_path, lab, starts("pgha1"), starts("pgha2"), exercise, READ)
+    solved = asyncio.Event()
+
+    async def run(step, again):
+        if step.id == "pgha2":
+            await solved.wait()
+        report = await run_step(runner, step, SilentReporter(), concurrent=True)
+        if step.id == "pgha3":
+            solved.set()
+        return report.ok
+
+    assert await Preparation(runner, "a", run, print).prepare()
+    assert runner.statuses["pgha3"].done

@@ -4,6 +4,7 @@ import pytest
 
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
 from pghalab.course.running import service_start
+from pghalab.course.running.patroni_start_order import Decision
 from pghalab.lab.types import CommandOutput, LabError
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.control import SYSTEM, at
@@ -81,3 +82,14 @@ async def test_stopped_nodes_are_started(runner, lab):
     await runner.start_services(print)
     assert lab.acted == ["start"], "a lab without data is created by the lesson"
     assert not any(node.ran for node in lab.nodes.values())
+
+
+async def test_busy_node_is_asked_again(runner, order, monkeypatch):
+    decide = runner._start_order.decide_nodes
+    late = [Decision("refuse", reason="pgha3 gave no answer", unreachable=("pgha3",))]
+
+    async def decide_nodes(names, without):
+        return dict.fromkeys(names, late.pop()) if late else await decide(names, without)
+
+    monkeypatch.setattr(runner._start_order, "decide_nodes", decide_nodes)
+    assert await runner.start_services(print) and sorted(order) == ["pgha1", "pgha2", "pgha3"]
