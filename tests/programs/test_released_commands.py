@@ -1,0 +1,60 @@
+"""The command lines of the released manuals that need no lab have their documented effect."""
+
+import re
+
+import pytest
+
+from tests.paths import ROOT
+from tests.released_commands import User
+
+
+@pytest.fixture
+def user(request, tmp_path):
+    return User(request.node.name, tmp_path)
+
+
+def test_author_begins_a_course(user, tmp_path):
+    user.type("pghalab course new ./acme")
+    user.type("pghalab course new FOLDER", "second")
+    user.type("pghalab course [options] [new|try|test] [FOLDER|LESSON]", "", "new", "third")
+    for name in ("acme", "second", "third"):
+        assert f"id: {name}\n" in (tmp_path / name / "course.yaml").read_text()
+    assert re.search(r"\* +builtin", user.type("pghalab course"))
+    assert user.type("pghalab lint ./acme").startswith("1 lesson, 2 steps, no problems")
+    assert "no problems" in user.type("pghalab lint pghalab/lessons", cwd=str(ROOT))
+
+    (lesson,) = (tmp_path / "acme").glob("*.md")
+    right = lesson.read_text()
+    lesson.write_text(right.replace("kind: command", "kind: comand", 1))
+    problem = rf"{lesson.name}:\d+: .*comand"
+    assert re.search(problem, user.type("pghalab lint", cwd="acme", status=1))
+    assert re.search(problem, user.type("pghalab lint [options] [FOLDER]", "", "acme", status=1))
+    with user.watch("pghalab lint ./acme --watch") as wait_for:
+        wait_for(problem)
+        lesson.write_text(right)
+        wait_for("no problems")
+
+    manual = "".join(page.read_text(encoding="utf-8") for page in (ROOT / "docs").glob("*.md"))
+    night = re.search(r"^````markdown\n(---\nid: renamed-server\n.*?)^````$", manual, re.DOTALL | re.MULTILINE)
+    (tmp_path / "acme/02-renamed-server.md").write_text(night[1], encoding="utf-8")
+    assert "renamed-server" in user.type("pghalab --course ./acme night")
+    user.check_all_typed()
+
+
+def test_user_reads_and_exports_without_a_lab(user, tmp_path):
+    assert user.type("pghalab …", "--version").startswith("pghalab ")
+    printed = user.type("pghalab up --help")
+    assert all(f" {option} " in printed for option in ("-n", "-c", "-w", "-s", "-i", "-p", "-m", "--auto", "--open"))
+    assert "settings.toml" in user.type("pghalab keys")
+    nights = ("gitlab", "password", "wrong-data", "old-leader", "power-cut", "full-disk")
+    for printed in (user.type("pghalab night"), user.type("pghalab night [options] [NAME]", "--json")):
+        assert all(night in printed for night in nights)
+
+    for options, lesson in (("", 1), (" --lesson 8", 8), (" --start 9:00 --lesson 8", 8)):
+        assert re.match(rf"TIME +MIN +LESSON\n9:00 +\d+ +{lesson} ", user.type(f"pghalab class plan{options}"))
+
+    user.type("pghalab export --real cluster --hosts db1=10.0.0.11,db2=10.0.0.12,db3=10.0.0.13")
+    assert (tmp_path / "cluster/README.md").exists()
+    for number in (1, 2, 3):
+        assert f"10.0.0.1{number}:5432" in (tmp_path / f"cluster/db{number}/patroni.yaml").read_text()
+    user.check_all_typed()
