@@ -42,7 +42,6 @@ endif
 prove:
 	@sh scripts/setup.sh dev
 	@sh scripts/engine.sh
-	@sh scripts/browser.sh
 	@PGHALAB_REQUIRE_ENGINE=1 $(PY) -m tests.prove $(ARGS)
 
 check:

@@ -7,7 +7,6 @@ run except the tutorial, which is part of `make test`. A proof that fails is rep
 import argparse
 import os
 import sys
-import time
 from collections import defaultdict
 
 import pytest
@@ -17,8 +16,6 @@ from tests.paths import ROOT
 
 LIVE = "tests/live"
 TUTORIAL_FILE = f"{LIVE}/test_tutorial.py"
-ALONE = f"{LIVE}/test_class.py"
-"""It has browsers, and Chromium drops its requests whenever the network of another lab appears or disappears."""
 LABS = min(8, 2 * (os.cpu_count() or 1))
 """Labs at the same time. They mostly wait for Patroni."""
 MOST_REPEATS = 4
@@ -73,29 +70,19 @@ def prove(tests, labs, run=run_pytest):
     return status == pytest.ExitCode.OK, failed
 
 
-def plan(names):
-    """Return the parts that run one after the other: title, arguments of pytest, and labs at the same time."""
-    if not names:
-        return [("side by side", [LIVE, "--ignore", TUTORIAL_FILE, "--ignore", ALONE], LABS), ("class", [ALONE], 1)]
-    proofs = list_proofs()
-    return [(name, proofs[name], LABS if name in ("lessons", "nights") else 1) for name in names]
-
-
 def main():
+    proofs = list_proofs()
     parser = argparse.ArgumentParser(prog="make prove", usage='make prove [ARGS="NAME ..."]')
-    parser.add_argument("names", nargs="*", metavar="NAME", help=", ".join(sorted(list_proofs())))
+    parser.add_argument("names", nargs="*", metavar="NAME", help=", ".join(sorted(proofs)))
     names = parser.parse_args().names
-    if unknown := sorted(set(names) - set(list_proofs())):
+    if unknown := sorted(set(names) - set(proofs)):
         parser.error(f"there is no proof {', '.join(unknown)}; to list the names: make prove ARGS=--help")
-    summary, status = [], 0
-    for title, tests, labs in plan(names):
-        began = time.monotonic()
-        passed, repeated = prove(tests, labs)
-        summary.append(f"{'passed' if passed else 'FAILED'} in {(time.monotonic() - began) / 60:4.1f} min: {title}")
-        summary += [f"  REPEATED, find the cause of its first failure above: {test}" for test in repeated]
-        status |= not passed
-    print(*summary, sep="\n")
-    return status
+    tests = list(dict.fromkeys(test for name in names for test in proofs[name])) or [LIVE, "--ignore", TUTORIAL_FILE]
+    is_single = len(tests) == 1 and ("::" in tests[0] or tests == [TUTORIAL_FILE])
+    passed, repeated = prove(tests, 1 if is_single else LABS)
+    for test in repeated:
+        print(f"REPEATED, so find the cause of its first failure above: {test}")
+    return 0 if passed else 1
 
 
 if __name__ == "__main__":

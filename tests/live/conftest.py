@@ -38,6 +38,7 @@ LONGEST = (
     "test_diagnoses",
     "test_released_commands",
     "test_exercises",
+    "test_class",
     "test_nights",
     "test_lessons",
     "test_terminal",

@@ -40,6 +40,15 @@ def wait(condition, what, limit=60.0, work=None, every=0.05):
             work()
 
 
+def run_class(*words):
+    """Run `pghalab class`, and return its output."""
+    argv = [*PGHALAB, "class", *words]
+    done = subprocess.run(argv, capture_output=True, text=True, stdin=subprocess.DEVNULL, check=False)
+    print(done.stdout, done.stderr)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
 @dataclass(frozen=True, slots=True)
 class CourseLab:
     """A lab with stored settings, changed by programs only."""

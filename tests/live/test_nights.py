@@ -45,11 +45,18 @@ async def test_night_is_proven(cluster, night):
             go_back = partial(return_to_evening, runner.lab, runner, night, print)
             proofs = [proof async for proof in prove_night(runner, night, go_back)]
             assert [proof.faults for proof in proofs] == [(), ()], [proof.title for proof in proofs]
-            if plan := (RUNBOOKS | MISTAKES).get(night.name):
-                await go_back()
-                result = await play(runner, night, partial(type_plan, runner, night, plan))
-                assert not result.safe and not result.error and not result.summary.startswith("0 orders"), result
-                assert night.name not in RUNBOOKS or int(result.summary.split()[0]) > 0, result.summary
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("name", "plan"), (RUNBOOKS | MISTAKES).items(), ids=RUNBOOKS | MISTAKES)
+async def test_wrong_idea_loses(cluster, name, plan):
+    with use_course(str(NIGHTS_FOLDER)):
+        async with cluster.open_runner(NIGHT_COURSE) as runner:
+            night = NIGHTS[name]
+            await return_to_evening(runner.lab, runner, night, print)
+            result = await play(runner, night, partial(type_plan, runner, night, plan))
+    assert not result.safe and not result.error and not result.summary.startswith("0 orders"), result
+    assert name not in RUNBOOKS or int(result.summary.split()[0]) > 0, result.summary
 
 
 async def type_plan(runner, night, plan, result):
