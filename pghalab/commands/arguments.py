@@ -129,8 +129,9 @@ def define_restore(parser: CommandParser) -> None:
 
 def define_run(parser: CommandParser) -> None:
     parser.describe(
-        "Runs steps in order until one fails. Completed steps are skipped. With `--prove`, it tests the course itself: "
-        "the checks of each step have to fail before the step and pass after it, and a second run has to do nothing.",
+        "Runs steps in order until one fails. Completed steps are skipped, and a cluster that has stopped is started "
+        "again. With `--prove`, it tests the course itself: the checks of each step have to fail before the step and "
+        "pass after it, and a second run has to do nothing.",
         example="pghalab run --to etcd-status",
         exit_statuses={0: "every step passed", 1: "a step failed or was not reached"},
     )
