@@ -41,9 +41,14 @@ LONGEST = (
     "test_class",
     "test_nights",
     "test_lessons",
+    "test_upgrade_with_backups",
+    "test_clone",
     "test_terminal",
     "test_cluster",
     "test_example_courses",
+    "test_takeover",
+    "test_etcd_rebuilt",
+    "test_restart",
 )
 
 

@@ -12,6 +12,7 @@ from pghalab.course.checks.base import CheckContext
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.events import SUCCESSFUL, StepEnded, explain
 from pghalab.course.models import CheckSpec
+from pghalab.lab.deploy import lifecycle
 from tests.live.cluster import START_ETCD
 from tests.live.mistakes import END_PATRONI
 
@@ -57,9 +58,11 @@ async def leader(lab):
         await facts.aclose()
 
 
-async def test_second_run_repeats_a_step_or_refuses_one_without_effect(runner):
+async def test_second_run_repeats_a_step_unless_its_guard_refuses(runner):
     for step in runner.course.lesson_of("switchover-pgha1").steps:
         assert (await run(runner, step)).outcome in SUCCESSFUL
+    # The switchover needs the writer.
+    await runner.lab.nodes[runner.names.adapt_text("pgha4")].run("writer stop", user="postgres")
     for name, outcome in (("etcd-majority", "done"), ("hba-proof", "done"), ("switchover-pgha1", "refused")):
         ended = await run(runner, runner.course.step(name), again=True)
         assert ended.outcome == outcome, f"{name}: {ended.outcome}: {ended.reason}"
@@ -76,12 +79,16 @@ async def sql(lab, node, text):
 async def test_last_leader_starts_first(runner, engine):
     """After a failover and a restart of all nodes, the last leader starts first, and no row is lost."""
     lab = runner.lab
+    containers = {
+        name: engine.client.containers.get(found.id)
+        for name, found in (await lifecycle.fetch_nodes(engine, lab.settings)).items()
+    }
     old = await leader(lab)
     await sql(lab, old, "create table kept (n int)")
     await streams_again(lab, runner)
     # A regular stop releases the leader key. Otherwise the lease has to expire.
     assert (await lab.nodes[old].run(END_PATRONI, timeout=60)).exit_status == 0
-    await asyncio.to_thread(engine.client.containers.get(old).stop, timeout=5)
+    await asyncio.to_thread(containers[old].stop, timeout=5)
     async with asyncio.timeout(90):
         while await wrong(lab, runner, CheckSpec("patroni", {"on": "leader", "role": "leader"}, 1, 1)) or (
             (new := await leader(lab)) == old
@@ -98,13 +105,13 @@ async def test_last_leader_starts_first(runner, engine):
     ended = await run(runner, start[old], again=True)
     assert (ended.outcome, ended.code, ended.first) == ("refused", "order", start[new].id)
     assert f"{new} was the last leader" in ended.reason
-    others = [engine.client.containers.get(name) for name in start if name != old]
-    for container in others:
+    others = {name: containers[name] for name in start if name != old}
+    for container in others.values():
         await asyncio.to_thread(engine.pause_container, str(container.id))
     ended = await run(runner, start[old], again=True)
     assert (ended.outcome, ended.code) == ("refused", "unseen")
-    assert all(f"{container.name} is paused" in ended.reason for container in others)
-    for container in others:
+    assert all(f"{name} is paused" in ended.reason for name in others)
+    for container in others.values():
         await asyncio.to_thread(container.unpause)
     await lab.wait_for_connections()
 
