@@ -1,7 +1,7 @@
 """Record the shipped course again, which needs an engine.
 
-    python -m tests.record_course             the whole course, in about 20 minutes
-    python -m tests.record_course 23 29       what has changed in these lessons
+    python -m tests.record_course             the whole course, in about an hour
+    python -m tests.record_course 23 29       these lessons, if their commands or outputs have changed
     python -m tests.record_course FILE.gz     the same, from a recording that `pghalab journal export` wrote
 
 It builds the image without the cache and runs the lessons on a new lab, whose names are as long as in the lessons.
@@ -9,6 +9,7 @@ The lab is removed afterwards.
 """
 
 import json
+import math
 import os
 import re
 import subprocess
@@ -18,18 +19,17 @@ import zlib
 from dataclasses import replace
 from pathlib import Path
 
+from pghalab.course.journal.cluster_history import COMPLETE_EVERY, apply_diff, diff_values
 from pghalab.course.models import hash_course
 from pghalab.course.output_diff.compare import compare_step
 from pghalab.course.reading.loader import load_course
 from pghalab.course.recording import (
     SHIPPED,
     find_outdated_steps,
-    from_played,
     read_recording,
     to_played,
     write_recording,
 )
-from pghalab.course.templating import use_lesson_names
 from pghalab.lab.deploy import planning, subnets
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.image.build import NO_CACHE
@@ -38,6 +38,8 @@ from pghalab.lab.settings import default_settings, save_settings
 NAME = "pghr"
 IMAGE = "pghalab-pg17:recorded"
 ATTEMPTS = 4
+PAUSE = 1.0
+"""Seconds between a lesson that was recorded again and the next one."""
 _ELSEWHERE = re.compile(rb'(https?://)(?!pgha\d|localhost|0\.0\.0\.0|127\.|192\.168\.|[${])[^/\s"\\]+')
 
 
@@ -77,35 +79,72 @@ def verb(*words):
     return subprocess.run([sys.executable, "-m", "pghalab", "--lab", NAME, *words], check=False).returncode
 
 
-def merge(course, played, lines, new, names):
-    """Return the lines of a recording in which newly recorded steps replace the old ones, at the same time.
+def read_history(path):
+    """Return the cluster's events and complete states in a recording, as entries of a journal."""
+    states, history = {}, []
+    for entry in map(json.loads, zlib.decompress(path.read_bytes(), 31).splitlines()):
+        if entry["event"] in ("ClusterStood", "ClusterMoved"):
+            source = entry["source"]
+            states[source] = entry["seen"] if "seen" in entry else apply_diff(states[source], entry["change"])
+            history.append({"at": entry["at"], "source": source, "seen": states[source]})
+        elif entry["event"] == "Happened":
+            history.append(entry)
+    return sorted(history, key=lambda entry: entry["at"])
 
-    `played` are the steps of the whole recording, `lines` all others, and `names` those of the lab of the new steps.
-    """
-    order = [step.id for step in course.steps]
-    for step in new:
-        step = from_played(json.loads(use_lesson_names(json.dumps(to_played(step)), names)))
-        old = played.get(step.step)
-        before = [played[name] for name in order[: order.index(step.step)] if name in played]
-        # A step that is new in the course begins right after the one before it.
-        at = old.at if old is not None else before[-1].ended
-        played[step.step] = replace(step, at=at, ended=at + step.ended - step.at)
-    ordered = sorted(played.values(), key=lambda each: each.at)
-    return [*(json.dumps(to_played(each)).encode() for each in ordered), *lines]
+
+def write_history(history):
+    """Yield the lines of a history, with its states as changes."""
+    written = {}
+    for entry in history:
+        if "seen" in entry:
+            number, before = written.get(entry["source"], (-1, None))
+            written[entry["source"]] = number + 1, entry["seen"]
+            entry = {"at": entry["at"], "event": "ClusterStood", "number": number + 1, **entry}
+            if (number + 1) % COMPLETE_EVERY:
+                entry |= {"event": "ClusterMoved", "change": diff_values(before, entry.pop("seen"))}
+        yield json.dumps(entry).encode()
+
+
+def cut(history, begin, end, to):
+    """Return the part of a history between two moments, moved to another one. It begins with each source's state."""
+    first = {entry["source"]: {**entry, "at": begin} for entry in history if "seen" in entry and entry["at"] < begin}
+    part = [*first.values(), *(entry for entry in history if begin <= entry["at"] < end)]
+    return [{**entry, "at": round(entry["at"] + to - begin, 3)} for entry in part]
+
+
+def move(run, by):
+    return replace(run, at=round(run.at + by, 3), ended=round(run.ended + by, 3))
 
 
 def update(path):
-    """Return the shipped recording with those steps of another one whose command or output has changed."""
+    """Return the shipped recording with the lessons that another one has whole, and their part of the history."""
     shipped, new, course = read_recording(SHIPPED), read_recording(path), load_course()
-    lines = zlib.decompress(SHIPPED.read_bytes(), 31).splitlines()[1 + len(shipped.steps) :]
     played = {step.id: shipped.steps[step.id] for step in course.steps if step.id in shipped.steps}
+    history, new_history = read_history(SHIPPED), read_history(path)
     outdated = {words.split("`")[1] for words in find_outdated_steps(course, shipped)}
     for step in course.steps:
         if step.id in played and (found := compare_step(step, played[step.id].output, shipped.names)):
             outdated |= set() if found.fits else {step.id}
-    chosen = [step for name, step in new.steps.items() if name in outdated and step.outcome == "done"]
+    for lesson in course.lessons:
+        own = [step.id for step in lesson.steps if step.kind.acts]
+        if not outdated.intersection(own) or not set(own) <= set(new.steps):
+            continue
+        following = course.steps[course.steps.index(lesson.steps[-1]) + 1 :]
+        later = [step.id for step in following if step.id in played]
+        end = played[later[0]].at if later else history[-1]["at"]
+        begin = min([end, *(played[name].at for name in own if name in played)])
+        new_begin, new_end = new.steps[own[0]].at, new.steps[own[-1]].ended + PAUSE
+        resumed = begin + new_end - new_begin
+        played |= {name: move(played[name], resumed - end) for name in later}
+        played |= {name: move(new.steps[name], begin - new_begin) for name in own}
+        history = [
+            *(entry for entry in history if entry["at"] < begin),
+            *cut(new_history, new_begin, new_end, begin),
+            *cut(history, end, math.inf, resumed),
+        ]
     head = replace(shipped.head, versions=replace(shipped.head.versions, course=hash_course(course)))
-    return write_recording(head, merge(course, played, lines, chosen, new.names))
+    steps = [json.dumps(to_played(run)).encode() for run in sorted(played.values(), key=lambda run: run.at)]
+    return write_recording(head, [*steps, *write_history(history)])
 
 
 def main(*lessons):
