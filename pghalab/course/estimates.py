@@ -8,13 +8,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from functools import lru_cache
 
+from pghalab.course.kept_values import search_output
 from pghalab.course.models import Lesson
 from pghalab.course.progress.progress import Progress
 from pghalab.course.steps import EstimateStep
-from pghalab.text import clean
 
-TIMEOUT = 0.2
-"""The most seconds to search an output, because anyone can write a lesson."""
 _NUMBER = re.compile(r"(?=.)[0-9]{0,9}(?:[.,][0-9]{1,9})?")
 _log = logging.getLogger(__name__)
 
@@ -73,13 +71,11 @@ def measure(pattern: str, output: str) -> float | None:
 
     A duration such as `00:00:30.6` is converted to seconds.
     """
-    import regex
-
+    text = search_output(pattern, output)
     try:
-        match = regex.search(pattern, clean(output), regex.MULTILINE, timeout=TIMEOUT)
-        return _parse_number(match[1] or "") if match else None
-    except (TimeoutError, regex.error, IndexError, ValueError) as error:
-        _log.warning("the pattern %r cannot be used: %s", pattern, error or f"no result within {TIMEOUT:g} s")
+        return None if text is None else _parse_number(text)
+    except ValueError as error:
+        _log.warning("the pattern %r finds no number: %s", pattern, error)
         return None
 
 

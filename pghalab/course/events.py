@@ -58,6 +58,8 @@ def explain(result: CheckResult) -> str:
     where = f"{result.node}: " if result.node and result.node not in result.saw else ""
     if not result.known:
         return f"{result.check} cannot be checked: {where}{result.saw}"
+    if not result.wanted:
+        return result.saw
     return f"{where}{result.saw} (expected {result.check}: {result.wanted})"
 
 

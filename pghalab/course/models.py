@@ -36,7 +36,7 @@ class CheckSpec:
     within: float
     line: int
     otherwise: str = ""
-    """For a guard: what the user can do if it fails."""
+    """For a guard: what the user can do if it fails. For a check: what is wrong if it fails."""
 
     def max_wait(self, *, failed: bool) -> float:
         """Return how many seconds to wait for the check after the step's command has ended."""
@@ -70,6 +70,12 @@ class Step:
     """It stops or restarts something on purpose. Later steps do not depend on it."""
     needs: tuple[str, ...] = ()
     """Ids of the earlier steps that must run before it; by default, all of them."""
+    keeps: Mapping[str, str] = field(default_factory=dict)
+    """The names of values that later steps show, each with a pattern whose group finds it in the output."""
+    needed_until: str = ""
+    """The id of the last step that needs its effect, if a restart or a repair would end that effect."""
+    added: bool = False
+    """Earlier versions of its lesson did not have it. A user who finished one of those need not do it."""
     guard: tuple[CheckSpec, ...] = ()
     """The step is refused unless these checks pass."""
     guard_reason: str = ""
@@ -164,6 +170,11 @@ class Course:
     def steps(self) -> tuple[Step, ...]:
         """Every step, in order."""
         return tuple(step for lesson in self.lessons for step in lesson.steps)
+
+    @cached_property
+    def keeping_steps(self) -> Mapping[str, Step]:
+        """The step that keeps each value, by the value's name."""
+        return {name: step for step in self.steps for name in step.keeps}
 
     @cached_property
     def _places(self) -> Mapping[str, tuple[Lesson, Step]]:

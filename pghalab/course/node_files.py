@@ -32,6 +32,12 @@ def list_node_files(folder: Path) -> dict[str, Path]:
     return {path.relative_to(root).as_posix(): path for path in paths if path.resolve().is_relative_to(root.resolve())}
 
 
+def list_course_files(course: Course) -> dict[str, Path]:
+    """Return the files of a course and of the one that it extends, which its own can replace."""
+    folders = dict.fromkeys(lesson.path.parent for lesson in course.lessons)
+    return {name: path for folder in folders for name, path in list_node_files(folder).items()}
+
+
 def _is_litter(path: Path) -> bool:
     """Return whether a file belongs to the author's desktop or editor: `.DS_Store`, `report~`, `.report.swp`."""
     name = path.name
@@ -69,7 +75,7 @@ class NodeFiles:
 
     def __init__(self, course: Course, lab: Lab) -> None:
         self._lab = lab
-        self._files = list_node_files(course.definition.path.parent) if course.own_lessons else {}
+        self._files = list_course_files(course)
         self._ready: set[str] = set()
         """The nodes that have the files."""
         self._copying = asyncio.Lock()

@@ -204,4 +204,4 @@ def command_pattern(step: Step, names: LabNames) -> re.Pattern[str]:
     """Return a pattern that matches the step's own command with any values for its placeholders."""
     command = names.adapt_command(step.kind.to_shell_command(step.kind.target.command))
     parts = [re.escape(part) for part in PLACEHOLDER.sub("\0", command).split("\0")]
-    return re.compile(r"[\w-]+".join(parts))
+    return re.compile(r"(?:[\w.:/+@-]+|'[^']*')".join(parts))

@@ -26,6 +26,7 @@ from pghalab.course.events import (
 )
 from pghalab.course.journal import Journal
 from pghalab.course.journal.reader import History
+from pghalab.course.kept_values import collect_values, find_values
 from pghalab.course.models import ClusterCondition, Course, Step
 from pghalab.course.progress.progress import Progress
 from pghalab.course.progress.step_status import StepStatus
@@ -136,6 +137,11 @@ class RecordedRunner(Runner):
         """Return the recorded output of a step, if it is done at the shown moment."""
         played = self._recorded_steps.get(step_id)
         return played.output if played is not None and played.ended <= self.position.at else None
+
+    @property
+    def values(self) -> dict[str, str]:
+        """The values that the recorded steps have kept until the shown moment."""
+        return collect_values(self.course, lambda step: find_values(step, self.get_output(step.id) or ""))
 
     def fill_target(self, step: Step, members: Mapping[str, str]) -> CommandTarget:
         """Return the recorded command of a step, and where it ran."""

@@ -98,7 +98,9 @@ class LessonScreen(PaneScreen):
         self.hint_controller = HintController(self)
         self._was_busy = False
         self._names = ""
-        """SAMPLE_NAMES as rendered for the current step."""
+        """The names and kept values with which the current step was rendered."""
+        self._runs_on_arrival = ""
+        """The step to which the user has continued with Enter. If it is stage work, it runs at once."""
         self._asked_to_build = False
 
     @property
@@ -156,7 +158,7 @@ class LessonScreen(PaneScreen):
         if self.lesson.id == FIRST_BUILT and not self._asked_to_build and has_ready_made_cluster(session.state):
             self._asked_to_build = True
             self.console.confirm(BUILD_YOUR_OWN, "Remove it", session.remove_ready_made_cluster, danger=True)
-        self._names = session.state.text(SAMPLE_NAMES)
+        self._names = self._render_names()
         self.query_one(PaneColumn).put_first(step.watch)
         await self.step_view.show(self.lesson, step, session.state.text)
         self._show_outline()
@@ -173,6 +175,13 @@ class LessonScreen(PaneScreen):
         self.focus_manager.focus_step(is_done=session.state.is_done(step.id))
         if again and step.id in session.task_runner.runs:
             self.call_after_refresh(self.step_view.show_results)
+        arrived, self._runs_on_arrival = self._runs_on_arrival == step.id, ""
+        if arrived and step.kind.stage_work and not (session.state.is_done(step.id) or session.state.read_only):
+            self.action_run_step()
+
+    def _render_names(self) -> str:
+        state = self.console.session.state
+        return state.text(SAMPLE_NAMES) + repr(state.values)
 
     def _tick(self) -> None:
         """Update ages and elapsed times if the screen is open."""
@@ -199,11 +208,12 @@ class LessonScreen(PaneScreen):
         """Show only the run of the step. While it prints, this is called several times a second."""
         session = self.console.session
         work = session.task_runner
+        seeks_fault = self.step_view.concealed and session.state.repairs_hidden_fault(self.step)
         self.step_view.show_run(
             work.runs.get(self._step_id),
             may_run=not session.state.read_only,
             busy=work.busy,
-            hides_checks=session.state.hides_checks(self.step),
+            hides_checks=seeks_fault or session.state.hides_checks(self.step),
         )
         self._show_command()
         self._update_keys()
@@ -241,7 +251,7 @@ class LessonScreen(PaneScreen):
 
     @on_session_event(StatesChanged, LabOpened, ControlChanged, LabErrorChanged, LabCommandFinished)
     def _states_changed(self, _: SessionMessage[SessionEvent]) -> None:
-        if self.console.session.state.text(SAMPLE_NAMES) != self._names:
+        if self._render_names() != self._names:
             self._show_step(again=True)
             return
         self._show_outline()
@@ -264,6 +274,11 @@ class LessonScreen(PaneScreen):
         self._show_state()
         if message.event.step != self._step_id:
             self.hint_controller.repeat_diagnosis()
+            return
+        step = self.step
+        shows_nothing = step.kind.stage_work and not (step.prose or step.after or step.expect)
+        if shows_nothing and message.event.outcome == "done" and self.is_active:
+            self._go_by(1, runs_stage_work=True)
             return
         self.hint_controller.diagnose()
         self.call_after_refresh(self.step_view.show_results)
@@ -401,7 +416,7 @@ class LessonScreen(PaneScreen):
             else:
                 view.scroll_to_command()
         else:
-            self.action_next_step()
+            self.action_next_step(runs_stage_work=True)
 
     @work(exclusive=True, group="edit", exit_on_error=False)
     async def action_edit_step(self) -> None:
@@ -506,19 +521,21 @@ class LessonScreen(PaneScreen):
 
     # Navigation
 
-    def action_next_step(self) -> None:
+    def action_next_step(self, *, runs_stage_work: bool = False) -> None:
         """Go to the next step, and mark a text that was read as done."""
         if isinstance(self.step.kind, ReadStep):
             self.console.session.progress_actions.mark_read(self._step_id)
-        self._go_by(1)
+        self._go_by(1, runs_stage_work=runs_stage_work)
 
     def action_previous_step(self) -> None:
         """Go to the previous step."""
         self._go_by(-1)
 
-    def _go_by(self, by: int) -> None:
+    def _go_by(self, by: int, *, runs_stage_work: bool = False) -> None:
         """Go to the next or the previous step. After the last one, open the end of the course."""
         if (step := self.console.session.state.find_neighbour(self.step, by)) is not None:
+            # The first step of a lesson waits, so that the user decides whether to begin it.
+            self._runs_on_arrival = step.id if runs_stage_work and step in self.lesson.steps else ""
             self.go_to(step.id)
         elif by > 0:
             from pghalab.screens.course_end import CourseEndScreen

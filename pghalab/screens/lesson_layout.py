@@ -168,7 +168,7 @@ def build_pages(session: Session, step: Step, view: StepView) -> list[Page]:
     The comparison comes first if there is an unexpected difference.
     """
     run = session.task_runner.runs.get(step.id)
-    command = session.get_command(step).text
+    command = session.state.get_target(step).command if step.kind.stage_work else session.get_command(step).text
     pages = [Page("What it printed", lambda _: run.buffer.lines)] if run is not None and run.buffer.total else []
     if step.expect and not step.kind.exercise:
         expected = Page("What a healthy lab prints", lambda _: view.get_expected_lines(step))

@@ -9,7 +9,7 @@ from hashlib import sha256
 
 from pghalab.course.definition import to_local_id
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.node_files import list_node_files
+from pghalab.course.node_files import list_course_files
 from pghalab.course.running.preparation import find_building_steps, find_condition
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.course.running.runner import Runner
@@ -51,7 +51,7 @@ class LessonStart:
         """The name of its snapshot, which changes with the steps and files that build it, but not with their texts."""
         course, lesson = self.course, self.lesson
         steps = [*find_building_steps(course, lesson), *filter(None, [self.then])]
-        files = list_node_files(course.definition.path.parent) if course.own_lessons else {}
+        files = list_course_files(course)
         content = (
             lesson.id,
             find_condition(course, lesson),
@@ -113,7 +113,7 @@ async def _restore(lab: LocalLab, runner: Runner, snapshot: SnapshotInfo, report
     await restore_without_console(lab, report, name=snapshot.name)
     # The runner would write its old progress over the restored one.
     if snapshot.place.done is not None:
-        runner.reset_to(snapshot.place.done, snapshot.place.last)
+        runner.reset_to(snapshot.place.done, snapshot.place.last, snapshot.place.values)
     await wait_for_replicas(lab, snapshot, report)
 
 
@@ -133,5 +133,5 @@ async def _create_nodes(lab: LocalLab, runner: Runner, report: Report, *, has_da
     if has_data:
         await lab.down(report)
         await lab.rmvolumes(report)
-    runner.reset_to((), "")
+    runner.reset_to((), "", {})
     await lab.up(report, auto=True)

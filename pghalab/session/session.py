@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 from pghalab.cluster.alerts import find_alerts
 from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.progress.lesson_progress import has_ended
+from pghalab.course.progress.lesson_progress import has_ended, list_needed_steps
 from pghalab.course.progress.step_status import StepStatuses
 from pghalab.course.reading.loader import load_course, read_titles
 from pghalab.course.steps import CommandTarget
@@ -337,6 +337,10 @@ class Session:
         """Start what has data but no process; return False, with a notice, if that is not possible now."""
         from pghalab.session.lab_tasks import start_services
 
+        runner, step = self.state.backend and self.state.backend.runner, self.state.current_step
+        if runner and step and list_needed_steps(runner.progress, lesson := runner.course.lesson_of(step)):
+            # Starting everything would end a failure that the lesson needs, and would not bring back a lost one.
+            return self.run_prerequisites(step, f"Continue lesson {lesson.number}")
         return self.task_runner.run_lab_command(
             "Start the services", lambda backend, report: start_services(backend.runner, report)
         )

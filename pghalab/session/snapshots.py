@@ -74,7 +74,7 @@ def read_position(lab: SessionLab, before: str = "") -> CoursePosition:
     with contextlib.suppress(LabError):  # A snapshot can be saved without a valid course.
         progress.course = (read_chosen_definition() or CourseDefinition()).id
     # An unreadable progress file does not prove that nothing was done.
-    return CoursePosition(before, progress.last, None if progress.notices else progress.done())
+    return CoursePosition(before, progress.last, None if progress.notices else progress.done(), progress.values())
 
 
 async def restore_without_console(
@@ -93,7 +93,7 @@ async def restore_without_console(
         for step in course.steps:
             progress.migrate_aliases(step)
         target = position or place
-        steps = restore_saved_progress(progress, course, target.done or (), target.last)
+        steps = restore_saved_progress(progress, course, target.done or (), target.last, target.values)
         progress.save()
         return steps
 
@@ -123,7 +123,8 @@ def adopt_progress(lab: SessionLab, source: SnapshotInfo) -> CoursePosition:
     unfinished = find_unfinished_lesson(progress, course)
     begins = {source.before, unfinished.id if unfinished is not None else ""}
     reset = {step.id for lesson in course.lessons if lesson.id in begins for step in lesson.steps}
-    return replace(source.place, done=tuple(step for step in progress.done() if step not in reset))
+    kept = tuple(step for step in progress.done() if step not in reset)
+    return replace(source.place, done=kept, values={**progress.values(), **source.place.values})
 
 
 def _progress(lab: SessionLab) -> Progress:
@@ -253,7 +254,7 @@ class SnapshotController:
     def _restore_progress(self, place: CoursePosition) -> Sequence[str]:
         assert self._state.backend is not None
         runner = self._state.backend.runner
-        steps = runner.reset_to(place.done or (), place.last)
+        steps = runner.reset_to(place.done or (), place.last, place.values)
         self._auto_snapshots.lab_restored(place.before)
         # Failed runs of other steps are undone too.
         todo = [step for step, state in runner.statuses.states.items() if state == "todo"]
@@ -289,7 +290,9 @@ class AutoSnapshots:
         from pghalab.lab.snapshots.store import CoursePosition
 
         runner = self._state.backend.runner if self._state.backend is not None else None
-        return CoursePosition(before, self._state.current_step, runner.progress.done() if runner is not None else None)
+        if runner is None:
+            return CoursePosition(before, self._state.current_step)
+        return CoursePosition(before, self._state.current_step, runner.progress.done(), runner.progress.values())
 
     def refusal(self) -> str:
         """Return why no snapshot can be saved now (a command is running), or an empty string."""

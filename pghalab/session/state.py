@@ -11,6 +11,7 @@ from pghalab.cluster.render import build_headline
 from pghalab.cluster.tables import Line
 from pghalab.course.estimates import Prediction, list_predictions
 from pghalab.course.events import StepState
+from pghalab.course.kept_values import describe_unknown_value, name_unknown_values
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.course_progress import next_step
 from pghalab.course.progress.lesson_progress import Effort, find_effort, find_exercise
@@ -150,6 +151,14 @@ class SessionState:
         # The lesson's last step repairs what the user has left out.
         return not self.is_done(self.course.lesson_of(step.id).end)
 
+    def repairs_hidden_fault(self, step: Step) -> bool:
+        """Return whether a step is the exercise for a fault whose cause its checks would give away."""
+        course = self.course
+        return course is not None and any(
+            find_exercise(course, cause) is step and self.hides_checks(cause)
+            for cause in course.lesson_of(step.id).steps
+        )
+
     @property
     def in_drill(self) -> bool:
         """The open lesson has broken something on purpose, and is not complete yet."""
@@ -208,8 +217,10 @@ class SessionState:
         members = {"leader": view.leader, "replica": next(replicas, None)}
         return {placeholder: name for placeholder, name in members.items() if name}
 
-    def explain_unknown_member(self, placeholder: str) -> str:
+    def explain_unknown(self, placeholder: str) -> str:
         """Return why the value of a placeholder is unknown: `<leader> is unknown: the cluster has no leader`."""
+        if self.course is not None and placeholder in self.course.keeping_steps:
+            return self.text(describe_unknown_value(self.course, placeholder))
         reading = self.cluster.patroni
         if reading.error:
             reason = reading.error.splitlines()[0].rstrip(".")
@@ -251,8 +262,17 @@ class SessionState:
         return {step.id for step in runner.course.steps if runner.progress.record(step.id).skipped}
 
     def text(self, text: str) -> str:
-        """Return lesson text with the lab's own names and the cluster's current members."""
-        return text if self.backend is None else self.backend.runner.names.adapt_prose(text, self.members)
+        """Return lesson text with the lab's own names, the cluster's current members and the kept values."""
+        if self.backend is None:
+            return text
+        runner = self.backend.runner
+        values = name_unknown_values(runner.course, runner.values) | self.members if "{{" in text else {}
+        return runner.names.adapt_prose(text, values)
+
+    @property
+    def values(self) -> Mapping[str, str]:
+        """The values that steps have kept, by name."""
+        return {} if self.backend is None else self.backend.runner.values
 
 
 def describe_typed_completion(who: str, at: float) -> str:

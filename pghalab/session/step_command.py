@@ -13,13 +13,13 @@ from pghalab.session.state import SessionState
 
 @dataclass(frozen=True, slots=True)
 class StepCommand:
-    """A command, and where it runs or ran; all empty for an action on the lab itself."""
+    """A command, and where it runs or ran; all empty for an action on the lab itself and for stage work."""
 
     who: str = ""
     """`postgres@pgha1`, `root on every node`."""
     text: str = ""
     unknown: str = ""
-    """Why it names no leader or replica yet; empty if it can run."""
+    """Why it names no leader, replica or kept value yet; empty if it can run."""
 
 
 def find_command(state: SessionState, step: Step, run: LiveRun | None, running: ShellCommand | None) -> StepCommand:
@@ -28,6 +28,8 @@ def find_command(state: SessionState, step: Step, run: LiveRun | None, running: 
     A later failover does not change the text of a finished step. `run` is its last run, `running` its own command if
     that runs in a shell now.
     """
+    if step.kind.stage_work:
+        return StepCommand()
     if running is not None:
         return StepCommand(*describe_typed_command(step, running))
     if run is not None and run.who and run.is_own:
@@ -39,12 +41,9 @@ def find_command(state: SessionState, step: Step, run: LiveRun | None, running: 
     target = state.get_target(step)
     if not target.command:
         return StepCommand()
-    unknown = [state.explain_unknown_member(word) for word in sorted(find_placeholders(target.node, target.command))]
-    return StepCommand(
-        _name_members(target.who), _name_members(step.kind.to_shell_command(target.command)), "; ".join(unknown)
-    )
-
-
-def _name_members(text: str) -> str:
-    """Write unknown members as manual pages do: `<leader>`."""
-    return fill_placeholders(text, {name: f"<{name}>" for name in PLACEHOLDERS})
+    known = (*PLACEHOLDERS, *(state.course.keeping_steps if state.course is not None else ()))
+    unknown = sorted(find_placeholders(target.node, target.command).intersection(known))
+    # As manual pages write them: `<leader>`.
+    names = {name: f"<{name}>" for name in unknown}
+    who, text = (fill_placeholders(part, names) for part in (target.who, step.kind.to_shell_command(target.command)))
+    return StepCommand(who, text, "; ".join(map(state.explain_unknown, unknown)))

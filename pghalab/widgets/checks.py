@@ -71,7 +71,7 @@ def _list_checks(status: StepStatus, expected: int, *, running: bool, untried: b
         unknown = not any(result.known for result in bad)
         if untried and not unknown:
             more = f" · and {len(bad) - 1} more" if len(bad) > 1 else ""
-            saw = f"  {_name_nodes(bad[:1])}{shorten(bad[0].saw, 120)}{more}"
+            saw = f"  {_name_nodes(bad[:1]) if bad[0].wanted else ''}{shorten(bad[0].saw, 120)}{more}"
             lines.append(Content.assemble(("○ not yet  ", QUIET), plain(check), plain(saw, QUIET)))
             continue
         symbol = (
@@ -80,8 +80,8 @@ def _list_checks(status: StepStatus, expected: int, *, running: bool, untried: b
         where = f"  passes on {format_node_names(good)}" if good else ""
         lines.append(Content.assemble(symbol, plain(check), (where, QUIET)))
         for same in _group_alike(bad):
-            if not same[0].known:
-                # An unknown result names the node in its text.
+            if not same[0].known or not same[0].wanted:
+                # An unknown result names the node in its text, and so do the lesson's own words.
                 lines.append(Content.assemble("     ", plain(shorten(same[0].saw, 300))))
                 continue
             lines.append(

@@ -10,7 +10,7 @@ from itertools import pairwise
 
 from rich.cells import cell_len, set_cell_size
 
-from pghalab.course.estimates import TIMEOUT
+from pghalab.course.kept_values import TIMEOUT
 from pghalab.course.models import Lesson, Step
 from pghalab.course.steps import EstimateStep
 from pghalab.session.output_buffer import SHOWN_LINES

@@ -250,7 +250,7 @@ class StepView(KeyScroll, can_focus=True):
                 running=running,
                 untried=run is None and status.state == "todo",
                 why_none=self._text(self.step.kind.card.no_check) if self.step.kind.card else "",
-                brief=self.concealed or hides_checks,
+                brief=hides_checks,
             )
         self._show_next_keys()
         if self._follows_results:

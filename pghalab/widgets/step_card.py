@@ -88,7 +88,7 @@ class StepCard(Vertical):
             words = "Wait for it" if self.card.subject == "wait" else "▶ Run"
             yield self._button(words, "run", "run_step", "primary")
             if self.card.editable:
-                yield self._button("Edit", "edit", "edit_step")
+                yield self._button("Edit" if self.card.subject == "command" else "Script", "edit", "edit_step")
             if self.card.copyable:
                 yield self._button("Insert", "type", "type_here")
                 yield self._button("Copy", "copy", "copy_command")

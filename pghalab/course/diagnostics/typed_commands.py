@@ -53,8 +53,8 @@ def find_in_output(node: str, command: str, output: str) -> tuple[Diagnosis, ...
 def _find_systemd_command(node: str, command: str, output: str) -> tuple[Diagnosis, ...]:
     """Return the diagnosis of a command for systemd, which does not start the services of the lessons."""
     typed = _SYSTEMCTL.search(command) or _SERVICE.search(command)
-    # Lesson 30 adds a unit for Patroni.
-    if typed is None or (typed["unit"] == "patroni" and not any(error in output for error in _NO_UNIT)):
+    # The nodes imitate the units of Patroni and etcd.
+    if typed is None or (typed["unit"] in ("patroni", "etcd") and not any(error in output for error in _NO_UNIT)):
         return ()
     by_patroni = typed["unit"] == "postgresql"
     program = "patroni" if by_patroni else typed["unit"]

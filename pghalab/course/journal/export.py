@@ -28,6 +28,7 @@ from pghalab.course.journal.reader import (
 from pghalab.course.journal.storage import Gap
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.places import find_lesson
+from pghalab.course.recording import command_pattern
 from pghalab.course.run import Run
 from pghalab.course.steps import AS_POSTGRES, EVERY_NODE
 from pghalab.course.templating import LabNames, names_member
@@ -99,6 +100,14 @@ class JournalExport:
     def command(self, run: Run) -> str:
         """Return the command without secrets and control characters."""
         return self.secrets.redact(clean(run.command)).strip("\n")
+
+    def is_stage_work(self, run: Run) -> bool:
+        """Return whether pghalab ran a command to set the stage, to count or to clean up."""
+        step = self.step(run.step)
+        if step is None or not step.kind.stage_work or run.typed:
+            return False
+        # Earlier releases showed other commands under the same id.
+        return command_pattern(step, self.names).fullmatch(run.command) is not None
 
     def names_a_member(self, run: Run) -> bool:
         """Return whether the lesson has a placeholder for a member, such as the leader, in the command."""

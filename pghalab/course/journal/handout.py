@@ -9,6 +9,7 @@ from pghalab.course.audience_answers import AudienceAnswers, compare_estimates, 
 from pghalab.course.estimates import Prediction, format_value, measure
 from pghalab.course.journal.export import JournalExport, format_time, shorten_output
 from pghalab.course.journal.reader import GivenAnswer, GivenEstimate
+from pghalab.course.kept_values import collect_values, find_values, name_unknown_values
 from pghalab.course.models import Lesson, Step
 from pghalab.course.run import Run
 from pghalab.course.steps import EstimateStep, QuestionStep
@@ -72,6 +73,10 @@ class _Handout:
                     self._answers[step.id] = entry.choice
                 case GivenEstimate():
                     self._estimates[step.id] = entry.value
+        self._values = name_unknown_values(export.course, collect_values(export.course, self._find_values))
+
+    def _find_values(self, step: Step) -> dict[str, str]:
+        return find_values(step, self._export.output(self._runs[step.id])) if step.id in self._runs else {}
 
     def render(self) -> Iterator[str]:
         """Yield the parts of the file."""
@@ -147,9 +152,10 @@ class _Handout:
 
     def _render_run(self, run: Run) -> Iterator[str]:
         user, node = self._export.where(run)
-        if node:
-            yield f'<p class="where">{escape(f"{user} on {node}")}</p>\n'
-        yield f'<pre class="command">{escape(self._export.command(run))}</pre>\n'
+        if not self._export.is_stage_work(run):
+            if node:
+                yield f'<p class="where">{escape(f"{user} on {node}")}</p>\n'
+            yield f'<pre class="command">{escape(self._export.command(run))}</pre>\n'
         if output := self._export.output(run):
             yield f"<pre>{escape(shorten_output(output, LINES))}</pre>\n"
         if not run.well:
@@ -198,7 +204,8 @@ class _Handout:
         return f"{lesson.number} {self._line(lesson.title)}"
 
     def _line(self, text: str) -> str:
-        return "".join(map(to_html, parse_line(self._export.names.adapt_prose(text))))
+        return "".join(map(to_html, parse_line(self._export.names.adapt_prose(text, self._values))))
 
     def _prose(self, text: str) -> str:
-        return "".join(f"{to_html(block)}\n" for block in parse_markdown(self._export.names.adapt_prose(text)))
+        blocks = parse_markdown(self._export.names.adapt_prose(text, self._values))
+        return "".join(f"{to_html(block)}\n" for block in blocks)

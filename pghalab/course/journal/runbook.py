@@ -36,7 +36,7 @@ def to_markdown(export: JournalExport) -> Iterator[str]:
             description = _describe_lab_command(export.text(entry.title), entry.well)
             yield f"{format_time(entry.at, '%H:%M:%S')} {description}\n\n"
             continue
-        if isinstance(entry, Run) and entry.outcome == "already":
+        if isinstance(entry, Run) and (entry.outcome == "already" or export.is_stage_work(entry)):
             continue
         title = export.lesson_title(entry.step) or "Outside the lessons"
         if title != lesson:
@@ -59,7 +59,7 @@ def _describe_lab_command(title: str, well: bool) -> str:
 
 
 def _render_header(export: JournalExport) -> Iterator[str]:
-    commands = export.commands
+    commands = [run for run in export.commands if not export.is_stage_work(run)]
     yield f"# Runbook of lab {escape_markdown(export.lab)}\n\n"
     if not export.entries:
         yield "The journal is empty.\n"

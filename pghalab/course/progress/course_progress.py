@@ -26,7 +26,8 @@ def lesson_state(lesson: Lesson, states: States, skipped: Container[str] = ()) -
     done = sum(states.get(step.id) == "done" for step in required)
     if skipped_steps and not required and not any(states.get(step.id) == "done" for step in lesson.steps):
         return "skipped", "skipped"
-    suffix = f", {len(skipped_steps)} skipped" if skipped_steps else ""
+    word = "new" if all(step.added for step in skipped_steps) else "skipped"
+    suffix = f", {len(skipped_steps)} {word}" if skipped_steps else ""
     if (required or skipped_steps) and done == len(required):
         return "done", f"done{suffix}"
     return ("begun", f"{done} of {len(required)} done{suffix}") if done else ("todo", "to do")

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass
 
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.progress.progress import Progress
+from pghalab.course.progress.progress import KeptValues, Progress
 
 
 def has_begun(progress: Progress, lesson: Lesson) -> bool:
@@ -71,11 +71,41 @@ def find_effort(progress: Progress, course: Course, step: Step) -> Effort | None
     return Effort(record.at - before.at, record.hints, record.hints >= len(step.hints))
 
 
-def restore_progress(progress: Progress, course: Course, done: Collection[str], last: str) -> list[str]:
+def restore_progress(
+    progress: Progress, course: Course, done: Collection[str], last: str, values: KeptValues
+) -> list[str]:
     """Return to the progress that was saved with a snapshot, and return the steps that are no longer done.
 
     `done` and `last` may be ids of an earlier release. Pages read and questions answered are kept.
     """
     saved = course.update_saved_ids(done)
     read = {step.id for step in course.steps if not step.kind.acts}
-    return progress.reset_to(saved - read, "".join(course.to_current_ids([last])))
+    reopened = progress.reset_to(saved - read, "".join(course.to_current_ids([last])), values)
+    excuse_added_steps(progress, course)
+    return [step for step in reopened if not progress.record(step).done]
+
+
+def excuse_added_steps(progress: Progress, course: Course) -> None:
+    """Keep each lesson finished that was finished before it gained steps. Its new exercises are only offered."""
+    for lesson in course.lessons:
+        added = [step for step in lesson.steps if step.added]
+        earlier = [step for step in lesson.steps if step.kind.acts and not step.added and not step.optional]
+        if not earlier or any(step.kind.acts and progress.record(step.id).done for step in added):
+            continue
+        records = [progress.record(step.id) for step in earlier]
+        if not any(record.done for record in records) or not all(record.done or record.skipped for record in records):
+            continue
+        for step in added:
+            if step.kind.exercise:
+                progress.record(step.id).skipped = True
+            else:
+                step.kind.mark_completed(progress.record(step.id))
+                progress.mark_done(step.id)
+
+
+def list_needed_steps(progress: Progress, lesson: Lesson) -> list[Step]:
+    """Return the steps of an unfinished lesson that have run, and whose effect a later step still needs."""
+    if not has_begun(progress, lesson) or has_ended(progress, lesson):
+        return []
+    steps = [step for step in lesson.steps if step.needed_until and not progress.record(step.needed_until).done]
+    return [step for step in steps if progress.record(step.id).done or progress.record(step.id).ran]

@@ -5,13 +5,14 @@ from __future__ import annotations
 import json
 import logging
 import time
-from collections.abc import Callable, Collection, Container, Iterable
-from dataclasses import asdict, dataclass, fields
+from collections.abc import Callable, Collection, Container, Iterable, Mapping
+from dataclasses import asdict, dataclass, field, fields
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from pghalab import __version__
 from pghalab.course.definition import BUILTIN, get_course_id
+from pghalab.course.kept_values import find_values
 from pghalab.lab.host.files import STATE_LIMIT, UnusableFile, read_json, rename_damaged, unusable_file, write_atomic
 from pghalab.lab.types import LabError
 
@@ -19,6 +20,8 @@ if TYPE_CHECKING:
     from pghalab.course.models import Step
 
 VERSION = 1
+KeptValues = Mapping[str, Mapping[str, str]]
+"""The values that steps have kept, by step and name."""
 _log = logging.getLogger(__name__)
 
 
@@ -53,6 +56,8 @@ class Record:
     """User and node of its last command, `postgres@pgha1`; empty if it has none, or if it never ran."""
     ran: str = ""
     """That command, with the leader and the other names of that moment."""
+    values: dict[str, str] = field(default_factory=dict)
+    """The values that the step has kept from its output, by name."""
 
     @property
     def first_answer(self) -> int | None:
@@ -157,6 +162,15 @@ class Progress:
         """Return the saved state of a step, which the caller can change."""
         return self._records.setdefault(step, Record())
 
+    def set_output(self, step: Step, output: str) -> None:
+        """Save the output of a step, and the values that the step keeps from it."""
+        record = self.record(step.id)
+        record.output, record.values = output, find_values(step, output)
+
+    def values(self) -> KeptValues:
+        """Return the values that each step has kept."""
+        return {step: record.values for step, record in self._records.items() if record.values}
+
     def migrate_aliases(self, step: Step) -> None:
         """Move the state saved under a step's aliases to its id."""
         if self.last in step.aliases:
@@ -192,8 +206,8 @@ class Progress:
         """Return the ids of all steps that are marked as done."""
         return tuple(step for step, record in self._records.items() if record.done)
 
-    def reset_to(self, done: Collection[str], last: str) -> list[str]:
-        """Mark exactly the steps in `done` as done, and return those that no longer are.
+    def reset_to(self, done: Collection[str], last: str, values: KeptValues) -> list[str]:
+        """Mark exactly the steps in `done` as done, with their `values`, and return those that no longer are.
 
         Pages read and questions answered are kept. `last` becomes the step that was last on the screen.
         """
@@ -201,6 +215,7 @@ class Progress:
         self.forget_runs(later)
         for step in done:
             self.mark_done(step)
+            self.record(step).values = dict(values.get(step, {}))
         self.last = last or self.last
         self.set_cluster("", "")
         self.resets += 1
@@ -282,12 +297,14 @@ def _parse_record(item: Any) -> Record:
     if not isinstance(item, dict):
         raise ValueError("a step's record is not a mapping")
     record = Record()
-    for field in fields(Record):
-        if field.name in item:
-            value = item[field.name]
-            if not isinstance(value, _TYPES[str(field.type)]):
-                raise ValueError(f"`{field.name}` has the wrong type")
-            setattr(record, field.name, value)
+    for member in fields(Record):
+        if member.name in item:
+            value = item[member.name]
+            if not isinstance(value, _TYPES[str(member.type)]):
+                raise ValueError(f"`{member.name}` has the wrong type")
+            setattr(record, member.name, value)
+    if not all(isinstance(value, str) for value in record.values.values()):
+        raise ValueError("`values` has the wrong type")
     # Earlier releases: a later step has replaced the result.
     record.done = record.done or bool(item.get("replaced_by"))
     return record
@@ -298,6 +315,7 @@ _TYPES: dict[str, tuple[type, ...]] = {
     "int": (int,),
     "float": (int, float),
     "str": (str,),
+    "dict[str, str]": (dict,),
     "int | None": (int, type(None)),
     "float | None": (int, float, type(None)),
     "str | None": (str, type(None)),

@@ -17,6 +17,7 @@ from pghalab.course.steps import KINDS, ReadStep, read_kind
 from pghalab.course.steps.base import (
     FLAG,
     LIST,
+    MAPPING,
     TEXT,
     TEXTS,
     WHOLE,
@@ -80,6 +81,7 @@ _STEP_KEYS: Mapping[str, Types] = {
     "id": TEXT, "aliases": TEXTS, "kind": TEXT, "expect": TEXT, "match": LIST, "silent": FLAG, "checks": LIST,
     "drill": FLAG, "guard": LIST, "guard_reason": TEXT, "needs": TEXTS, "correction": TEXT, "errata": LIST,
     "hints": LIST, "diagnoses": TEXTS, "notes": TEXT, "pause": WHOLE, "optional": FLAG, "widget": TEXT, "watch": TEXTS,
+    "keeps": MAPPING, "needed_until": TEXT, "added": FLAG,
     **{key: types for kind in KINDS.values() for key, types in kind.keys.items()},
     **_EARLIER_KEYS,
 }  # fmt: skip
@@ -226,11 +228,20 @@ def _build_step(lesson_id: str, section: Section) -> Step:
         needs=_read_names(block, "needs"), guard=tuple(_read_checks(block, "guard")),
         guard_reason=data.get("guard_reason", "").strip(),
         widget=cast(WidgetName | None, read_choice(block, "widget", WIDGETS) or None),
-        watch=_read_panes(block),
+        watch=_read_panes(block), keeps=_read_keeps(block), needed_until=data.get("needed_until", ""),
+        added=data.get("added", False),
         hints=tuple(hint.strip() for hint in hints), diagnoses=_read_names(block, "diagnoses", "a name"),
         notes=data.get("notes", "").strip(), pause=_read_pause(block),
         correction=data.get("correction", "").strip(), errata=tuple(errata), line=block.start, key_lines=block.lines,
     )  # fmt: skip
+
+
+def _read_keeps(block: LocatedMapping) -> Mapping[str, str]:
+    keeps: dict[str, str] = block.data.get("keeps", {})
+    for name, pattern in keeps.items():
+        if not re.fullmatch(r"[a-z_]+", str(name)) or not isinstance(pattern, str):
+            raise LessonError(block.line("keeps"), "`keeps` must have lines `name: pattern`, such as `old_leader: …`")
+    return keeps
 
 
 def _read_panes(block: LocatedMapping) -> tuple[PaneName, ...]:
@@ -263,14 +274,15 @@ def _read_names(block: LocatedMapping, key: str, what: str = "a step id") -> tup
 
 
 def _read_checks(block: LocatedMapping, key: str) -> Iterator[CheckSpec]:
-    optional_key = "otherwise" if key == "guard" else "within"
+    optional_keys = ("otherwise",) if key == "guard" else ("within", "otherwise")
     for index, entry in enumerate(block.data.get(key, [])):
         line = block.entry(key, index)
         if not isinstance(entry, dict):
             raise LessonError(line, "write a check as `- name: {parameters}`")
-        names = [name for name in entry if name != optional_key]
+        names = [name for name in entry if name not in optional_keys]
         if len(names) != 1:
-            raise LessonError(line, f"a check must have exactly one name, and optionally `{optional_key}`")
+            optional = " and ".join(f"`{name}`" for name in optional_keys)
+            raise LessonError(line, f"a check must have exactly one name, and optionally {optional}")
         params = entry[names[0]]
         params = {} if params is None else params
         if not isinstance(params, dict):

@@ -13,6 +13,7 @@ from pghalab.course.definition import BUILTIN, FILE_NAME, CourseDefinition, to_l
 from pghalab.course.diagnostics import MISTAKES
 from pghalab.course.diagnostics.from_course import to_checks
 from pghalab.course.estimates import measure
+from pghalab.course.kept_values import find_values
 from pghalab.course.known_names import suggest
 from pghalab.course.models import CheckSpec, Course, Lesson, Problem, Step
 from pghalab.course.node_files import FOLDER, LARGEST, list_node_files
@@ -21,6 +22,7 @@ from pghalab.course.output_diff.rules import NONE, Rule, Rules, mask_values
 from pghalab.course.places import find_place
 from pghalab.course.reading.lesson_file import find_key_line, is_lesson_file
 from pghalab.course.reading.loader import LESSONS_FOLDER, read_titles
+from pghalab.course.reading.plain_commands import find_script_parts
 from pghalab.course.steps import EVERY_NODE, EstimateStep
 from pghalab.course.templating import PLACEHOLDERS, LabNames, find_placeholders, list_lesson_nodes
 from pghalab.lab.types import LabError
@@ -33,6 +35,14 @@ LONG_LESSON, NOTED_STEPS = 6, 3
 """A lesson with at least `LONG_LESSON` steps needs presenter's notes in at least `NOTED_STEPS` of them."""
 ASKED = "Asked: "
 """The start of a paragraph in the notes with a question that audiences often ask, and its answer."""
+FIRST_PLAIN_LESSON = 14
+"""The lessons before it keep the commands of the tutorial."""
+LESSONS_WITH_SCRIPTS = (
+    "switchover", "member", "looking-back", "lost-rows", "etcd-loss", "hba-trap", "clients", "maintenance", "secure",
+    "own-machines", "faults", "existing-server", "major-upgrade", "inherited-cluster", "data-centres",
+    "all-servers-lost", "why-it-failed-over", "subscribers", "short-answers", "first-failure",
+)  # fmt: skip
+"""Later lessons that still show scripts. No lesson may be added."""
 _WAITS_FOR_ALL = re.compile(r"(?:^|[;&|])[ \t]*wait[ \t]*(?:$|[;&|])", re.MULTILINE)
 _IN_CHECKS = ("node", "address")
 """Placeholders that a check fills in itself, for each node."""
@@ -62,6 +72,7 @@ def lint(course: Course) -> list[Problem]:
             *_check_order(lesson, order, ids_known=ids_known),
         ]
         messages += [*_check_aliases(lesson, order, aliases), *_check_estimates(lesson)]
+        messages += _check_kept_values(lesson, course)
         for step in lesson.steps:
             messages += [(step.line, message) for message in _check_output(step)]
             if _WAITS_FOR_ALL.search(step.kind.target.command):
@@ -72,6 +83,8 @@ def lint(course: Course) -> list[Problem]:
         # Other authors decide themselves whether their lessons are presented.
         if course.definition.id == BUILTIN:
             messages += _check_notes(lesson)
+            if lesson.number >= FIRST_PLAIN_LESSON and lesson.id not in LESSONS_WITH_SCRIPTS:
+                messages += _check_plain_commands(lesson)
             messages += [(step.line, message) for step in lesson.steps for message in _check_diagnoses(step)]
         problems += (Problem(lesson.path, line, definition.to_author_names(message)) for line, message in messages)
     return sorted(problems, key=lambda problem: (str(problem.path), problem.line))
@@ -98,8 +111,43 @@ def find_faults(lesson: Lesson, definition: CourseDefinition) -> Iterator[tuple[
     mistakes = (*MISTAKES, *definition.diagnoses)
     if not lesson.credit:
         yield 1, "the front matter needs `credit` with the source of the lesson's text"
+    values: list[str] = []
+    for number, step in enumerate(lesson.steps):
+        values += step.keeps
+        yield from _check_step(step, nodes, mistakes, values)
+        if step.needed_until and step.needed_until not in [later.id for later in lesson.steps[number + 1 :]]:
+            yield step.line_of("needed_until"), f"`needed_until`: the lesson has no later step `{step.needed_until}`"
+        if step.needed_until and not lesson.end:
+            yield step.line_of("needed_until"), "`needed_until` needs `end` in the front matter, to start again"
+
+
+def _check_plain_commands(lesson: Lesson) -> Iterator[tuple[int, str]]:
+    """Check that the lesson shows only commands that a DBA would type."""
     for step in lesson.steps:
-        yield from _check_step(step, nodes, mistakes)
+        parts = list(find_script_parts(step.kind.target.command, is_solution=step.kind.exercise))
+        if parts and not step.kind.stage_work:
+            todo = "move the stage work into a step of `kind: lab`, and let checks wait"
+            yield step.line_of("command"), f"the command of `{step.id}` is a script ({'; '.join(parts)}): {todo}"
+
+
+def _check_kept_values(lesson: Lesson, course: Course) -> Iterator[tuple[int, str]]:
+    """Check that each kept value has a name of its own, and can be found in the output."""
+    for step in lesson.steps:
+        line = step.line_of("keeps")
+        if step.keeps and not step.reads_output:
+            yield line, f"step `{step.id}` needs an `output` check, because only then its output is saved"
+        for name, pattern in step.keeps.items():
+            if name in (*PLACEHOLDERS, *_IN_CHECKS) or course.keeping_steps[name] is not step:
+                yield line, f"`keeps`: the name `{name}` is in use; choose another one"
+            try:
+                check_pattern(pattern)
+            except PatternError as error:
+                yield line, f"`keeps`: the pattern of `{name}` cannot be used: {error}"
+                continue
+            if re.compile(pattern).groups != 1:
+                yield line, f"`keeps`: the pattern of `{name}` needs one group, which finds the value"
+            elif step.expect and name not in find_values(step, step.expect):
+                yield line, f"`keeps`: the pattern of `{name}` finds no value in the expected output"
 
 
 def _check_estimates(lesson: Lesson) -> Iterator[tuple[int, str]]:
@@ -251,7 +299,10 @@ def _check_definition(definition: CourseDefinition) -> Iterator[tuple[int, str]]
                 yield spec.line, f"the diagnosis `{name}`: {message}"
 
 
-def _check_step(step: Step, nodes: Sequence[str], mistakes: Collection[str]) -> Iterator[tuple[int, str]]:
+def _check_step(
+    step: Step, nodes: Sequence[str], mistakes: Collection[str], values: Sequence[str]
+) -> Iterator[tuple[int, str]]:
+    """`values` are the names that this step and the earlier ones of its lesson keep."""
     for message in step.kind.find_problems(step):
         yield step.line, message
     for node in step.kind.starts_patroni_on:
@@ -266,7 +317,7 @@ def _check_step(step: Step, nodes: Sequence[str], mistakes: Collection[str]) -> 
         yield step.line, "`correction` and `errata` must be used together"
     if bool(step.guard) != bool(step.guard_reason):
         yield step.line, "`guard` and `guard_reason` must be used together"
-    yield from _check_placeholders(step)
+    yield from _check_placeholders(step, (*PLACEHOLDERS, *values))
     for name in step.diagnoses:
         if name not in mistakes:
             yield step.line, f"unknown diagnosis `{name}`{suggest(name, sorted(mistakes))}"
@@ -274,11 +325,11 @@ def _check_step(step: Step, nodes: Sequence[str], mistakes: Collection[str]) -> 
         if not spec.otherwise:
             yield spec.line, f"the guard `{spec.name}` needs `otherwise`: what the user can do if it fails"
     for spec in (*step.checks, *step.guard):
-        for message in _check_spec(spec, nodes):
+        for message in _check_spec(spec, nodes, values):
             yield spec.line, message
 
 
-def _check_placeholders(step: Step) -> Iterator[tuple[int, str]]:
+def _check_placeholders(step: Step, known: Sequence[str]) -> Iterator[tuple[int, str]]:
     """Report placeholders that are spelled almost like a known one. Others belong to programs such as Ansible."""
     target = step.kind.target
     texts = {
@@ -286,22 +337,23 @@ def _check_placeholders(step: Step) -> Iterator[tuple[int, str]]:
         "notes": step.notes, "hints": "\n".join(step.hints), "prose": step.prose + step.after,
     }  # fmt: skip
     for key, text in texts.items():
-        for word in sorted(find_placeholders(text) - set(PLACEHOLDERS)):
-            if similar := get_close_matches(word, PLACEHOLDERS):
+        for word in sorted(find_placeholders(text) - set(known)):
+            if similar := get_close_matches(word, known):
                 yield step.line_of(key), f"unknown placeholder `{{{{{word}}}}}`; did you mean `{{{{{similar[0]}}}}}`?"
 
 
-def _check_spec(spec: CheckSpec, nodes: Sequence[str]) -> Iterator[str]:
+def _check_spec(spec: CheckSpec, nodes: Sequence[str], values: Sequence[str] = ()) -> Iterator[str]:
     kind = CHECKS.get(spec.name)
     if kind is None:
         yield f"unknown check `{spec.name}`{suggest(spec.name, sorted(CHECKS))}"
         return
-    for message in find_param_errors(spec.params, kind, nodes):
+    for message in find_param_errors(spec.params, kind, (*nodes, *(f"{{{{{name}}}}}" for name in values))):
         yield f"check `{spec.name}`: {message}"
     if spec.within > LONGEST_CHECK:
         yield f"check `{spec.name}`: `within` must be at most {LONGEST_CHECK:g} s; found {spec.within:g}"
-    for word in sorted(find_placeholders(repr(dict(spec.params))) - set(_IN_CHECKS)):
-        yield f"check `{spec.name}`: unknown placeholder `{{{{{word}}}}}`; known are {', '.join(_IN_CHECKS)}"
+    known = (*_IN_CHECKS, *values)
+    for word in sorted(find_placeholders(repr(dict(spec.params))) - set(known)):
+        yield f"check `{spec.name}`: unknown placeholder `{{{{{word}}}}}`; known are {', '.join(known)}"
     if ("matches" in spec.params) != ("words" in spec.params) and "matches" in kind.params:
         yield f"check `{spec.name}`: `matches` and `words` must be used together; `words` describes the pattern"
     pattern = spec.params.get("matches")

@@ -239,7 +239,7 @@ def _qualify_lesson(lesson: Lesson, definition: CourseDefinition, qualify: Calla
             kind = replace(kind, measured_by=qualify(kind.measured_by))
         return replace(
             step, id=qualify(step.id), kind=kind, aliases=tuple(map(definition.qualify, step.aliases)),
-            needs=qualify_all(step.needs),
+            needs=qualify_all(step.needs), needed_until=step.needed_until and qualify(step.needed_until),
         )  # fmt: skip
 
     return replace(

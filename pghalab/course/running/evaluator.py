@@ -6,6 +6,7 @@ import asyncio
 import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import aclosing
+from dataclasses import replace
 from typing import TypeVar
 
 from pghalab.course.checks import evaluate
@@ -13,10 +14,11 @@ from pghalab.course.checks.base import CheckContext
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.sources import ProbeSources
 from pghalab.course.events import CheckResult
+from pghalab.course.kept_values import collect_values, describe_unknown_value, fill_params
 from pghalab.course.models import CheckSpec, Course, Step
 from pghalab.course.progress.progress import Progress
 from pghalab.course.running.hand_work import HandWork, Results
-from pghalab.course.templating import LabNames
+from pghalab.course.templating import LabNames, find_placeholders
 from pghalab.lab.types import Lab, LabError, LinkState
 
 CONNECT_TIMEOUT = 15.0
@@ -52,12 +54,18 @@ class StepEvaluator:
         self._sources = sources
         self._slow_nodes: set[str] = set()
         """The nodes that did not answer the last probe in time. They have more time for the next one."""
+        self.course = course
         self._data_nodes = course.definition.data_nodes
 
     @property
     def names(self) -> LabNames:
         """The lab's current names. They can change while the lab is not deployed."""
         return LabNames(self.lab.prefix, self.lab.subnet, self.lab.auth_method, self.lab.network)
+
+    @property
+    def values(self) -> dict[str, str]:
+        """The values that steps have kept, by name."""
+        return collect_values(self.course, lambda step: self.progress.record(step.id).values)
 
     def new_probe(self) -> ClusterProbe:
         """Return a new probe without cached values, which the caller closes."""
@@ -74,7 +82,26 @@ class StepEvaluator:
 
     async def _run_checks(self, specs: Sequence[CheckSpec], probe: ClusterProbe, output: str | None) -> Results:
         context = CheckContext(probe, self.names, output, may_write=not self.progress.read_only)
-        return tuple(await asyncio.gather(*(evaluate(spec, context) for spec in specs)))
+        return tuple(await asyncio.gather(*(self._run_check(spec, context) for spec in specs)))
+
+    async def _run_check(self, spec: CheckSpec, context: CheckContext) -> tuple[CheckResult, ...]:
+        values = self.values
+        unknown = (find_placeholders(repr(spec.params)) & self.course.keeping_steps.keys()) - values.keys()
+        if unknown:
+            saw = self.names.adapt_text(describe_unknown_value(self.course, min(unknown)))
+            return (CheckResult("an earlier step", False, saw, ""),)
+        return await evaluate(replace(spec, params=fill_params(spec.params, values)), context)
+
+    def _name_mistakes(self, step: Step, groups: Results) -> Results:
+        """Return the results of a step's checks, with the lesson's own words for those that fail."""
+
+        def reword(spec: CheckSpec, result: CheckResult) -> CheckResult:
+            if not (spec.otherwise and result.verdict == "fails" and result.wanted):
+                return result
+            return replace(result, saw=self.names.adapt_prose(spec.otherwise, self.values), wanted="")
+
+        pairs = zip(step.checks, groups, strict=True)
+        return tuple(tuple(reword(spec, result) for result in group) for spec, group in pairs)
 
     async def check_steps(self, steps: Sequence[Step]) -> list[Results]:
         """Run the checks of some steps at the same time, with their saved outputs."""
@@ -82,7 +109,8 @@ class StepEvaluator:
             results = await asyncio.gather(
                 *(self._run_checks(step.checks, probe, self.progress.record(step.id).output) for step in steps)
             )
-        return [self.hand_work.accept(step, groups) for step, groups in zip(steps, results, strict=True)]
+        pairs = zip(steps, results, strict=True)
+        return [self.hand_work.accept(step, self._name_mistakes(step, groups)) for step, groups in pairs]
 
     async def wait_for_results(
         self, check: Callable[[], Awaitable[T]], results: Callable[[T], Iterable[CheckResult]]

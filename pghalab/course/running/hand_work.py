@@ -34,11 +34,11 @@ class HandWork:
 
     def is_possible(self, step: Step) -> bool:
         """Return whether the step may still be done without its output."""
-        return self._typed and step.id == self._step
+        return self._typed and step.id == self._step and not step.keeps
 
     def accept(self, step: Step, results: Results) -> Results:
         """Return the results of a step's checks, with the output accepted if it is not needed."""
-        if step.id != self._step or not step.reads_output:
+        if step.id != self._step or not step.reads_output or step.keeps:
             return results
         checked = tuple(zip(step.checks, results, strict=True))
         effects = [result for spec, group in checked if spec.name != "output" for result in group]

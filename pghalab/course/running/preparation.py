@@ -10,6 +10,7 @@ from typing import Final
 from pghalab.advice import complete_commands
 from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.models import ClusterCondition, Course, Lesson, Step
+from pghalab.course.progress.lesson_progress import list_needed_steps
 from pghalab.course.running.runner import Runner
 from pghalab.course.steps import WaitStep
 from pghalab.lab.types import LabError
@@ -84,6 +85,12 @@ async def has_effect(runner: Runner, step: Step) -> bool:
     return all(result.ok for group in await runner.run_checks(specs) for result in group)
 
 
+async def is_effect_gone(runner: Runner, step: Step) -> bool:
+    """Return whether a check of a step fails, apart from its output. A node that does not answer proves nothing."""
+    specs = [spec for spec in step.checks if spec.name != "output"]
+    return any(result.verdict == "fails" for group in await runner.run_checks(specs) for result in group)
+
+
 async def wait_for_condition(runner: Runner, condition: ClusterCondition, patience: float) -> str:
     """Return what the cluster lacks, or an empty string, after at most `patience` seconds."""
     until = time.monotonic() + patience
@@ -136,7 +143,14 @@ class Preparation:
         try:
             if needs_lab(self._lesson):
                 await runner.forget_removed_cluster()
+            needed = list_needed_steps(runner.progress, self._lesson)
+            is_intact = not any([await is_effect_gone(runner, step) for step in needed])
+            if is_intact and any(step.drill for step in needed):
+                # What has stopped is the failure that the lesson is about.
+                return await self._run_missing(earlier)
             started = needs_lab(self._lesson) and await runner.start_services(self._report, self._without)
+            if not is_intact and not await self._restart_lesson():
+                return False
             unfinished = runner.find_unfinished_lesson()
             # A lesson that has begun has changed the cluster on purpose.
             continues = unfinished is not None and unfinished.id == self._lesson.id
@@ -145,6 +159,16 @@ class Preparation:
         except LabError as error:
             self._report_problem(str(error))
             return False
+
+    async def _restart_lesson(self) -> bool:
+        """Put back what the lesson has changed, and forget its runs."""
+        self._report(
+            f"Lesson {self._lesson.number} starts again, because the state that its steps had created is gone."
+        )
+        if not await self._run(self._runner.course.step(self._lesson.end), False):
+            return False
+        self._runner.reset_runs(self._lesson)
+        return True
 
     async def _end_lesson(self, unfinished: Lesson | None) -> bool:
         if unfinished is None:
@@ -247,5 +271,7 @@ class Preparation:
         return set(ids) & set(step.needs) if step.needs else set(ids[: ids.index(step.id)])
 
     async def _run_if_needed(self, step: Step) -> bool:
-        # A missing output does no harm.
-        return (step.reads_output and await has_effect(self._runner, step)) or await self._run(step, False)
+        # A missing output does no harm, unless later steps show a value from it, or it can be printed only now.
+        is_staged = any(other.needed_until for other in self._runner.course.lesson_of(step.id).steps)
+        may_skip = step.reads_output and not step.keeps and not is_staged
+        return (may_skip and await has_effect(self._runner, step)) or await self._run(step, False)

@@ -23,6 +23,7 @@ from pghalab.course.events import (
 from pghalab.course.models import Course, Step
 from pghalab.course.output_diff.compare import compare_step
 from pghalab.course.output_diff.models import Comparison, summarize
+from pghalab.course.progress.lesson_progress import list_needed_steps
 from pghalab.course.run import Run
 from pghalab.course.running.failure_causes import find_causes
 from pghalab.course.running.preparation import Preparation, needs_lab
@@ -232,8 +233,10 @@ async def run_steps(
         lesson = runner.course.lesson_of(step.id).id
         if lesson != prepared and step.kind.acts and not runner.statuses[step.id].done:
             prepared, lines = lesson, list[str]()
+            # A lesson that has to start again is run up to this step.
+            place = step.id if list_needed_steps(runner.progress, runner.course.lesson_of(step.id)) else lesson
             if not await prepare(
-                runner, lesson, reporter, reports, reporter.print_line, report_problem=lines.append, without=without
+                runner, place, reporter, reports, reporter.print_line, report_problem=lines.append, without=without
             ):
                 if not reports or reports[-1].ok:
                     reports.append(_report_unprepared(runner, step, lines, reporter))

@@ -30,8 +30,14 @@ from pghalab.course.journal.reader import RECENT_LINES, History, read_history
 from pghalab.course.models import CheckSpec, ClusterCondition, Course, Lesson, Step
 from pghalab.course.node_files import NodeFiles
 from pghalab.course.output_diff.models import Comparison
-from pghalab.course.progress.lesson_progress import find_exercise, find_unfinished_lesson, has_ended, restore_progress
-from pghalab.course.progress.progress import Progress
+from pghalab.course.progress.lesson_progress import (
+    excuse_added_steps,
+    find_exercise,
+    find_unfinished_lesson,
+    has_ended,
+    restore_progress,
+)
+from pghalab.course.progress.progress import KeptValues, Progress
 from pghalab.course.progress.step_status import StepStatus, StepStatuses
 from pghalab.course.reading.loader import load_course
 from pghalab.course.run import Run
@@ -72,6 +78,7 @@ class Runner:
         self._start_order = StartOrderGuard(course, self._evaluator)
         for step in course.steps:
             progress.migrate_aliases(step)
+        excuse_added_steps(progress, course)
         self.show_progress()
 
     def show_progress(self) -> None:
@@ -127,6 +134,11 @@ class Runner:
     def names(self) -> LabNames:
         """The names of this lab, for use in lesson texts."""
         return self._evaluator.names
+
+    @property
+    def values(self) -> dict[str, str]:
+        """The values that steps have kept, by name."""
+        return self._evaluator.values
 
     async def check(self, step_ids: Iterable[str]) -> dict[str, tuple[CheckResult, ...]]:
         """Run the checks of some steps once, and return their results. The progress does not change."""
@@ -234,7 +246,7 @@ class Runner:
 
     def fill_target(self, step: Step, members: Mapping[str, str]) -> CommandTarget:
         """Return the step's command and its node; unknown placeholders stay in the text."""
-        return fill_target(step, self.names, members)
+        return fill_target(step, self.names, {**self.values, **members})
 
     async def fetch_target(self, step: Step) -> CommandTarget:
         """Query the cluster and return the step's command and its node; raises LabError if a part is unknown."""
@@ -262,8 +274,8 @@ class Runner:
         groups = await self._evaluator.run_checks(specs, output)
         if not specs or not all(result.ok for group in groups for result in group):
             return False
-        record = self.progress.record(step_id)
-        record.output, record.exit_status = output, status
+        self.progress.set_output(step, output)
+        self.progress.record(step_id).exit_status = status
         self.progress.save()
         return True
 
@@ -290,9 +302,9 @@ class Runner:
         self.progress.save()
         self.show_progress()
 
-    def reset_to(self, done: Collection[str], last: str) -> list[str]:
+    def reset_to(self, done: Collection[str], last: str, values: KeptValues) -> list[str]:
         """Return to the progress that was saved with a snapshot, and return the steps that are no longer done."""
-        steps = restore_progress(self.progress, self.course, done, last)
+        steps = restore_progress(self.progress, self.course, done, last, values)
         self.progress.save()
         self.show_progress()
         return steps
@@ -369,7 +381,7 @@ class Runner:
         step = self.course.step(step_id)
         self._begin_lesson(step)
         if step.reads_output:
-            self.progress.record(step_id).output = output
+            self.progress.set_output(step, output)
         execution = self._create_execution(step)
         if command is not None:
             execution.report(CommandEnded(step_id, command))

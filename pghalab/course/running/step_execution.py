@@ -27,6 +27,7 @@ from pghalab.course.events import (
     explain,
 )
 from pghalab.course.journal import Journal
+from pghalab.course.kept_values import describe_unknown_value, quote_values
 from pghalab.course.models import Course, Step
 from pghalab.course.progress.lesson_progress import describe_unfinished_lesson, find_unfinished_lesson
 from pghalab.course.progress.progress import Record
@@ -52,16 +53,16 @@ _ADVICE = "Use --force"
 Confirm = Callable[[str], Awaitable[bool]]
 
 
-def fill_target(step: Step, names: LabNames, members: Mapping[str, str]) -> CommandTarget:
-    """Return the step's command and its node. `members` has the leader and a replica, as far as they are known.
+def fill_target(step: Step, names: LabNames, values: Mapping[str, str]) -> CommandTarget:
+    """Return the step's command and its node. `values` has the leader, a replica and the kept values that are known.
 
     Unknown placeholders stay in the text.
     """
-    target, values = step.kind.target, {**members, "auth_method": names.auth_method}
+    target, values = step.kind.target, {**values, "auth_method": names.auth_method}
     return CommandTarget(
         fill_placeholders(names.adapt_text(target.node), values),
         target.user,
-        fill_placeholders(names.adapt_command(target.command), values),
+        fill_placeholders(names.adapt_command(target.command), quote_values(values)),
     )
 
 
@@ -71,14 +72,17 @@ async def fetch_target(step: Step, evaluator: StepEvaluator, command: str | None
     Raises LabError if a placeholder such as the leader is unknown.
     """
     text = step.kind.target.command if command is None else command
+    placeholders, values = find_placeholders(step.kind.target.node, text), evaluator.values
+    if unknown := (placeholders & evaluator.course.keeping_steps.keys()) - values.keys():
+        problem = evaluator.names.adapt_text(describe_unknown_value(evaluator.course, min(unknown)))
+        raise LabError(f"{problem}.", todo="Run that step first.")
     async with aclosing(evaluator.new_probe()) as probe:
-        members = await evaluator.resolve_placeholders(
-            probe, find_placeholders(step.kind.target.node, text) & set(MEMBER_PLACEHOLDERS)
-        )
-    target = fill_target(step, evaluator.names, members)
+        values |= await evaluator.resolve_placeholders(probe, placeholders & set(MEMBER_PLACEHOLDERS))
+    target = fill_target(step, evaluator.names, values)
     if command is None:
         return target
-    return replace(target, command=fill_placeholders(command, {**members, "auth_method": evaluator.names.auth_method}))
+    values = quote_values({**values, "auth_method": evaluator.names.auth_method})
+    return replace(target, command=fill_placeholders(command, values))
 
 
 async def stream_lab_command(command: Callable[[Report], Awaitable[None]]) -> CommandStream:
@@ -312,7 +316,7 @@ class StepExecution:
             )
         self._record.exit_status = result.exit_status
         if self.step.reads_output:
-            self._record.output = self._output.text()
+            self._evaluator.progress.set_output(self.step, self._output.text())
         yield self.report(CommandEnded(step, result))
         if result.how == "stopped":
             yield self.end("stopped", "it was stopped", code="stopped")

@@ -8,6 +8,7 @@ from pghalab.course.steps.types import (
     CommandStep,
     EditStep,
     EstimateStep,
+    LabStep,
     QuestionStep,
     ReadStep,
     RepairStep,
@@ -24,6 +25,7 @@ __all__ = [
     "CommandTarget",
     "EditStep",
     "EstimateStep",
+    "LabStep",
     "QuestionStep",
     "ReadStep",
     "RepairStep",
@@ -35,7 +37,7 @@ __all__ = [
 
 KINDS: dict[str, type[StepType]] = {
     kind.name: kind
-    for kind in (ReadStep, QuestionStep, EstimateStep, CommandStep, RepairStep, EditStep, ActionStep, WaitStep)
+    for kind in (ReadStep, QuestionStep, EstimateStep, CommandStep, LabStep, RepairStep, EditStep, ActionStep, WaitStep)
 }
 """All types of steps, by the `kind` in a lesson."""
 

@@ -285,6 +285,19 @@ class RepairStep(CommandStep):
         return StepCardSpec("command", "Solve this yourself.", editable=True, copyable=True)
 
 
+@dataclass(frozen=True, slots=True)
+class LabStep(CommandStep):
+    """Runs a script that sets the stage, counts or cleans up."""
+
+    name: ClassVar[str] = "lab"
+    stage_work: ClassVar[bool] = True
+
+    @property
+    def card(self) -> StepCardSpec:
+        """Show that there is nothing to type. The editor shows the script."""
+        return StepCardSpec("lab", "pghalab does this for you.", editable=True, no_check=self.no_check)
+
+
 def _starts_patroni(line: str) -> bool:
     return bool(_PATRONI.search(line)) and not _FINDS.search(line)
 

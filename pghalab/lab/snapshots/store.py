@@ -10,7 +10,7 @@ import json
 import re
 import time
 from collections.abc import Container, Iterable, Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 
 from pghalab import codec
 from pghalab.lab.deploy.lifecycle import join_names
@@ -43,6 +43,8 @@ class CoursePosition:
     """The ID of the step that was shown."""
     done: tuple[str, ...] | None = None
     """The IDs of the completed steps; None if unknown."""
+    values: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    """The values that these steps have kept, by step and name."""
 
 
 NOWHERE = CoursePosition()

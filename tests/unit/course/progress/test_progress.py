@@ -123,7 +123,7 @@ def test_failed_step_is_forgotten_with_a_restored_snapshot(tmp_path):
     progress.mark_done("leader-start")
     progress.record("clients-haproxy").ran, progress.record("clients-haproxy").exit_status = "haproxy", 1
     assert find_unfinished_lesson(progress, course) is not None
-    assert progress.reset_to(["leader-start"], "") == [], "it was not done before either"
+    assert progress.reset_to(["leader-start"], "", {}) == [], "it was not done before either"
     assert find_unfinished_lesson(progress, course) is None
 
 

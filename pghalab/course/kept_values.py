@@ -1,0 +1,73 @@
+"""Values that a step keeps from its output, such as the old leader. Later texts, commands and checks show them."""
+
+from __future__ import annotations
+
+import logging
+import re
+import shlex
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, Any, Final
+
+from pghalab.course.templating import fill_placeholders
+from pghalab.text import clean
+
+if TYPE_CHECKING:
+    from pghalab.course.models import Course, Step
+
+TIMEOUT: Final = 0.2
+"""The most seconds to search an output, because anyone can write a lesson."""
+VALUE: Final = re.compile(r"[A-Za-z0-9/][A-Za-z0-9_ .:/+@-]{0,79}")
+"""A value comes from a node, so it must mean nothing to Markdown, and must not look like an option."""
+_log = logging.getLogger(__name__)
+
+
+def search_output(pattern: str, output: str) -> str | None:
+    """Return the text that the pattern's group finds in an output; None if there is none."""
+    import regex
+
+    try:
+        match = regex.search(pattern, clean(output), regex.MULTILINE, timeout=TIMEOUT)
+        return match[1] if match else None
+    except (TimeoutError, regex.error, IndexError) as error:
+        _log.warning("the pattern %r cannot be used: %s", pattern, error or f"no result within {TIMEOUT:g} s")
+        return None
+
+
+def find_values(step: Step, output: str) -> dict[str, str]:
+    """Return the values that a step keeps from this output."""
+    texts = {name: search_output(pattern, output) for name, pattern in step.keeps.items()}
+    return {name: text for name, text in texts.items() if text is not None and VALUE.fullmatch(text)}
+
+
+def collect_values(course: Course, get_values: Callable[[Step], Mapping[str, str]]) -> dict[str, str]:
+    """Return the known values of a course by name. `get_values` returns those of a step."""
+    values = {name: get_values(step).get(name, "") for name, step in course.keeping_steps.items()}
+    return {name: value for name, value in values.items() if VALUE.fullmatch(value)}
+
+
+def name_unknown_values(course: Course, values: Mapping[str, str]) -> dict[str, str]:
+    """Return the values for a text to be read, in which an unknown `old_leader` is “the old leader”."""
+    return {name: f"the {name.replace('_', ' ')}" for name in course.keeping_steps} | dict(values)
+
+
+def describe_unknown_value(course: Course, name: str) -> str:
+    """Return which step provides a value."""
+    return f"<{name}> is unknown: the step “{course.keeping_steps[name].title}” provides it"
+
+
+def quote_values(values: Mapping[str, str]) -> dict[str, str]:
+    """Return the values as words of a shell."""
+    return {name: shlex.quote(value) for name, value in values.items()}
+
+
+def fill_params(params: Mapping[str, Any], values: Mapping[str, str]) -> dict[str, Any]:
+    """Return the parameters of a check with the values in them."""
+
+    def fill(key: str, value: Any) -> Any:
+        if isinstance(value, list):
+            return [fill(key, item) for item in value]
+        if isinstance(value, str):
+            return fill_placeholders(value, quote_values(values) if key == "command" else values)
+        return value
+
+    return {key: fill(key, value) for key, value in params.items()}

@@ -1,0 +1,61 @@
+"""Tell a plain command, which a DBA would type, from a script."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterator
+from typing import Final
+
+MOST_COMMANDS: Final = 3
+FILTERS: Final = ("grep", "head", "tail", "jq", "psql")
+"""The programs into which a plain command may pipe its output."""
+LAB_PROGRAMS: Final = ("writer", "heal", "fault", "tls", "inherited", "second-site")
+"""Programs that exist only in the lab."""
+_KEYWORDS: Final = ("for", "while", "until", "if", "case", "function", "{", "(", "[", "[[", "test")
+_HERE_DOCUMENT: Final = re.compile(r"<<-? *(['\"]?)(\w+)\1(.*)\n(?s:.*?)^\t*\2$", re.MULTILINE)
+_SINGLE_QUOTED: Final = re.compile(r"""("(?:[^"\\]|\\.)*")|'[^']*'""")
+
+
+def find_script_parts(command: str, *, is_solution: bool = False) -> Iterator[str]:
+    """Yield what makes a command a script. The solution of an exercise may have any number of commands."""
+    text = _HERE_DOCUMENT.sub(r"\3", command).replace("\\\n", " ")
+    if re.search(r"\$\(|`|<\(", _SINGLE_QUOTED.sub(lambda quoted: quoted[1] or "", text)):
+        yield "a command inside another one"
+    if "/dev/null" in text:
+        yield "`/dev/null`"
+    try:
+        commands = _split_commands(text)
+    except ValueError:
+        yield "an open quote"
+        return
+    if len(commands) > MOST_COMMANDS and not is_solution:
+        yield f"more than {MOST_COMMANDS} commands"
+    yield from dict.fromkeys(part for words in commands for part in _check_words(words))
+
+
+def _split_commands(text: str) -> list[list[str]]:
+    """Return the words of each command or pipeline; raises ValueError."""
+    lexer = shlex.shlex(text, posix=True, punctuation_chars="();|&\n")
+    lexer.whitespace, lexer.whitespace_split, lexer.commenters = " \t", True, ""
+    commands: list[list[str]] = [[]]
+    for word in lexer:
+        if word and set(word) <= set(";\n"):
+            commands.append([])
+        else:
+            commands[-1].append(word.strip("\n"))
+    return [words for words in commands if words]
+
+
+def _check_words(words: list[str]) -> Iterator[str]:
+    program = words[1] if words[0] == "sudo" and len(words) > 1 else words[0]
+    if program in _KEYWORDS:
+        yield f"`{program}`"
+    elif program in LAB_PROGRAMS:
+        yield f"`{program}`, a program of the lab"
+    elif program == "ssh":
+        yield "`ssh`"
+    yield from (f"`{word}`" for word in words if word in ("&&", "||", "()"))
+    piped = [after for word, after in zip(words, [*words[1:], ""], strict=True) if word == "|"]
+    if len(piped) > 1 or (piped and piped[0] not in FILTERS):
+        yield f"a pipe that does not end in one of {', '.join(FILTERS)}"
