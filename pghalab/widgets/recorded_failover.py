@@ -21,8 +21,8 @@ from pghalab.lab.types import LabError
 from pghalab.theme import BAD, OK, QUIET
 from pghalab.widgets.text import plain
 
-STEP = "failover-kill"
-"""The recorded step that kills the leader."""
+STEP = "failover-measure"
+"""The recorded step that reports the outage after the leader was killed."""
 BEFORE, AFTER = 4, 5
 """Seconds that are shown before the leader dies, and after another server accepts writes."""
 SPEED = 3

@@ -1,0 +1,51 @@
+"""The difference between a plain command and a script."""
+
+import pytest
+
+from pghalab.course.reading.lint import LESSONS_WITH_SCRIPTS
+from pghalab.course.reading.plain_commands import find_script_parts
+from tests.shipped import shipped_course
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "sudo systemctl start patroni",
+        "pkill -9 -x 'patroni|postgres'",
+        "psql -c \"select 1; select 2\" -c 'select $(1)'",
+        "pg_dump -t writes |\n  psql -h pgha2",
+        "pgbackrest --stanza=pgha \\\n  --type=xid \\\n  --target=1 \\\n  restore",
+        "cat > /etc/x.conf <<END\nfor a | b\nwhile\n1\n2\nEND",
+    ],
+)
+def test_plain_command_passes(command):
+    assert list(find_script_parts(command)) == []
+
+
+@pytest.mark.parametrize(
+    ("command", "part"),
+    [
+        ("a\nb\nc; d", "more than 3"),
+        ("until a; do b; done", "`until`"),
+        ("a > /dev/null", "/dev/null"),
+        ("echo \"it's $(date) o'clock\"", "inside another"),
+        ("pgrep patroni || patroni", "`||`"),
+        ("writer start", "program of the lab"),
+        ("ssh pgha2 'pkill patroni'", "`ssh`"),
+        ("a | sed s/a/b/", "a pipe"),
+        ("a | grep b | tail", "a pipe"),
+    ],
+)
+def test_script_is_named_by_its_part(command, part):
+    assert any(part in words for words in find_script_parts(command))
+
+
+def test_solution_may_have_more_commands():
+    assert list(find_script_parts("a\nb\nc\nd", is_solution=True)) == []
+
+
+def test_only_lessons_with_scripts_are_exempt():
+    for lesson in shipped_course().lessons:
+        shown = [step for step in lesson.steps if not step.kind.stage_work]
+        if lesson.id in LESSONS_WITH_SCRIPTS:
+            assert any(part for step in shown for part in find_script_parts(step.kind.target.command)), lesson.id
