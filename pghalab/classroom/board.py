@@ -193,10 +193,10 @@ def count_lessons(
     """Return how many participants are in each lesson, from the first to the last one that has any."""
     taken = (statuses.get(participant.lab) for participant in classroom.participants if not participant.free)
     counts = Counter(status.lesson for status in taken if status is not None)
-    indexes = [index for index, lesson in enumerate(course.lessons) if counts[lesson.id]]
+    indexes = [index for index, lesson in enumerate(course.teaching_order) if counts[lesson.id]]
     return tuple(
         LessonCount(lesson.number, lesson.title, counts[lesson.id])
-        for lesson in (course.lessons[indexes[0] : indexes[-1] + 1] if indexes else ())
+        for lesson in (course.teaching_order[indexes[0] : indexes[-1] + 1] if indexes else ())
     )
 
 

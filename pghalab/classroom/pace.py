@@ -20,10 +20,10 @@ class GroupPace:
     """Follows the middle of the group: half of the participants are further in the course."""
 
     def __init__(self, course: Course) -> None:
-        planned = {step: seconds for lesson in course.lessons for step, seconds in plan_times(lesson).items()}
+        self._lessons = course.teaching_order
+        planned = {step: seconds for lesson in self._lessons for step, seconds in plan_times(lesson).items()}
         self._steps = dict(zip(planned, pairwise(accumulate(planned.values(), initial=0.0)), strict=True))
         """The planned seconds from the start of the course to the begin and the end of each step."""
-        self._lessons = course.lessons
         self._last: tuple[float, float] | None = None
         """When the group has last moved on, and its position in planned seconds."""
         self._needed = self._planned = 0.0

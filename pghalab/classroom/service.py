@@ -197,7 +197,7 @@ class ClassService:
 
     def list_lessons(self) -> list[tuple[str, str]]:
         """Return the lessons to which the class can move, each with id and title."""
-        return [(lesson.id, f"{lesson.number} {lesson.title}") for lesson in self._course.lessons]
+        return [(lesson.id, f"{lesson.number} {lesson.title}") for lesson in self._course.teaching_order]
 
     @property
     def statuses(self) -> Mapping[str, ParticipantStatus]:

@@ -47,7 +47,7 @@ def print_plan(start: str, first: str) -> int:
             f"`{start}` is not a time.", todo="For example: pghalab class plan --start 9:00", kind="bad-value"
         )
     course = open_course()
-    lessons = course.lessons[course.lessons.index(find_lesson(course, first)) if first else 0 :]
+    lessons = course.teaching_order[course.teaching_order.index(find_lesson(course, first)) if first else 0 :]
     entries = tuple(build_timetable(lessons, 60 * int(begin[1]) + int(begin[2] or 0)))
     rows = [
         (

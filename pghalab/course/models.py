@@ -185,12 +185,17 @@ class Course:
 
     @property
     def parts(self) -> list[tuple[str, tuple[Lesson, ...]]]:
-        """The title of each part and its lessons. A single part has no title."""
+        """The title of each part and its lessons. A single part has no title.
+
+        The first failure is a part of its own. `course.yaml` cannot name it, because its first part is the default.
+        """
         lessons_by_part = [
-            (title, tuple(lesson for lesson in self.lessons if lesson.part == part))
+            (title, tuple(lesson for lesson in self.find_route("") if lesson.part == part))
             for part, title in self.definition.parts.items()
         ]
         titled = [(title, lessons) for title, lessons in lessons_by_part if lessons]
+        if self.first_failure is not None:
+            titled.insert(0, ("Start here", (self.first_failure,)))
         return titled if len(titled) > 1 else [("", self.lessons)]
 
     def keep_ids_of(self, before: Course) -> Course:
@@ -230,6 +235,11 @@ class Course:
     def first_failure(self) -> Lesson | None:
         """The lesson that comes before the course, for those who want to see a failure first; None if it has none."""
         return next((lesson for lesson in self.lessons if lesson.id == FIRST_FAILURE), None)
+
+    @cached_property
+    def teaching_order(self) -> tuple[Lesson, ...]:
+        """All lessons as lists and plans show them: the first failure comes first, whatever its number."""
+        return tuple(sorted(self.lessons, key=lambda lesson: lesson is not self.first_failure))
 
     def find_route(self, name: str) -> tuple[Lesson, ...]:
         """Return the lessons of a route in order; for an unknown one, the whole course without the first failure."""

@@ -5,6 +5,8 @@ parts:
   build: Build it
   break: Break it
   run: Run it
+  diagnose: Diagnose it
+  migrate: Migrate and recover
 routes:
   evening:
     title: One evening

@@ -121,6 +121,8 @@ def _describe_lessons(course: Course, course_summary: Summary, listed: Sequence[
     words = {lesson.id: word for lesson, word, _ in course_summary.lessons}
     for heading, part_lessons in course.parts:
         lessons = [lesson for lesson in part_lessons if lesson in listed]
+        if not lessons:
+            continue
         done = sum(words[lesson.id] == "done" for lesson in lessons)
         sign, style = state_symbol("done" if done == len(lessons) else "begun" if done else "todo")
         text = f"{heading}: {done} of {len(lessons)} lessons" if heading else f"{done} of {len(lessons)} lessons"

@@ -546,7 +546,7 @@ class LessonScreen(PaneScreen):
 
     def action_lesson(self, by: int) -> None:
         """Go to the first step of another lesson."""
-        lessons = self.course.lessons
+        lessons = self.course.teaching_order
         index = lessons.index(self.lesson) + by
         if 0 <= index < len(lessons):
             self.go_to(lessons[index].steps[0].id)

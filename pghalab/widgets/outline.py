@@ -56,7 +56,7 @@ class Outline(Choices):
         """
         prompts: dict[str, Content] = {}
         listed = list_lessons(course, states, route)
-        parts = course.parts if self._wide else [("", course.lessons)]
+        parts = course.parts if self._wide else [("", course.teaching_order)]
         headings = {
             lessons[0].id: f"{title} · {sum(lesson.minutes for lesson in lessons)} min"
             for title, lessons in parts
@@ -76,13 +76,13 @@ class Outline(Choices):
         on_route = course.find_route(route)
         for heading, lesson, title, word, label in rows:
             if heading:
-                prompts[f"part:{lesson.part}"] = Content(heading)
+                prompts[f"part:{lesson.id}"] = Content(heading)
             prompts[f"lesson:{lesson.id}"] = self._lesson(
                 lesson,
                 title.ljust(title_width),
                 word,
                 label.ljust(label_width) if self._wide else label,
-                optional=lesson.optional and lesson.part in mixed,
+                optional=lesson.optional and lesson.part in mixed and lesson is not course.first_failure,
                 beside=bool(route) and lesson not in on_route,
             )
             if step is not None and any(step.id == lesson_step.id for lesson_step in lesson.steps):

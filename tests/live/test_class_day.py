@@ -146,7 +146,7 @@ async def move_all(instructor, lesson, count):
     await instructor.get_by_role("button", name="All to a lesson").click()
     await instructor.locator("#lesson").select_option(lesson)
     await instructor.get_by_role("button", name="Move", exact=True).click()
-    lines = instructor.locator("#rows tr", has_text="The leader dies")
+    lines = instructor.locator("#rows tr", has_text="Failover: the leader dies")
     await expect(lines).to_have_count(count, timeout=1_800_000)
 
 

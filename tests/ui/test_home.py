@@ -100,7 +100,7 @@ async def test_lessons_are_listed_by_part(folder, tmp_path):
         await opened(console, pilot)
         outline = console.app.screen.query_one(Outline)
         rows = [option.id for option in outline.options]
-        assert rows == ["part:build", "lesson:first", "part:break", "lesson:second"]
+        assert rows == ["part:first", "lesson:first", "part:second", "lesson:second"]
         assert [str(outline.options[at].prompt) for at in (0, 2)] == ["Build it · 3 min", "Break it · 5 min"]
         for keys, at in ((["G"], 3), (["k"], 1), (["k"], 3), (["j"], 1), (["j"], 3), (["g"], 1), (["end"], 3)):
             await pilot.press(*keys)

@@ -38,7 +38,7 @@ def list_lessons(course: Course, states: States, route: str) -> tuple[Lesson, ..
     first = course.first_failure
     done = {step for step, state in states.items() if state == "done"}
     if first is None or not done or first in course.find_route(route) or done & {step.id for step in first.steps}:
-        return course.lessons
+        return course.teaching_order
     return course.find_route("")
 
 

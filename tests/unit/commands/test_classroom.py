@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from types import SimpleNamespace
@@ -120,7 +121,14 @@ def test_more_labs_than_fit_are_refused_unless_forced(capsys, monkeypatch):
 def test_plan_has_the_lessons_with_breaks(capsys):
     assert run("plan", "--start", "9:00", "--lesson", "15") == 0
     printed = capsys.readouterr().out
-    assert "9:00   10   15  The leader dies" in printed and "Break" in printed and "Welcome" not in printed
+    assert re.search(r"9:00 +\d+ +15  Failover: the leader dies", printed) and "Break" in printed
+    assert "Welcome" not in printed and "Your first failure" not in printed
+
+
+def test_plan_begins_with_the_first_failure(capsys):
+    assert run("plan") == 0
+    rows = capsys.readouterr().out.splitlines()
+    assert "Your first failure" in rows[1] and "Welcome" in rows[2]
 
 
 def test_board_is_printed_without_a_terminal(capsys, monkeypatch):

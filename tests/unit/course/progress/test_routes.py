@@ -4,7 +4,7 @@ import pytest
 
 from pghalab.course.progress.course_progress import list_lessons, next_step
 from pghalab.course.progress.step_status import StepStatus, StepStatuses
-from pghalab.course.reading.loader import load_course
+from pghalab.course.reading.loader import load_course, read_titles
 from pghalab.course.running.preparation import find_condition
 from pghalab.session.first_failure import find_building_lessons, has_ready_made_cluster
 from pghalab.session.state import SessionState
@@ -69,7 +69,21 @@ def test_first_failure_is_listed_until_the_user_begins_without_it():
     first = COURSE.first_failure
     begun = ids(COURSE.lessons[0].steps)
     assert first in list_lessons(COURSE, {}, "") and first not in list_lessons(COURSE, begun, "")
-    assert list_lessons(COURSE, begun, ROUTE) == list_lessons(COURSE, begun | ids(first.steps), "") == COURSE.lessons
+    everything = (first, *COURSE.find_route(""))
+    assert list_lessons(COURSE, begun, ROUTE) == list_lessons(COURSE, begun | ids(first.steps), "") == everything
+
+
+@pytest.mark.parametrize("read", [shipped_course, read_titles])
+def test_parts_begin_with_the_first_failure(read):
+    parts = {title: [lesson.number for lesson in lessons] for title, lessons in read().parts}
+    assert list(parts) == ["Start here", "Build it", "Break it", "Run it", "Diagnose it", "Migrate and recover"]
+    assert parts["Start here"] == [36] and parts["Run it"] == [22, 23, 24, 25, 26]
+    assert sum(map(len, parts.values())) == len(COURSE.lessons)
+
+
+@pytest.mark.parametrize("word", ["Switchover", "Failover", "Split brain", "HAProxy", "TLS", "systemd", "standby"])
+def test_title_has_the_word_of_the_job(word):
+    assert any(word in lesson.title for lesson in COURSE.lessons)
 
 
 def test_ready_made_cluster_is_known_until_the_user_builds_one(state):

@@ -74,7 +74,7 @@ def test_lesson_is_loaded(tmp_path):
         ("needs: []", "sneeze: 1", 6, "unknown key `sneeze`"),
         ("minutes: 5", "minutes: soon", 4, "`minutes`"),
         ("minutes: 5", "minutes: 601", 4, "`minutes` must be a whole number from 1 to 600"),
-        ("minutes: 5", "part: mend", 4, "`part` must be one of build, break, run; found `mend`"),
+        ("minutes: 5", "part: mend", 4, "`part` must be one of build, break, run, diagnose, migrate; found `mend`"),
         ("minutes: 5", "part: [build]", 4, "`part` must be one of"),
         ("kind: command", "kind: command\npause: 2.5", 21, "`pause` must be a whole number"),
         ("kind: command", "kind: command\npause: true", 21, "`pause` must be a whole number"),
