@@ -17,6 +17,7 @@ from pghalab.session.step_command import StepCommand
 from pghalab.text import clean
 from pghalab.theme import ACCENT, BAD, QUIET, WARN, state_symbol
 from pghalab.widgets.checks import describe_status
+from pghalab.widgets.command import CommandView
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import key, label
@@ -58,7 +59,6 @@ class StepCard(Vertical):
     StepCard.-done { border-left: thick $success; }
     StepCard.-failed { border-left: thick $error; }
     StepCard.-running { border-left: thick $warning; }
-    StepCard .command { height: auto; width: 1fr; background: $boost; padding: 0 1; }
     StepCard .buttons { height: auto; width: 1fr; margin: 1 0 0 0; }
     StepCard .buttons Button { margin: 0 1 0 0; min-width: 6; }
     StepCard .buttons Button:disabled { opacity: 0.7; }
@@ -83,7 +83,7 @@ class StepCard(Vertical):
 
     def compose(self) -> ComposeResult:
         """Create the command, the buttons and the output."""
-        yield StableStatic("", classes="command")
+        yield CommandView(classes="command")
         with Horizontal(classes="buttons"):
             words = "Wait for it" if self.card.subject == "wait" else "▶ Run"
             yield self._button(words, "run", "run_step", "primary")
@@ -116,7 +116,15 @@ class StepCard(Vertical):
     def show_command(self, command: StepCommand) -> None:
         """Show the command that ran, or that would run now."""
         self._command = command
-        self.query_one(".command", StableStatic).set_text(self._command_line(command))
+        view = self.query_one(CommandView)
+        if self._concealed:
+            view.show(None, Content.styled(self.card.text, "bold"))
+        elif self.card.subject == "lab":
+            view.show(None, Content.assemble(("lab ", f"bold {ACCENT}"), clean(self.card.text)))
+        elif self.card.subject == "wait":
+            view.show(None, Content.styled(self.card.text, QUIET))
+        else:
+            view.show(command, plain(f"{command.unknown}.", WARN) if command.unknown else None)
 
     def conceal(self, concealed: bool) -> None:
         """Show the task instead of the command, which is the solution; or show the command again."""
@@ -218,20 +226,6 @@ class StepCard(Vertical):
         # The view may show another step by now, which has other parts.
         for log in self.query_children(".log").results(StableStatic):
             log.set_text(keys + Content(f": {name}"))
-
-    def _command_line(self, command: StepCommand) -> Content:
-        if self._concealed:
-            return Content.styled(self.card.text, "bold")
-        match self.card.subject:
-            case "lab":
-                return Content.assemble(("lab ", f"bold {ACCENT}"), clean(self.card.text))
-            case "wait":
-                return Content.styled(self.card.text, QUIET)
-            case _:
-                sign = "#" if command.who.startswith("root") else "$"
-                prompt = clean(f"{command.who} {sign} ")
-                line = Content.assemble((prompt, f"bold {ACCENT}"), clean(command.text).rstrip("\n"))
-                return Content("\n").join([line, plain(f"{command.unknown}.", WARN)]) if command.unknown else line
 
 
 def _describe_comparison(comparison: Comparison, wide: str) -> Content:

@@ -2,6 +2,8 @@
 
 import pytest
 from textual.app import App
+from textual.geometry import Offset
+from textual.selection import Selection
 
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import StepCardSpec
@@ -9,6 +11,7 @@ from pghalab.session.live_run import LiveRun
 from pghalab.session.step_command import StepCommand
 from pghalab.widgets.output import OutputView
 from pghalab.widgets.step_card import StepCard
+from tests.ui.console import until
 
 PSQL = StepCommand("postgres@pgha1", "psql")
 
@@ -35,7 +38,16 @@ class CardApp(App):
         ),
         (
             StepCommand("root@pgha1", "etcdctl --endpoints=pgha1:2379 endpoint status"),
-            ["root@pgha1 # etcdctl --endpoints=pgha1:2379", "endpoint status"],
+            ["root@pgha1 # etcdctl --endpoints=pgha1:2379", "↪ endpoint status"],
+        ),
+        (
+            StepCommand("root@pgha1", "etcdctl --endpoints pgha1:2379,pgha2:2379,pgha3:2379,pgha5:2379 member list\nw"),
+            [
+                "root@pgha1 # etcdctl --endpoints pgha1:2379,",
+                "↪ pgha2:2379,pgha3:2379,pgha5:2379 member",
+                "↪ list",
+                "w",
+            ],
         ),
     ],
 )
@@ -45,6 +57,19 @@ async def test_card_shows_the_command_unchanged(command, lines):
         await pilot.pause()
         line = app.query_one(".command")
         assert [line.render_line(row).text.rstrip() for row in range(line.size.height)] == lines
+        line.text_select_all()
+        assert app.screen.get_selected_text().endswith(command.text.rstrip("\n"))
+
+
+async def test_command_is_wrapped_again_and_selected_without_its_marks():
+    app = CardApp(StepCommand("root@pgha1", "etcdctl --endpoints=pgha1:2379 endpoint status"))
+    async with app.run_test(size=(80, 20)) as pilot:
+        line = app.query_one(".command")
+        await until(pilot, lambda: line.size.height == 1)
+        await pilot.resize_terminal(48, 20)
+        await until(pilot, lambda: line.size.height == 2 and line.render_line(1).text.startswith("↪ endpoint"))
+        selection = Selection(Offset(21, 0), Offset(10, 1))
+        assert line.get_selection(selection)[0] == "--endpoints=pgha1:2379 endpoint"
 
 
 async def test_card_can_be_emptied_while_its_output_is_laid_out():

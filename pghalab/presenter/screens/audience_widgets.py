@@ -25,10 +25,10 @@ from pghalab.session.live_run import LiveRun
 from pghalab.session.shells import Shell
 from pghalab.session.state import SessionState
 from pghalab.session.step_command import StepCommand
-from pghalab.text import clean
 from pghalab.theme import ACCENT, OK, QUIET, WARN
 from pghalab.widgets.audience_estimates import format_estimates
-from pghalab.widgets.common import StableStatic, replace_children
+from pghalab.widgets.command import CommandView
+from pghalab.widgets.common import replace_children
 from pghalab.widgets.estimate import format_predictions
 from pghalab.widgets.lesson_text import LessonText
 from pghalab.widgets.output import OutputView
@@ -47,7 +47,7 @@ class AudienceCard(Vertical):
 
     DEFAULT_CSS = """
     AudienceCard { height: 1fr; padding: 0 2; }
-    AudienceCard .command { height: auto; width: 1fr; background: $boost; padding: 0 1; margin: 0 0 1 0; }
+    AudienceCard .command { margin: 0 0 1 0; }
     AudienceCard OutputView { height: auto; max-height: 1fr; display: none; scrollbar-size: 0 0; padding: 0 1; }
     AudienceCard .recorded { height: 1; width: 1fr; text-wrap: nowrap; text-overflow: ellipsis; }
     AudienceCard OutputView.-some { display: block; }
@@ -55,7 +55,7 @@ class AudienceCard(Vertical):
 
     def compose(self) -> ComposeResult:
         """Create the command, the progress bar and the output."""
-        yield StableStatic("", classes="command")
+        yield CommandView(classes="command")
         yield TaskProgressBar()
         yield Static("", classes="recorded")
         view = OutputView(wraps=False)
@@ -69,10 +69,7 @@ class AudienceCard(Vertical):
         card = step.kind.card
         if card is None:
             return
-        sign = "#" if command.who.startswith("root") else "$"
-        prompt = f"{command.who} {sign} " if command.who else ""
-        line = Content.assemble((clean(prompt), f"bold {ACCENT}"), clean(command.text or card.text).rstrip("\n"))
-        self.query_one(".command", StableStatic).set_text(line)
+        self.query_one(CommandView).show(command, None if command.text else plain(card.text))
         self.query_one(TaskProgressBar).show(run.progress if run is not None and run.active else None)
         mark = self.query_one(".recorded", Static)
         mark.display = recorded is not None

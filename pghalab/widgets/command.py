@@ -1,0 +1,101 @@
+"""A command with its prompt. It is wrapped between words, and a mark shows that a row continues the line above."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from itertools import accumulate
+
+from rich.cells import cell_len, chop_cells
+from textual.content import Content
+from textual.geometry import Size
+from textual.selection import Selection
+from textual.widgets import Static
+
+from pghalab.session.step_command import StepCommand
+from pghalab.text import clean
+from pghalab.theme import ACCENT, QUIET
+
+WRAP_MARK = "↪ "
+_WORD = re.compile(r"\S+\s*|\s+")
+_PART = re.compile(r"[^,/=&]+[,/=&]*\s*|[,/=&]+\s*")
+"""A part of a list, a path or an address."""
+
+
+def wrap_command(line: str, width: int) -> list[str]:
+    """Return the rows of a line, which together are the line. All but the first leave room for the mark."""
+    room = max(2, width - len(WRAP_MARK))
+    rows = [""]
+    for word in _split_words(line, room):
+        if rows[-1] and cell_len((rows[-1] + word).rstrip()) > (room if len(rows) > 1 else width):
+            rows.append("")
+        rows[-1] += word
+    return rows
+
+
+def _split_words(line: str, width: int) -> Iterator[str]:
+    """Yield the words with the spaces after them. Only a word that is longer than a row is split."""
+    for word in _WORD.findall(line):
+        for part in _PART.findall(word) if cell_len(word.rstrip()) > width else (word,):
+            yield from chop_cells(part, width) if cell_len(part.rstrip()) > width else (part,)
+
+
+class CommandView(Static):
+    """Shows a command, a remark, or both."""
+
+    DEFAULT_CSS = "CommandView { height: auto; width: 1fr; background: $boost; padding: 0 1; }"
+
+    def __init__(self, *, most_rows: int | None = None, id: str | None = None, classes: str | None = None) -> None:  # noqa: A002
+        """With `most_rows`, the last row of a longer command counts the rows that are left out."""
+        super().__init__("", id=id, classes=classes)
+        self._most_rows = most_rows
+        self._lines: list[Content] = []
+        self._remarks: list[Content] = []
+        self._shown = Content("")
+
+    def show(self, command: StepCommand | None, remark: Content | None = None) -> None:
+        """Show the command. The remark follows it as ordinary text."""
+        self._lines, self._remarks = [], [remark] if remark else []
+        if command is not None and command.text:
+            sign = "#" if command.who.startswith("root") else "$"
+            prompt = clean(f"{command.who} {sign} ") if command.who else ""
+            self._lines = Content.assemble((prompt, f"bold {ACCENT}"), clean(command.text).rstrip("\n")).split("\n")
+        text = Content("\n").join([*self._lines, *self._remarks])
+        if not text.is_same(self._shown):
+            self._shown = text
+            self.update(text)
+
+    def _list_rows(self, width: int) -> list[tuple[str, Content]]:
+        """Return each row with the mark in front of it, which is empty where a line begins."""
+        rows = []
+        for line in self._lines:
+            ends = list(accumulate(map(len, wrap_command(line.plain, width))))
+            rows += [(WRAP_MARK if at else "", row) for at, row in enumerate(line.divide(ends[:-1]))]
+        if self._most_rows is not None and len(rows) > self._most_rows:
+            more = len(rows) - self._most_rows + 1
+            rows[-more:] = [("", Content.styled(f"⋯ {more} more lines in the lesson", QUIET))]
+        return [*rows, *(("", line) for remark in self._remarks for line in remark.split("\n"))]
+
+    def _wrap(self, width: int) -> Content:
+        return Content("\n").join(Content.assemble((mark, QUIET), row.rstrip()) for mark, row in self._list_rows(width))
+
+    def render(self) -> Content:
+        """Return the rows for the current width."""
+        return self._wrap(self.content_size.width)
+
+    def get_content_height(self, container: Size, viewport: Size, width: int) -> int:
+        """Return the number of rows at this width."""
+        return self._wrap(width).get_height({}, width) if width else 0
+
+    def on_resize(self) -> None:
+        """Wrap the command again."""
+        self.refresh()
+
+    def get_selection(self, selection: Selection) -> tuple[str, str] | None:
+        """Return the selected text without the marks and line breaks of the wrapping, so that it can be pasted."""
+        picked = ""
+        for number, (mark, row) in enumerate(self._list_rows(self.content_size.width)):
+            if (span := selection.get_span(number)) is not None:
+                start, end = (max(0, column - len(mark)) for column in span)
+                picked += ("\n" if picked and not mark else "") + row.plain[start : None if span[1] == -1 else end]
+        return picked, "\n"
