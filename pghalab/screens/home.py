@@ -29,6 +29,7 @@ from pghalab.session.events import (
     SessionEvent,
     StatesChanged,
 )
+from pghalab.session.repair import Repair, find_repair
 from pghalab.theme import ACCENT, QUIET, WARN
 from pghalab.widgets.banner import describe_problem
 from pghalab.widgets.common import StableStatic
@@ -63,8 +64,8 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
         self._postponed: Callable[[], object] | None = None
         """The last action that the user chose while the console was starting, if it had to wait."""
         self._titles: Course | None = None
-        self._alerts: list[str] = []
-        """The critical problems of the cluster that were shown last."""
+        self._repair: Repair | None = None
+        """The problem of the lab that was shown last."""
         self._without_engine = False
         self._other_courses: dict[str, str] = {}
         """The titles of the courses that the user can open instead, by name."""
@@ -130,7 +131,7 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
     def _seen(self, _: SessionMessage[ClusterSeen]) -> None:
         self._show_condition()
         state = self.console.session.state
-        if (self._alerts, self._without_engine) != (state.critical_problems(), state.without_engine):
+        if (self._repair, self._without_engine) != (find_repair(state), state.without_engine):
             self._show()
 
     def on_screen_resume(self) -> None:
@@ -141,7 +142,7 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
     def _show(self) -> None:
         session = self.console.session
         self._show_condition()
-        self._alerts = session.state.critical_problems()
+        self._repair = find_repair(session.state)
         course = session.state.course or self._titles
         if course is not None:
             state = session.state

@@ -23,6 +23,9 @@ class Repair:
 
 def find_repair(state: SessionState) -> Repair | None:
     """Return the lab's most severe problem; None if there is none, or if the user is looking for it."""
+    # No lesson stops the whole lab, so this gives no exercise away.
+    if is_lab_stopped(state.cluster):
+        return Repair("The lab is stopped", "prepare" if find_obstacle(state) else "start")
     if state.in_exercise:
         return None
     if obstacle := find_obstacle(state):
@@ -41,6 +44,12 @@ def find_obstacle(state: SessionState) -> str:
         return ""
     steps = state.course.lesson_of(state.shown).steps
     return state.obstacle if any(step.kind.acts and not state.is_done(step.id) for step in steps) else ""
+
+
+def is_lab_stopped(cluster: ClusterState) -> bool:
+    """Return whether the nodes have run before and none runs now, as after a restart of the machine."""
+    containers = {row.container for row in cluster.nodes.value or ()}
+    return cluster.nodes.error is None and "exited" in containers and containers.isdisjoint(("running", "paused"))
 
 
 def has_stopped(cluster: ClusterState) -> bool:

@@ -10,7 +10,9 @@ from textual.widgets import Button
 
 from pghalab.lab.types import CommandResult
 from pghalab.screens.dialogs import Confirm
+from pghalab.screens.home import HomeScreen
 from tests.fake_lab.backend import Ran
+from tests.ui import views
 from tests.ui.console import COURSE, Console, at_step, shown, until
 
 LESSON = """\
@@ -116,3 +118,17 @@ async def test_own_repair_shows_time_and_hints(console):
         console.start_etcd("pgha1")
         console.app.session.step_watcher.check_soon()
         await until(pilot, lambda: re.search(r"✓ done in \d s with 1 hint", shown(console)))
+
+
+async def test_stopped_lab_names_its_key_during_an_exercise(console):
+    console.done = ["third-break"]
+    words = "The lab is stopped. Press B to start what has stopped."
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        await at_step(console, pilot, "third-repair")
+        assert console.app.session.state.in_exercise
+        console.feed(views.nodes(containers=0, etcd=0, patroni=0))
+        await until(pilot, lambda: words in shown(console))
+        await pilot.press("escape")
+        await until(pilot, lambda: isinstance(console.app.screen, HomeScreen) and words in shown(console))
+        console.feed(views.nodes(containers=4))
+        await until(pilot, lambda: "Press B" not in shown(console))
