@@ -51,7 +51,7 @@ class HomeScreen(ConsoleScreen):
 **Enter** on *Continue* opens the next step; **Enter** on a lesson opens that lesson.
 
 Lessons are marked ✓ done, ◐ begun or ○ to do.
-**{home.route}** chooses a route, such as one evening. *Continue* follows it, and the list shows its lessons brighter.
+**{home.route}** chooses a route, such as one evening. *Continue* follows it, and the list begins with its lessons.
 **{home.find}** searches the lessons and the questions that they answer.
 **{home.first-failure}** builds a cluster at once, so that you can kill its leader.
 **{app.repair}** starts what has stopped: nodes, etcd and Patroni. It deletes nothing.
@@ -214,7 +214,9 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
         lesson, step = next_step
         begun = any(state != "todo" for state in session.state.steps.values())
         title = session.state.text(f"{lesson.title} › {step.title}")
-        verb = route.title if route is not None else "Continue" if begun else "Start"
+        verb = "Continue" if begun else "Start"
+        if route is not None and lesson in session.state.course.find_route(session.state.route):
+            verb = route.title
         return plain(f"{verb}: {lesson.number} {title}")
 
     def _show_condition(self) -> None:
@@ -285,9 +287,10 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
             choices.append((name, f"{route.title}: {len(lessons)} lessons, {minutes} min"))
         choice = await self.app.push_screen_wait(Choose("Choose your route through the course", choices))
         if choice is not None:
-            state.route = choice
+            self.console.session.progress_actions.follow_route(choice)
             self.console.pane_layout.choose_route(choice)
             self._show()
+            self.query_one(Outline).action_first()
 
     def action_find(self) -> None:
         """Search the questions, the lessons and their text."""

@@ -191,7 +191,9 @@ class LessonScreen(PaneScreen):
 
     def _show_outline(self) -> None:
         state = self.console.session.state
-        self.query_one(Outline).show(self.course, state.steps, self.step, skipped=state.skipped, text=state.text)
+        self.query_one(Outline).show(
+            self.course, state.steps, self.step, skipped=state.skipped, text=state.text, route=state.route
+        )
 
     def _show_state(self) -> None:
         session, step = self.console.session, self.step
@@ -545,8 +547,9 @@ class LessonScreen(PaneScreen):
             self.notify("This is the first step.", markup=False)
 
     def action_lesson(self, by: int) -> None:
-        """Go to the first step of another lesson."""
-        lessons = self.course.teaching_order
+        """Go to the first step of another lesson, in the order of the user's route."""
+        route = self.course.find_route(self.console.session.state.route)
+        lessons = route if self.lesson in route else self.course.teaching_order
         index = lessons.index(self.lesson) + by
         if 0 <= index < len(lessons):
             self.go_to(lessons[index].steps[0].id)

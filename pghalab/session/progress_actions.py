@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING
 
 from pghalab.course.models import Lesson
+from pghalab.course.progress.course_progress import next_step
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import QuestionStep
 from pghalab.session.command_tracker import CommandTracker
@@ -49,6 +50,17 @@ class ProgressActions:
     def _open_step(self, runner: Runner, step_id: str) -> None:
         runner.set_last_step(step_id)
         self._task_runner.restore_run(step_id, runner.get_recorded_run(step_id))
+
+    def follow_route(self, route: str) -> None:
+        """Choose a route, and continue on it instead of in a lesson beside it; empty for the whole course."""
+        state = self._state
+        state.route = route
+        if not route or state.course is None or (place := state.next_step()) is None:
+            return
+        if place[0] not in state.course.find_route(route):
+            todo = next_step(state.course, state.statuses.states, "", state.skipped, route)
+            if todo is not None:
+                self._apply(lambda runner: runner.set_last_step(todo[1].id))
 
     def mark_read(self, step_id: str) -> None:
         """Mark a step as read."""

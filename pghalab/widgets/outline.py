@@ -52,38 +52,47 @@ class Outline(Choices):
     ) -> None:
         """Show the course with the steps of `step`'s lesson; `text` inserts the lab's names into titles.
 
-        `others` are the titles of other courses by name, which follow the lessons. Lessons beside the `route` are grey.
+        `others` are the titles of other courses by name, which follow the lessons. The lessons of a `route` come first,
+        in its order, and the others are grey.
         """
         prompts: dict[str, Content] = {}
         listed = list_lessons(course, states, route)
+
+        def is_shown(lesson: Lesson) -> bool:
+            return lesson in listed or (step is not None and step in lesson.steps)
+
+        on_route = course.find_route(route) if route in course.definition.routes else ()
         parts = course.parts if self._wide else [("", course.teaching_order)]
+        if on_route:
+            beside = tuple(lesson for lesson in course.teaching_order if lesson not in on_route)
+            parts = [(f"Your route: {course.definition.routes[route].title}", on_route), ("Other lessons", beside)]
+        parts = [(title, tuple(filter(is_shown, lessons))) for title, lessons in parts]
         headings = {
             lessons[0].id: f"{title} · {sum(lesson.minutes for lesson in lessons)} min"
             for title, lessons in parts
-            if title
+            if title and lessons
         }
         rows = [
             (headings.get(lesson.id, ""), lesson, text(lesson.title), *lesson_state(lesson, states, skipped))
             for _, lessons in parts
             for lesson in lessons
-            if lesson in listed or (step is not None and step in lesson.steps)
         ]
         # A part can be optional as a whole. Its lessons may still be what a user came for, so they have no label.
         mixed = {lesson.part for lesson in course.lessons if not lesson.optional}
         # On a wide screen, align titles and states in columns.
         title_width = max((len(title) for _, _, title, _, _ in rows), default=0) if self._wide else 0
         label_width = max((len(label) for _, _, _, _, label in rows), default=0)
-        on_route = course.find_route(route)
+        recommended = (course.first_failure, *on_route)
         for heading, lesson, title, word, label in rows:
             if heading:
-                prompts[f"part:{lesson.id}"] = Content(heading)
+                prompts[f"part:{lesson.id}"] = plain(heading)
             prompts[f"lesson:{lesson.id}"] = self._lesson(
                 lesson,
                 title.ljust(title_width),
                 word,
                 label.ljust(label_width) if self._wide else label,
-                optional=lesson.optional and lesson.part in mixed and lesson is not course.first_failure,
-                beside=bool(route) and lesson not in on_route,
+                optional=lesson.optional and lesson.part in mixed and lesson not in recommended,
+                beside=bool(on_route) and lesson not in on_route,
             )
             if step is not None and any(step.id == lesson_step.id for lesson_step in lesson.steps):
                 for lesson_step in lesson.steps:

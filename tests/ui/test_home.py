@@ -284,6 +284,32 @@ async def test_route_is_followed_and_saved(folder):
         await until(pilot, lambda: continue_label(again).startswith("One evening"))
 
 
+async def test_route_is_listed_in_its_order(folder):
+    console = Console(folder, lessons=LESSONS_FOLDER)
+    route = [f"lesson:{lesson.id}" for lesson in shipped_course().find_route("inherit")]
+
+    def list_rows():
+        return [option.id for option in console.app.screen.query_one(Outline).options if "step:" not in option.id]
+
+    async with console.app.run_test(size=(100, 30)) as pilot:
+        await at_step(console, pilot, "welcome-plan")
+        await pilot.press("escape", "r")
+        await until(pilot, lambda: isinstance(console.app.screen, Choose))
+        await pilot.press("down", "down", "enter")
+        await until(pilot, lambda: continue_label(console).startswith("I inherit a cluster: 36"))
+        assert list_rows()[1 : len(route) + 3] == [*route, "part:welcome", "lesson:welcome"]
+        assert str(console.app.screen.query_one(Outline).options[0].prompt).startswith("Your route: I inherit")
+        screen = await at_step(console, pilot, "failover-question")
+        assert list_rows()[1 : len(route) + 1] == route
+        screen.action_lesson(1)
+        await until(pilot, lambda: console.app.session.state.shown == "inherited-start")
+        # A lesson beside the route is not named as a part of it.
+        screen.go_to("welcome-plan")
+        await until(pilot, lambda: console.app.session.state.shown == "welcome-plan")
+        await pilot.press("escape")
+        await until(pilot, lambda: continue_label(console).startswith("Start: 1 Welcome"))
+
+
 async def test_finished_route_leads_to_the_next_one(folder):
     done = [step.id for lesson in shipped_course().find_route("evening") for step in lesson.steps]
     console = Console(folder, lessons=LESSONS_FOLDER, done=done)
