@@ -36,12 +36,14 @@ from pghalab.session.events import (
 )
 from pghalab.session.first_failure import FIRST_BUILT, has_ready_made_cluster
 from pghalab.session.repair import find_obstacle
+from pghalab.widgets.command import CommandView
 from pghalab.widgets.estimate import EstimateCard
 from pghalab.widgets.keys import KeyLine, bindings
 from pghalab.widgets.live_pane import LivePane, PaneColumn
 from pghalab.widgets.outline import Outline
 from pghalab.widgets.question import QuestionCard
 from pghalab.widgets.step import StepView
+from pghalab.widgets.text import plain
 
 BUILD_YOUR_OWN = (
     "pghalab has built the cluster that you have now. From here on, you build your own. "
@@ -49,6 +51,8 @@ BUILD_YOUR_OWN = (
 )
 SAMPLE_NAMES = "pgha1 192.168.50.10 {{auth_method}}"
 """A text with a lab's own names. If its rendering changes, the step must be rendered again."""
+TASK_ROWS = 6
+"""The most rows that a command takes from the shell of a small terminal."""
 
 
 HELP = """\
@@ -132,6 +136,7 @@ class LessonScreen(PaneScreen):
             yield Outline(id="outline")
             yield StepView(id="lesson")
             yield PaneColumn(id="live")
+        yield CommandView(most_rows=TASK_ROWS, id="task")
         yield ShellArea(self.console.session, id="shell")
         yield KeyLine()
 
@@ -221,8 +226,15 @@ class LessonScreen(PaneScreen):
         self._update_keys()
 
     def _show_command(self) -> None:
-        """Show the command that the step has run, or would run now."""
-        self.step_view.show_command(self.console.session.get_command(self.step))
+        """Show the command that the step has run, or would run now: in the lesson, and above a shell that hides it."""
+        session, step = self.console.session, self.step
+        command, task = session.get_command(step), self.query_one("#task", CommandView)
+        self.step_view.show_command(command)
+        if step.kind.exercise:
+            task.show(None, plain(session.state.text(step.title), "bold"))
+        else:
+            task.show(command)
+        task.set_class(step.kind.exercise or bool(command.text), "-some")
 
     def _update_keys(self) -> None:
         """Update the keys at the bottom when a run begins or ends."""

@@ -132,3 +132,22 @@ async def test_stopped_lab_names_its_key_during_an_exercise(console):
         await until(pilot, lambda: isinstance(console.app.screen, HomeScreen) and words in shown(console))
         console.feed(views.nodes(containers=4))
         await until(pilot, lambda: "Press B" not in shown(console))
+
+
+async def test_small_terminal_shows_the_task_above_the_shell(console):
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        screen = await at_step(console, pilot, "third-break")
+        task = screen.query_one("#task")
+        assert not task.display
+        await pilot.press("s")
+        await until(pilot, lambda: task.size.height == 1)
+        assert task.render_line(0).text.rstrip() == "postgres@pgha1 $ pkill -x etcd"
+        screen.go_to("third-repair")
+        await until(pilot, lambda: task.render_line(0).text.rstrip() == "A member is missing")
+        assert SOLUTION not in shown(console)
+        await pilot.resize_terminal(120, 40)
+        await until(pilot, lambda: not task.display)
+        await pilot.resize_terminal(80, 24)
+        await until(pilot, lambda: task.display)
+        screen.go_to("first-read")
+        await until(pilot, lambda: not task.display)
