@@ -177,7 +177,11 @@ class TaskRunner:
             return f"This console is read-only. {state.read_only_reason}"
         if state.backend is None:
             return str(state.lab_error or "The lab is still being opened.")
-        return f"{self.running} is still running. Stop it first." if self.busy else ""
+        if not self.busy:
+            return ""
+        # A step may run without end. A lab command ends by itself, and the user usually needs its result.
+        advice = "Wait until it is done." if self.active is None else "Stop it first."
+        return f"{self.running} is still running. {advice}"
 
     def run_step(
         self,

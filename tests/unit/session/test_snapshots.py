@@ -148,7 +148,7 @@ async def test_no_snapshot_or_restore_while_a_step_runs(bench):
             and not session.snapshot_controller.remove("mine")
         )
         assert len(published.notices()) == 3 and all(
-            "is still running. Stop it first" in said for said in published.notices()
+            "is still running. Wait until it is done." in said for said in published.notices()
         )
         with pytest.raises(LabError, match="is still running"):
             await session.snapshot_controller.plan_restart()
