@@ -138,14 +138,20 @@ def _describe_measurements(summary: Summary) -> Content:
     if summary.leaders:
         lines.append(Content(f"  A leader was elected {summary.leaders} times."))
     if summary.gaps:
-        worst, shortest = max(summary.gaps), min(summary.gaps)
-        lines.append(Content(f"  {len(summary.gaps)} write outages:"))
-        lines.append(Content(f"  the shortest lasted about {shortest:.0f} s, the longest about {worst:.0f} s."))
+        lines.append(Content(f"  {describe_outages(summary.gaps)}"))
         words = "  Measured about once a second. For exact times, run a writer as in the lessons."
         lines.append(Content.styled(words, QUIET))
     if len(lines) == 1:
         lines.append(Content.styled("  No write outage so far.", QUIET))
     return Content("\n").join(lines)
+
+
+def describe_outages(gaps: Sequence[float]) -> str:
+    """Return the number of write outages and their lengths, from the seconds of each."""
+    shortest, longest = (f"about {gap:.0f} s" if gap >= 1 else "less than a second" for gap in (min(gaps), max(gaps)))
+    if len(gaps) == 1:
+        return f"One write outage, which lasted {longest}."
+    return f"{len(gaps)} write outages: the shortest lasted {shortest}, the longest {longest}."
 
 
 def _describe_nights(results: Mapping[str, str]) -> Content:
