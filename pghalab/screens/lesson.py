@@ -44,6 +44,7 @@ from pghalab.widgets.outline import Outline
 from pghalab.widgets.question import QuestionCard
 from pghalab.widgets.step import StepView
 from pghalab.widgets.text import plain
+from pghalab.widgets.why import find_reasons
 
 BUILD_YOUR_OWN = (
     "pghalab has built the cluster that you have now. From here on, you build your own. "
@@ -60,7 +61,7 @@ HELP = """\
 Read the step, run its command (**{lesson.run}**), and watch the cluster and the checks.
 A step is done when its checks pass. It does not matter whether pghalab ran the command or you did.
 It stays done, also if a later step changes the cluster. **{lesson.run}** runs it again, after a question.
-**{lesson.hint}** shows a hint.
+**{lesson.hint}** shows a hint. **{lesson.why}** opens “Why?” below a finished step, which answers a common question.
 
 **{lesson.onward}** runs the step. If the step is done, it continues with the next one.
 
@@ -204,6 +205,9 @@ class LessonScreen(PaneScreen):
         session, step = self.console.session, self.step
         state = session.state
         self.step_view.show_status(state.statuses[step.id], done_by=state.describe_completion(step.id))
+        is_due = state.is_done(step.id) or isinstance(step.kind, ReadStep)
+        # The answer could name a fault that the user is looking for.
+        self.step_view.offer_why(offered=is_due and not state.in_exercise)
         self.step_view.set_answer_hidden(hidden=state.hides_answer(step.id))
         if (choice := session.progress_actions.get_answer(step.id)) is not None:
             self.step_view.recall_answer(choice)
@@ -483,6 +487,18 @@ class LessonScreen(PaneScreen):
         """Open or close the expected output."""
         if not self.step_view.toggle_expected():
             self.show_notice("This step has no expected output.")
+
+    def action_why(self) -> None:
+        """Open or fold the answers to common questions about the step."""
+        self.focus_manager.reveal_step()
+        if self.step_view.toggle_why():
+            return
+        if not find_reasons(self.step.notes):
+            self.show_notice("This step has no “Why?”.")
+        elif self.console.session.state.in_exercise:
+            self.show_notice("“Why?” appears when the exercise is solved.")
+        else:
+            self.show_notice("“Why?” appears when the step is done.")
 
     def action_look(self) -> None:
         """Refresh the cluster's state and run the step's checks now."""

@@ -32,6 +32,7 @@ from pghalab.widgets.question import QuestionCard
 from pghalab.widgets.step_card import StepCard
 from pghalab.widgets.step_widgets import create_widget
 from pghalab.widgets.text import paragraph, plain
+from pghalab.widgets.why import WhyView, find_reasons
 
 if TYPE_CHECKING:
     from pghalab.course.diagnostics import Diagnosis
@@ -141,6 +142,8 @@ class StepView(KeyScroll, can_focus=True):
             parts.append(StableStatic("", classes="predictions"))
         if step.after:
             parts.append(LessonText(self._text(step.after), classes="after"))
+        if reasons := find_reasons(self._text(step.notes)):
+            parts.append(WhyView(reasons))
         if step.correction:
             head = ("The tutorial is wrong here\n", f"bold {WARN}")
             correction = Static(Content.assemble(head, paragraph(self._text(step.correction))), classes="correction")
@@ -343,6 +346,20 @@ class StepView(KeyScroll, can_focus=True):
             is_read = self._status.done or isinstance(self.step.kind, ReadStep)
             for correction in self.query_children(".correction"):
                 correction.display = self._corrections_shown and is_read
+
+    def offer_why(self, *, offered: bool) -> None:
+        """Show or hide the folded “Why?”."""
+        for why in self.query_children(WhyView) if self.ready else ():
+            why.display = offered
+
+    def toggle_why(self) -> bool:
+        """Open or fold “Why?”. Return False if it is not offered."""
+        for why in self.query_children(WhyView) if self.ready else ():
+            if why.display:
+                self._follows_results = False
+                why.toggle()
+                return True
+        return False
 
     def toggle_notes(self) -> bool:
         """Show or hide the presenter's notes. Return whether they are shown now."""

@@ -8,12 +8,14 @@ import shutil
 import pytest
 from textual.widgets import Button
 
+from pghalab.classroom.screens.participant import PARTICIPANT
 from pghalab.lab.types import CommandResult
 from pghalab.screens.dialogs import Confirm
 from pghalab.screens.home import HomeScreen
+from pghalab.widgets.why import WhyView
 from tests.fake_lab.backend import Ran
 from tests.ui import views
-from tests.ui.console import COURSE, Console, at_step, shown, until
+from tests.ui.console import COURSE, Console, at_step, notified, shown, until
 
 LESSON = """\
 ---
@@ -33,6 +35,7 @@ command: pkill -x etcd
 silent: true
 checks:
   - process: {on: [pgha1], name: etcd, running: false}
+notes: "Asked: What broke? A process."
 ```
 
 ## A member is missing
@@ -47,9 +50,21 @@ checks:
   - process: {on: [pgha1], name: etcd}
 diagnoses: [etcd-ended]
 hints: [one nudge, another place, the solution]
+notes: |
+  Say: only for the presenter.
+
+  Asked: Does it return by itself? Not without systemd.
 ```
 
 The process had ended.
+
+## Look back
+
+```yaml step
+id: third-read
+kind: read
+notes: "Asked: Is that all? For now."
+```
 """
 TASK, SOLUTION = "Solve this yourself.", "etcd --config-file"
 
@@ -151,3 +166,27 @@ async def test_small_terminal_shows_the_task_above_the_shell(console):
         await until(pilot, lambda: task.display)
         screen.go_to("first-read")
         await until(pilot, lambda: not task.display)
+
+
+async def test_why_is_offered_when_the_exercise_is_solved(console):
+    console.done = ["third-break"]
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        screen = await at_step(console, pilot, "third-break")
+        await pilot.press("W")
+        await until(pilot, lambda: "appears when the exercise is solved" in notified(console))
+        assert "What broke?" not in shown(console)
+        await pilot.press("n")
+        await until(pilot, lambda: TASK in shown(console))
+        assert "Why?" not in shown(console)
+        console.start_etcd("pgha1")
+        console.app.session.step_watcher.check_soon()
+        await until(pilot, lambda: "▶ Why? (W) Does it return by itself?" in shown(console))
+        assert "Not without systemd." not in shown(console)
+        await pilot.click(WhyView, offset=(3, 0))
+        await until(pilot, lambda: "Not without systemd." in shown(console))
+        assert "only for the presenter" not in shown(console)
+        await pilot.press("enter")
+        await until(pilot, lambda: screen.step.id == "third-read" and "Is that all?" in shown(console))
+        await pilot.press("W")
+        await until(pilot, lambda: "For now." in shown(console))
+    assert PARTICIPANT.allows("lesson.why")

@@ -1,0 +1,66 @@
+"""The folded “Why?” of a step: the questions that its presenter's notes answer."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from textual.content import Content
+from textual.style import Style
+from textual.widgets import Static
+
+from pghalab.theme import ACCENT
+from pghalab.widgets.keys import format_keys
+from pghalab.widgets.text import paragraph, plain
+
+_PARAGRAPH_END = re.compile(r"\n\s*\n|\n(?=(?:Say|Asked|Point at|Next): )")
+_ASKED = re.compile(r"Asked: (.*?[?.])\s+(.+)", re.DOTALL)
+
+
+class Reason(NamedTuple):
+    """A question that people often ask, and its answer."""
+
+    question: str
+    answer: str
+
+
+def find_reasons(notes: str) -> list[Reason]:
+    """Return the `Asked:` paragraphs of a presenter's notes. The others are for the presenter only."""
+    matches = (_ASKED.fullmatch(text.strip()) for text in _PARAGRAPH_END.split(notes))
+    return [Reason(match[1], match[2]) for match in matches if match is not None]
+
+
+class WhyView(Static):
+    """Shows questions, and on request their answers. It never takes the focus, so that Enter still continues."""
+
+    DEFAULT_CSS = """
+    WhyView { height: auto; width: 1fr; max-width: 96; margin: 1 0 0 0; display: none; link-style: none; }
+    """
+
+    def __init__(self, reasons: Sequence[Reason]) -> None:
+        super().__init__("")
+        self._reasons = reasons
+        self._is_open = False
+
+    def on_mount(self) -> None:
+        """Show the questions."""
+        self._show()
+
+    def toggle(self) -> None:
+        """Show or hide the answers."""
+        self._is_open = not self._is_open
+        self._show()
+        # The new height is known only after the layout.
+        self.call_after_refresh(self.scroll_visible, animate=False)
+
+    def _show(self) -> None:
+        title = format_keys(self, f"{'▼' if self._is_open else '▶'} Why? ({{lesson.why}})")
+        lines = []
+        for reason in self._reasons:
+            head = Content("") if lines else plain(f"{title} ", f"bold {ACCENT}")
+            question = head + paragraph(reason.question).stylize("bold" if self._is_open else "")
+            lines.append(question.stylize(Style.from_meta({"@click": "screen.why"})))
+            if self._is_open:
+                lines.append(paragraph(reason.answer))
+        self.update(Content("\n").join(lines))
