@@ -17,7 +17,8 @@ from pghalab.text import clean
 from pghalab.theme import ACCENT, QUIET
 
 WRAP_MARK = "↪ "
-_WORD = re.compile(r"\S+\s*|\s+")
+_WORD = re.compile(r"""(?:" "|' '|\S)+\s*|\s+""")
+"""A space in quotes belongs to its word: at the end of a row, it could not be seen."""
 _PART = re.compile(r"[^,/=&]+[,/=&]*\s*|[,/=&]+\s*")
 """A part of a list, a path or an address."""
 

@@ -16,3 +16,7 @@ def test_rows_fit_and_lose_nothing(line, width):
 
 def test_word_that_fits_in_a_row_is_not_split():
     assert wrap_command("cat /pgha/config/patroni.yaml", 27) == ["cat ", "/pgha/config/patroni.yaml"]
+
+
+def test_space_in_quotes_stays_visible():
+    assert wrap_command('cut -d " " -f 2', 9) == ["cut -d ", '" " -f ', "2"]
