@@ -334,6 +334,10 @@ class LessonScreen(PaneScreen):
         active = self.console.session.task_runner.active
         return active is not None and active.step == self._step_id
 
+    def on_resize(self) -> None:
+        """Shorten the banner for the new width, so that its key stays visible."""
+        self._show_head()
+
     def on_screen_resume(self) -> None:
         """Catch up with events that arrived while another screen was open."""
         self.console.session.state.shown = self._step_id

@@ -14,8 +14,9 @@ from pghalab.widgets.common import StableStatic
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.text import plain
 
-WIDTH = 78
-"""So the line fits in a terminal of 80 columns with a margin."""
+LEAST_WIDTH = 80
+"""In a narrower terminal, a problem that fits beside its key would say nothing."""
+MARGIN = 2
 
 
 def describe_problem(node: DOMNode, state: SessionState) -> Content:
@@ -31,7 +32,7 @@ def describe_problem(node: DOMNode, state: SessionState) -> Content:
     key = link_keys(node, keys[repair.by])
     # The first problem is enough, without what was expected.
     text = repair.problem.split(" (expected ")[0].split("; ")[0].rstrip(".")
-    room = WIDTH - len("✗ . ") - len(key.plain)
+    room = max(node.app.size.width, LEAST_WIDTH) - MARGIN - len("✗ . ") - len(key.plain)
     if len(text) > room:
         text = f"{text[: room - 1].rstrip(' ,;:')}…"
     # A lesson that cannot begin yet is no fault of the lab.

@@ -24,6 +24,8 @@ FOLD = "⋯"
 _CODE = re.compile(r"(?<!`)(`+)(?!`)(.+?)(?<!`)\1(?!`)", re.DOTALL)
 _LABEL = re.compile(r"\s*([A-Za-z][\w-]*(?: [\w-]+)*)(?=:| {2}|\t)")
 _WORD = re.compile(r"[\w-]+")
+_HEADING = re.compile(r"--- \S|==> .* <==")
+_CELL = re.compile(r"[^|\s][^|]*?(?= *(?:\||$))")
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,7 +48,13 @@ class OutputWords:
 
     def find(self, lines: Sequence[str]) -> tuple[Mention, ...]:
         """Return the parts of an output that the step names."""
-        return (*self._find_words(lines), *self._find_patterns(lines), *self._find_labels(lines))
+        return (
+            *self._find_words(lines),
+            *self._find_patterns(lines),
+            *self._find_labels(lines),
+            *self.find_columns(lines),
+            *_find_headings(lines),
+        )
 
     def _find_words(self, lines: Sequence[str]) -> Iterator[Mention]:
         for word in self.words:
@@ -81,6 +89,23 @@ class OutputWords:
         for line_numbers in places.values():
             for at in line_numbers if len(line_numbers) <= MOST_MENTIONS else line_numbers[:1]:
                 yield Mention(at, 0, len(lines[at]))
+
+    def find_columns(self, lines: Sequence[str]) -> Iterator[Mention]:
+        """Find the heads of columns that the text names with several words, such as “new leader”.
+
+        Single words, such as “state”, are in most texts without pointing at a column. If not all columns fit, these
+        yield to the other mentions.
+        """
+        for at, (line, below) in enumerate(pairwise(lines)):
+            for cell in _CELL.finditer(line) if _BORDER.fullmatch(below) else ():
+                if " " in cell[0] and f" {cell[0].lower()} " in self.text:
+                    yield Mention(at, *cell.span())
+
+
+def _find_headings(lines: Sequence[str]) -> list[Mention]:
+    """Find the lines that name a node or a file. Without one, its lines would seem to belong to the one before."""
+    headings = [Mention(at, 0, len(line)) for at, line in enumerate(lines) if _HEADING.match(line)]
+    return headings if len(headings) <= MOST_MENTIONS else []
 
 
 def find_output_words(lesson: Lesson, step: Step, text: Callable[[str], str] = str) -> OutputWords:
@@ -240,8 +265,9 @@ def _choose_columns(bounds: Sequence[int], width: int, mentions: Collection[Ment
     columns = list(pairwise(bounds))
     named = [
         number
+        for mention in mentions
         for number, (start, end) in enumerate(columns)
-        if any(mention.start < end and start < mention.end for mention in mentions)
+        if mention.start < end and start < mention.end
     ]
     fitting: list[int] = []
     for column in dict.fromkeys([0, *named, *range(len(columns))]):

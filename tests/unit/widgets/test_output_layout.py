@@ -74,6 +74,22 @@ def test_lines_are_found_by_label_word_and_pattern(words, found):
     assert {one.line for one in words.find(lines)} == found
 
 
+def test_column_that_the_text_names_is_visible():
+    lines = [
+        "| TL | Reason                       | New Leader |",
+        "+----+------------------------------+------------+",
+        "|  1 | no recovery target specified | pgha3      |",
+    ]
+    mentions = OutputWords(text=" the history has the new leader but no reason ").find(lines)
+    assert shown(lines, 40, mentions=mentions)[2] == "|  1 |⋯| pgha3      |"
+
+
+def test_headings_are_never_folded():
+    lines = [line for node in ("pgha1", "pgha2", "pgha3") for line in (f"--- {node}", *["a line"] * 9)]
+    rows = shown(lines, 40, height=12, mentions=OutputWords().find(lines))
+    assert [row for row in rows if row.startswith("---")] == ["--- pgha1", "--- pgha2", "--- pgha3"]
+
+
 def test_word_in_every_line_names_only_the_first():
     words = OutputWords(words=("ok",), text=" check each file ")
     assert {one.line for one in words.find(["file: ok"] * 500)} == {0}
@@ -93,9 +109,11 @@ def test_everything_that_a_lesson_names_is_visible(width):
     for lesson in shipped_course().lessons:
         for step in lesson.steps:
             lines = step.expect.rstrip().split("\n") if step.expect else []
-            mentions = find_output_words(lesson, step).find(lines)
+            words = find_output_words(lesson, step)
+            mentions = words.find(lines)
             rows = lay_out(lines, width, height=12, mentions=mentions)
-            for one in mentions:
+            # Columns that only the prose names are shown as far as they fit.
+            for one in set(mentions) - set(words.find_columns(lines)):
                 text = lines[one.line][one.start : one.end]
                 visible = "".join(row.text[:width] for row in rows if row.line == one.line)
                 if text.strip() not in visible:
