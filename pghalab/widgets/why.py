@@ -56,7 +56,7 @@ class WhyView(Static):
 
     def _show(self) -> None:
         title = format_keys(self, f"{'▼' if self._is_open else '▶'} Why? ({{lesson.why}})")
-        lines = []
+        lines: list[Content] = []
         for reason in self._reasons:
             head = Content("") if lines else plain(f"{title} ", f"bold {ACCENT}")
             question = head + paragraph(reason.question).stylize("bold" if self._is_open else "")

@@ -182,7 +182,7 @@ async def test_keys_of_a_step(folder):
         console.feed(views.event("pgha2 accepts writes", kind="writes", at=14.0))
         await pilot.press("S")
         await until(pilot, lambda: isinstance(console.app.screen, CourseEndScreen) and "Next steps" in shown(console))
-        await until(pilot, lambda: "the longest about 4 s" in shown(console))
+        await until(pilot, lambda: "One write outage, which lasted about 4 s." in shown(console))
         await pilot.press("p")
         await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
 
