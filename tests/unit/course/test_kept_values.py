@@ -51,6 +51,14 @@ async def test_goto_runs_a_step_that_only_prints_if_it_keeps_a_value(open_runner
     assert runner.values == {"old_member": "pgha2"}
 
 
+async def test_goto_leaves_out_no_output_that_only_the_failure_gives(tmp_path, lab):
+    play_on(lab)
+    look = "id: look\nkind: command\nnode: pgha1\ncommand: choose\nchecks:\n  - output: {contains: [it is]}"
+    course = load(tmp_path, LESSON.replace("## Look\n", f"## Look\n\n```yaml step\n{look}\n```\n"))
+    runner = runner_on(lab, FakeSources(), tmp_path / "state", course)
+    assert (await prepare(runner, "solve"))[1] == ["choose", "start", "look"]
+
+
 async def test_snapshot_brings_its_values_back(open_runner, lab):
     runner = open_runner()
     await run(runner, "choose")
