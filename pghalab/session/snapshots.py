@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from pghalab.course.definition import CourseDefinition
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.progress.lesson_progress import find_unfinished_lesson
+from pghalab.course.progress.lesson_progress import is_unfinished
 from pghalab.course.progress.lesson_progress import restore_progress as restore_saved_progress
 from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.loader import load_course
@@ -120,8 +120,7 @@ def adopt_progress(lab: SessionLab, source: SnapshotInfo) -> CoursePosition:
     other = Progress.load(_progress_file(source.lab), read_only=True)
     progress.adopt(done, other, lambda text: names.adapt_text(use_lesson_names(text, others)))
     progress.save()
-    unfinished = find_unfinished_lesson(progress, course)
-    begins = {source.before, unfinished.id if unfinished is not None else ""}
+    begins = {source.before, *(lesson.id for lesson in course.lessons if is_unfinished(progress, lesson))}
     reset = {step.id for lesson in course.lessons if lesson.id in begins for step in lesson.steps}
     kept = tuple(step for step in progress.done() if step not in reset)
     return replace(source.place, done=kept, values={**progress.values(), **source.place.values})

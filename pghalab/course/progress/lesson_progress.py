@@ -22,16 +22,14 @@ def has_ended(progress: Progress, lesson: Lesson) -> bool:
     return bool(lesson.end) and progress.record(lesson.end).done
 
 
+def is_unfinished(progress: Progress, lesson: Lesson) -> bool:
+    """Return whether a lesson was begun, and its last step has not put everything back yet."""
+    return bool(lesson.end) and has_begun(progress, lesson) and not has_ended(progress, lesson)
+
+
 def find_unfinished_lesson(progress: Progress, course: Course) -> Lesson | None:
-    """Return the lesson that was begun, and whose last step has not put everything back yet."""
-    return next(
-        (
-            lesson
-            for lesson in course.lessons
-            if lesson.end and has_begun(progress, lesson) and not has_ended(progress, lesson)
-        ),
-        None,
-    )
+    """Return the first unfinished lesson. There can be a second one after a lesson has gained an `end`."""
+    return next((lesson for lesson in course.lessons if is_unfinished(progress, lesson)), None)
 
 
 def describe_unfinished_lesson(lesson: Lesson, course: Course, text: Callable[[str], str]) -> str:
@@ -105,7 +103,7 @@ def excuse_added_steps(progress: Progress, course: Course) -> None:
 
 def list_needed_steps(progress: Progress, lesson: Lesson) -> list[Step]:
     """Return the steps of an unfinished lesson that have run, and whose effect a later step still needs."""
-    if not has_begun(progress, lesson) or has_ended(progress, lesson):
+    if not is_unfinished(progress, lesson):
         return []
     steps = [step for step in lesson.steps if step.needed_until and not progress.record(step.needed_until).done]
     return [step for step in steps if progress.record(step.id).done or progress.record(step.id).ran]
