@@ -685,7 +685,11 @@ expected <block end>, but found '<block mapping start>'
             "nohup patroni /pgha/config/patroni.yaml > /var/log/patroni/patroni.out 2>&1 &",
         ),
         ("sudo service patroni restart", "patroni: unrecognized service\n", "pkill -x patroni; while pgrep"),
-        ("systemctl enable --now etcd.service", "Unit etcd.service not found.\n", "nohup etcd --config-file /pgha/config/etcd.yaml"),
+        (
+            "systemctl enable --now etcd.service",
+            "Unit etcd.service not found.\n",
+            "nohup etcd --config-file /pgha/config/etcd.yaml",
+        ),
         ("systemctl -l status etcd", "Unit etcd.service not found.\n", "pgrep -a -x etcd"),
         ("systemctl restart postgresql@17-main", "", "Patroni starts and stops PostgreSQL."),
         ("systemctl stop pgbouncer", "", "pkill -x pgbouncer"),
