@@ -5,7 +5,7 @@ set -u
 folder=$(mktemp -d)
 tutorial_pid=
 # With SIGINT, pytest removes its lab.
-trap '[ -z "$tutorial_pid" ] || { kill -INT -- "-$tutorial_pid" || kill -INT "$tutorial_pid"; } 2>/dev/null; rm -rf "$folder"' EXIT
+trap '[ -z "$tutorial_pid" ] || kill -s INT -- "-$tutorial_pid" 2>/dev/null; rm -rf "$folder"' EXIT
 trap 'exit 130' INT TERM HUP
 
 # part TITLE COMMAND...: runs a command, and notes its result and time.
@@ -19,7 +19,9 @@ part() {
 }
 
 # The tutorial mostly waits, for the downloads of its image and for Patroni, so it runs beside the other tests.
-$(command -v setsid) .venv/bin/python -m tests.prove tutorial >"$folder/tutorial" 2>&1 &
+# It gets a process group of its own, and SIGINT back, which a shell lets its background processes ignore.
+detach='import os, signal, sys; signal.signal(signal.SIGINT, signal.SIG_DFL); os.setsid(); os.execv(sys.argv[1], sys.argv[1:])'
+.venv/bin/python -c "$detach" .venv/bin/python -m tests.prove tutorial >"$folder/tutorial" 2>&1 &
 tutorial_pid=$!
 
 wait_for_tutorial() {
