@@ -27,7 +27,7 @@ from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.settings import default_settings, save_settings
 from pghalab.lab.ssh.keys import ensure_console_key
-from pghalab.lab.types import CommandResult, LabError, Output
+from pghalab.lab.types import LabError
 from pghalab.text import GLYPHS, to_ascii
 from tests.children import limited
 from tests.fake_lab.course import write_course
@@ -111,17 +111,15 @@ def test_split_control_sequences_of_a_lab_command_are_removed(monkeypatch, capsy
 
         async def close(self): ...
 
-    async def verb(lab):
+    async def verb(lab, report):
         for piece in ("one \x1b", "]0;own", "ed\x07two\r", "\nthree \x1b[3"):
-            yield Output("stdout", piece)
-        yield Output("stderr", HOSTILE + "\n")
-        yield CommandResult("exited", 0, 0.1)
+            report(piece)
 
     monkeypatch.setattr("pghalab.commands.lab_access.LocalLab", Lab)
     assert lab_access.run_on_lab(argparse.Namespace(lab="pgha", force=False), verb) == 0
     printed = capsys.readouterr()
     assert printed.out == "one two\nthree 3"
-    assert printed.err == f"{LINE}\n{LINE}\n"
+    assert printed.err == f"{LINE}\n"
 
 
 def test_notices_that_follow_the_opening_are_printed(monkeypatch, capsys):

@@ -50,7 +50,7 @@ def test_user_reads_and_exports_without_a_lab(user, tmp_path):
     for printed in (user.type("pghalab night"), user.type("pghalab night [options] [NAME]", "--json")):
         assert all(night in printed for night in nights)
 
-    for options, lesson in (("", 1), (" --lesson 8", 8), (" --start 9:00 --lesson 8", 8)):
+    for options, lesson in (("", 36), (" --lesson 8", 8), (" --start 9:00 --lesson 8", 8)):
         assert re.match(rf"TIME +MIN +LESSON\n9:00 +\d+ +{lesson} ", user.type(f"pghalab class plan{options}"))
 
     user.type("pghalab export --real cluster --hosts db1=10.0.0.11,db2=10.0.0.12,db3=10.0.0.13")
