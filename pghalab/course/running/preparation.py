@@ -9,6 +9,7 @@ from typing import Final
 
 from pghalab.advice import complete_commands
 from pghalab.course.definition import BUILTIN, get_course_id
+from pghalab.course.events import CheckResult
 from pghalab.course.models import ClusterCondition, Course, Lesson, Step
 from pghalab.course.progress.lesson_progress import list_needed_steps
 from pghalab.course.running.runner import Runner
@@ -79,16 +80,20 @@ def find_built_condition(runner: Runner) -> ClusterCondition | None:
     return None
 
 
+async def _check_effect(runner: Runner, step: Step) -> list[CheckResult]:
+    """Run the checks of a step, apart from those of its output."""
+    specs = [spec for spec in step.checks if spec.name != "output"]
+    return [result for group in await runner.run_checks(specs) for result in group]
+
+
 async def has_effect(runner: Runner, step: Step) -> bool:
     """Return whether the checks of a step pass, apart from its output."""
-    specs = [spec for spec in step.checks if spec.name != "output"]
-    return all(result.ok for group in await runner.run_checks(specs) for result in group)
+    return all(result.ok for result in await _check_effect(runner, step))
 
 
 async def is_effect_gone(runner: Runner, step: Step) -> bool:
     """Return whether a check of a step fails, apart from its output. A node that does not answer proves nothing."""
-    specs = [spec for spec in step.checks if spec.name != "output"]
-    return any(result.verdict == "fails" for group in await runner.run_checks(specs) for result in group)
+    return any(result.verdict == "fails" for result in await _check_effect(runner, step))
 
 
 async def wait_for_condition(runner: Runner, condition: ClusterCondition, patience: float) -> str:
