@@ -337,10 +337,12 @@ class Session:
         """Start what has data but no process; return False, with a notice, if that is not possible now."""
         from pghalab.session.lab_tasks import start_services
 
-        runner, step = self.state.backend and self.state.backend.runner, self.state.current_step
-        if runner and step and list_needed_steps(runner.progress, lesson := runner.course.lesson_of(step)):
-            # Starting everything would end a failure that the lesson needs, and would not bring back a lost one.
-            return self.run_prerequisites(step, f"Continue lesson {lesson.number}")
+        backend, step = self.state.backend, self.state.current_step
+        if backend is not None and step:
+            lesson = backend.runner.course.lesson_of(step)
+            if list_needed_steps(backend.runner.progress, lesson):
+                # Starting everything would end a failure that the lesson needs, and would not bring back a lost one.
+                return self.run_prerequisites(step, f"Continue lesson {lesson.number}")
         return self.task_runner.run_lab_command(
             "Start the services", lambda backend, report: start_services(backend.runner, report)
         )

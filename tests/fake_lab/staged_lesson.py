@@ -7,7 +7,7 @@ LESSON = """\
 id: staged
 title: A staged lesson
 minutes: 2
-credit: Somebody
+credit: Test of pghalab
 end: clean
 ---
 ## Begin

@@ -79,11 +79,11 @@ def restore_progress(
     saved = course.update_saved_ids(done)
     read = {step.id for step in course.steps if not step.kind.acts}
     reopened = progress.reset_to(saved - read, "".join(course.to_current_ids([last])), values)
-    excuse_added_steps(progress, course)
+    keep_finished_lessons(progress, course)
     return [step for step in reopened if not progress.record(step).done]
 
 
-def excuse_added_steps(progress: Progress, course: Course) -> None:
+def keep_finished_lessons(progress: Progress, course: Course) -> None:
     """Keep each lesson finished that was finished before it gained steps. Its new exercises are only offered."""
     for lesson in course.lessons:
         added = [step for step in lesson.steps if step.added]

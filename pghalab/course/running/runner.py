@@ -31,10 +31,10 @@ from pghalab.course.models import CheckSpec, ClusterCondition, Course, Lesson, S
 from pghalab.course.node_files import NodeFiles
 from pghalab.course.output_diff.models import Comparison
 from pghalab.course.progress.lesson_progress import (
-    excuse_added_steps,
     find_exercise,
     find_unfinished_lesson,
     has_ended,
+    keep_finished_lessons,
     restore_progress,
 )
 from pghalab.course.progress.progress import KeptValues, Progress
@@ -78,7 +78,7 @@ class Runner:
         self._start_order = StartOrderGuard(course, self._evaluator)
         for step in course.steps:
             progress.migrate_aliases(step)
-        excuse_added_steps(progress, course)
+        keep_finished_lessons(progress, course)
         self.show_progress()
 
     def show_progress(self) -> None:
