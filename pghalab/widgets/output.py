@@ -114,9 +114,10 @@ class OutputView(ScrollView, ScrollKeys, can_focus=True):
         at_end = follow and (not self._lines or self._top_line == END)
         before = min(len(self._rows), MAX_ROWS)
         self._lines = tuple(lines)
-        self._whole = whole
+        if whole != self._whole:
+            # Setting a style lays out the whole screen, which delays the keys while a command prints.
+            self._whole, self.styles.max_height = whole, None if whole else UNLIMITED
         self._mentions = () if whole else self._words.find(self._lines)
-        self.styles.max_height = None if whole else UNLIMITED
         self._wrap(self._text_width)
         grows = before != min(len(self._rows), MAX_ROWS)
         self.refresh(layout=grows)
