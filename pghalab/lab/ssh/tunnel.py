@@ -138,9 +138,11 @@ class Tunnels:
 
     async def close(self) -> None:
         """Close the tunnels and remove their sockets."""
-        for tunnel in self._tunnels.values():
-            await tunnel.close()
-        self._tunnels.clear()
+        # A poll may be opening another one.
+        async with self._opening:
+            for tunnel in self._tunnels.values():
+                await tunnel.close()
+            self._tunnels.clear()
 
 
 async def open_channel(connection: asyncssh.SSHClientConnection, host: str, port: int) -> Connection:
