@@ -121,6 +121,8 @@ def build_headline(
     parts += [Cell(f"{row.name} refuses connections", "bad", "bad", bold=True) for row in rows if row.full]
     parts.append(_nodes_cell(rows))
     etcd, patroni = cluster.etcd.value, cluster.patroni.value
+    # A second cluster runs only while a lesson is about it, so it comes before the parts that a narrow line cuts off.
+    parts += map(_other_cell, () if patroni is None else patroni.others)
     if has_stopped(rows, etcd):
         parts.append(Cell("etcd is not running", "bad", "bad"))
     elif etcd is not None:
@@ -171,8 +173,19 @@ def _leader_cell(view: PatroniView) -> Cell:
     if holder.writes is False and not view.is_standby:
         return Cell(f"{view.leader} holds the leader key but is read-only", "warn", "warn")
     timeline = f", timeline {holder.timeline}" if holder.timeline else ""
-    streaming = sum(member.state == "streaming" and member.answers for member in view.members)
-    return Cell(f"{view.leader} leads{timeline}, {streaming} streaming", "ok", "star")
+    replicas = [member for member in view.members if member is not holder]
+    streaming = sum(member.state == "streaming" and member.answers for member in replicas)
+    role = "is standby leader" if view.is_standby else "leads"
+    return Cell(f"{view.leader} {role}{timeline}, {streaming} streaming", "ok", "star")
+
+
+def _other_cell(cluster: OtherCluster) -> Cell:
+    leader = next((member for member in cluster.members if member.role in _LEADERS), None)
+    if leader is None:
+        return Cell(f"{cluster.scope}: no leader", "bad", "bad")
+    role = "leads" if leader.role == "Leader" else "is standby leader"
+    streaming = sum(member.state == "streaming" for member in cluster.members if member is not leader)
+    return Cell(f"{cluster.scope}: {leader.name} {role}, {streaming} streaming", "ok", "star")
 
 
 NO_NODES: Final = "No nodes yet. Create them with the deploy step or in the lab menu (L)."

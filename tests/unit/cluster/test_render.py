@@ -156,7 +156,8 @@ def test_leader_of_a_standby_cluster_is_healthy():
         _reading((_node("pgha1", writes=False),)),
     )
     assert find_alerts(ClusterState(nodes=nodes, patroni=view)) == ()
-    assert "★ pgha1 leads" in "".join(map(format_cell, build_headline("pgha", ClusterState(nodes=nodes, patroni=view))))
+    line = "".join(map(format_cell, build_headline("pgha", ClusterState(nodes=nodes, patroni=view))))
+    assert "★ pgha1 is standby leader" in line
 
 
 def test_unreadable_leader_key_is_not_absent():
@@ -328,6 +329,11 @@ def test_initializing_cluster_is_no_failure():
     assert "s (initialising)" in shown and line.endswith("◐ cluster is initializing")
     assert "✗" not in shown + line and "leader key" not in shown
     assert find_alerts(ClusterState(patroni=view)) == ()
+
+
+def test_top_line_names_the_second_cluster_first():
+    line = "".join(map(format_cell, build_headline("pgha", moment("second-cluster"))))
+    assert "★ shop: pgha4 leads, 1 streaming" in line[:78] and "pgha1 leads" in line
 
 
 def test_second_cluster_is_shown_as_such_and_is_no_problem():
