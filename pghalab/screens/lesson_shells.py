@@ -32,6 +32,8 @@ class ShellArea(ShellPane):
 
     _shown_run: LiveRun | None = None
     """The last typed command that the lesson scrolled to."""
+    _entered_in = ""
+    """The step in which the user last entered a shell."""
 
     def __init__(self, session: Session, *, id: str | None = None) -> None:  # noqa: A002
         super().__init__(session, id=id)
@@ -80,13 +82,23 @@ class ShellArea(ShellPane):
             self.call_after_refresh(screen.step_view.show_results)
 
     def enter(self) -> None:
-        """Focus the current shell. If there is none, open one where the step runs its command."""
-        if self.shell is not None and self.shell.state != "closed":
+        """Focus a shell. In each step, it is at first one on the node of the step's command, and then the current one.
+
+        Otherwise, a learner would type `kill` on the node of the step before.
+        """
+        step, state = self._lesson.step, self._lesson.console.session.state
+        node = state.get_target(step).node
+        is_first = step.id != self._entered_in and state.backend is not None and node in state.backend.lab.nodes
+        self._entered_in = step.id
+        if self.shell is not None and self.shell.state != "closed" and not (is_first and self.shell.node != node):
             self._show_shells()
         elif (target := self._find_target()) is not None:
             self._show_shells()
-            self.open_placeholder()
-            self._start_worker(self._open_shell(*target))
+            if (shell := self.find_shell(*target)) is not None:
+                self.select_shell(shell.number)
+            else:
+                self.open_placeholder()
+                self._start_worker(self._open_shell(*target))
 
     def open_another(self) -> None:
         """Ask for a node and a user, and open a shell there."""

@@ -173,6 +173,27 @@ async def test_first_shell_has_the_environment_of_the_step(folder):
         assert b"etcd" in terminal.typed
 
 
+async def test_shell_follows_the_node_of_each_step_once(folder, tmp_path):
+    lessons = tmp_path / "lessons"
+    shutil.copytree(COURSE, lessons)
+    second = lessons / "02-second.md"
+    before, _, after = second.read_text().rpartition("node: pgha1")
+    second.write_text(f"{before}node: pgha2{after}")
+    console = Console(folder, lessons=lessons)
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        screen = await at_step(console, pilot, "second-start")
+        await entered(console, pilot)
+        first = area(console).shell
+        await pilot.press(LEAVE)
+        screen.go_to("second-optional")
+        await until(pilot, lambda: screen.step.id == "second-optional")
+        await pilot.press("s")
+        await until(pilot, lambda: area(console).shell is not None and area(console).shell.node == "pgha2")
+        area(console).select_shell(first.number)
+        await pilot.press(LEAVE, "s")
+        assert area(console).shell is first
+
+
 async def test_command_that_needs_the_environment_gets_a_new_shell(folder, tmp_path):
     lessons = tmp_path / "lessons"
     shutil.copytree(COURSE, lessons)
