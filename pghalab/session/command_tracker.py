@@ -248,7 +248,7 @@ class CommandTracker:
         before = self._preceding(step, command)
         lines = sum(not line.isspace() for line in step_command.splitlines())
         own_lines = 0
-        while own_lines < len(before) and _is_part(
+        while own_lines < min(len(before), lines - 1) and _is_part(
             candidate := before[-1 - own_lines],
             candidate.step_target.command if candidate.step_target else step_command,
         ):
@@ -386,9 +386,10 @@ def _is_misplaced(step: Step, target: CommandTarget, command: ShellCommand) -> b
 def _words(text: str) -> list[str]:
     """Split a command into words, without the variables that are set for it alone.
 
-    bash stores a loop of several lines as one, with semicolons in place of the line breaks.
+    bash stores a loop of several lines as one, with semicolons in place of the line breaks. It also joins a line that
+    ends in a backslash with the next one.
     """
-    return _ASSIGNMENTS.sub("", text).replace(";", " ").split()
+    return _ASSIGNMENTS.sub("", text.replace("\\\n", "")).replace(";", " ").split()
 
 
 def _is_part(command: ShellCommand, whole: str) -> bool:

@@ -124,3 +124,13 @@ async def test_output_of_all_lines_is_kept_if_one_is_a_loop(bench):
         await tester.type(terminal, "for n in 1 2; do   sleep $n; done", "")
         await tester.type(terminal, "etcdctl member list", "pgha1 started\n")
         assert tester.session.state.backend.runner.get_output("prints").split() == ["3.5", "pgha1", "started"]
+
+
+async def test_command_with_a_continued_line_is_the_own_one(bench):
+    """bash stores it without the backslash."""
+    lines = "|\n  etcdctl \\\n    member list"
+    async with shell_tester(bench, substitute(PRINTS, {"etcdctl member list": lines})) as tester:
+        tester.session.progress_actions.open_step("prints")
+        _, terminal = await tester.open("pgha2", "postgres")
+        await tester.type(terminal, "etcdctl   member list", "pgha1 started\n")
+        assert tester.session.task_runner.runs["prints"].is_own
