@@ -52,6 +52,11 @@ class CheckResult:
         """The result in one word."""
         return "holds" if self.ok else "fails" if self.known else "unknown"
 
+    @property
+    def is_reworded(self) -> bool:
+        """Whether it fails, and `saw` is a whole sentence for the learner instead of a finding."""
+        return self.verdict == "fails" and not self.wanted
+
 
 def explain(result: CheckResult) -> str:
     """Describe a check that did not pass in one line: the node, the actual and the expected state."""

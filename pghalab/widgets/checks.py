@@ -33,7 +33,8 @@ class ChecksView(StableStatic):
     ) -> None:
         """Show the last results of a step's checks; `expected` is their number.
 
-        `untried`: the step was never run. `brief`: show only how many checks pass.
+        `untried`: the step was never run. `brief`: show only how many checks pass, and the lesson's own words for the
+        others, because a finding could give away the solution.
         """
         if not expected:
             self.display = bool(why_none)
@@ -41,12 +42,17 @@ class ChecksView(StableStatic):
             return
         self.display = True
         text = _list_checks(status, expected, running=running, untried=untried)
-        self.set_text(text.split("\n")[0] if brief else text)
+        self.set_text(Content("\n").join([text.split("\n")[0], *_list_own_words(status)]) if brief else text)
 
 
 def describe_status(status: StepStatus) -> str:
     """Return the status of a step in a few words."""
     return "done" if status.done else "to do"
+
+
+def _list_own_words(status: StepStatus) -> list[Content]:
+    texts = dict.fromkeys(result.saw for result in status.results if result.is_reworded)
+    return [Content.assemble(("○ not yet  ", QUIET), plain(text)) for text in texts]
 
 
 def _list_checks(status: StepStatus, expected: int, *, running: bool, untried: bool) -> Content:

@@ -48,6 +48,7 @@ command: nohup etcd --config-file /pgha/config/etcd.yaml &
 silent: true
 checks:
   - process: {on: [pgha1], name: etcd}
+    otherwise: The member is still missing.
 diagnoses: [etcd-ended]
 hints: [one nudge, another place, the solution]
 notes: |
@@ -83,6 +84,7 @@ async def test_solution_appears_with_the_last_hint(console):
         await until(pilot, lambda: "0 of 1 pass" in shown(console))
         assert TASK in shown(console) and SOLUTION not in shown(console)
         assert "etcd runs" not in shown(console), "the check would name the fault"
+        assert "The member is still missing." in shown(console)
         assert [str(one.id) for one in screen.step_view.query(Button) if one.display] == ["run", "stop"]
         assert "r: solution" in screen.step_view.border_subtitle
         await pilot.press("t", "y", "h", "h")

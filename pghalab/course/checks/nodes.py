@@ -150,6 +150,7 @@ async def yaml(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRe
     """
     file_path = str(params["path"])
     values: Mapping[str, Any] = params["values"]
+    wrong: dict[str, list[str]] = {}
 
     async def check_node(node: Node) -> tuple[bool, str]:
         from yaml import YAMLError, safe_load
@@ -163,12 +164,15 @@ async def yaml(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRe
             return False, f"{file_path} is not valid YAML"
         expected = {key: _insert_node(value, node) for key, value in values.items()}
         differences = describe_value_differences(data, expected)
+        wrong[node.name] = [key for key, value in expected.items() if describe_value_differences(data, {key: value})]
         return not differences, differences or "correct"
 
-    expected_text = ", ".join(f"{key}: {format_value(value)}" for key, value in values.items())
-    results = await ctx.per_node(params.get("on"), file_path, expected_text, check_node)
-    nodes = ctx.probe.lab.nodes
-    return [replace(result, wanted=_insert_node(expected_text, nodes[result.node or ""])) for result in results]
+    def describe_expected(name: str) -> str:
+        text = ", ".join(f"{key}: {format_value(values[key])}" for key in wrong.get(name) or values)
+        return str(_insert_node(text, ctx.probe.lab.nodes[name]))
+
+    results = await ctx.per_node(params.get("on"), file_path, "", check_node)
+    return [replace(result, wanted=describe_expected(result.node or "")) for result in results]
 
 
 def format_value(value: Any) -> str:

@@ -379,7 +379,11 @@ class StepExecution:
             attempt += 1
         failed = [result for result in results if not result.ok]
         if failed:
-            message = explain(failed[0]) + (f", and {len(failed) - 1} more" if len(failed) > 1 else "")
+            first = explain(failed[0])
+            if failure or len(failed) > 1:
+                # The lesson's own words are a sentence.
+                first = first.removesuffix(".")
+            message = first + (f", and {len(failed) - 1} more" if len(failed) > 1 else "")
             yield self.end("failed", f"{message}; {failure}" if failure else message, code="checks")
             return
         yield self.end("done", f"{failure}, but all checks pass" if failure else self._describe_expected_failure())
