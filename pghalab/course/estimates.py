@@ -43,10 +43,23 @@ def list_predictions(lesson: Lesson, progress: Progress, get_output: Callable[[s
     predictions = []
     for step in lesson.steps:
         if isinstance(step.kind, EstimateStep):
-            output = get_output(step.kind.measured_by)
-            measured = None if output is None else measure(step.kind.pattern, output)
+            measured = find_measurement(lesson, step.kind, get_output)
             predictions.append(Prediction(step.id, step.kind, progress.record(step.id).estimate, measured))
     return predictions
+
+
+def find_measurement(lesson: Lesson, question: EstimateStep, get_output: Callable[[str], str | None]) -> float | None:
+    """Return the measured value of an estimate; None if there is none.
+
+    If the measuring step was added to a released lesson, the value of that release is in the output of an earlier step.
+    """
+    ids = [step.id for step in lesson.steps]
+    end = ids.index(question.measured_by) + 1 if question.measured_by in ids else 0
+    for step in reversed(lesson.steps[:end]):
+        output = get_output(step.id)
+        if output is not None or not step.added:
+            return None if output is None else measure(question.pattern, output)
+    return None
 
 
 def read_estimate(text: str, unit: str) -> float | None:

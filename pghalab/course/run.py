@@ -80,13 +80,15 @@ class Run:
     """For the code `unseen`: the nodes that can be ignored, at the risk of losing rows that exist only there."""
     duration: float = 0.0
     """The seconds from the start of the step to its result."""
+    title: str = ""
+    """The title that the step had at that time; empty if it is unknown, as for a typed command."""
 
     def apply(self, event: RunEvent | Compared | StepSeen, at: float | None = None) -> None:
         """Add what an event reports. It happened at the time `at`, by default now."""
         at = time.time() if at is None else at
         match event:
             case StepStarted():
-                self.at = at
+                self.at, self.title = at, event.title
             case CommandStarted():
                 self.at, self.node, self.user, self.command = at, event.node, event.user, event.command
                 self.log, self.typed, self.prepares = event.log, event.typed, event.prepares

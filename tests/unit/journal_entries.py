@@ -33,11 +33,12 @@ def ran(
     status=0,
     checks=(),
     prepares=False,
+    title="",
 ):
     with journal.log(step) as log:
         log.write(text)
     events: list[RunEvent] = [
-        StepStarted(step, "A step"),
+        StepStarted(step, title),
         CommandStarted(step, node, "postgres" if node else "", command, log.path, prepares=prepares),
         CommandEnded(step, CommandResult("exited", status, 1.5)),
     ]

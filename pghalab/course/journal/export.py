@@ -84,10 +84,12 @@ class JournalExport:
         lesson = self.lesson(step)
         return "" if lesson is None else f"{lesson.number} {self.names.adapt_text(lesson.title)}"
 
-    def title(self, step: str) -> str:
-        """Return the title of a step, or its id if the course does not have it."""
-        known_step = self.step(step)
-        return self.text(step) if known_step is None else self.names.adapt_text(known_step.title)
+    def title(self, entry: Run | GivenAnswer | GivenEstimate) -> str:
+        """Return the title that a step had when it ran. Otherwise, return its present title, or else its id."""
+        if isinstance(entry, Run) and entry.title:
+            return self.text(entry.title)
+        step = self.step(entry.step)
+        return self.text(entry.step) if step is None else self.names.adapt_text(step.title)
 
     def text(self, text: str) -> str:
         """Return a text in one line, without secrets and control characters."""
@@ -321,7 +323,7 @@ def _entry_to_json(export: JournalExport, entry: JournalEntry) -> dict[str, Any]
                 "what": "act",
                 "at": round(entry.at, 3),
                 "lesson": None if lesson is None else lesson.id,
-                "title": export.title(entry.step),
+                "title": export.title(entry),
                 **{name: export.plain(to_json(getattr(entry, name))) for name in _RUN_FIELDS},
                 "command": export.command(entry),
                 "how": entry.how or "",

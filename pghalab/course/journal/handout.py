@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from html import escape
 
 from pghalab.course.audience_answers import AudienceAnswers, compare_estimates, count_estimates
-from pghalab.course.estimates import Prediction, format_value, measure
+from pghalab.course.estimates import Prediction, find_measurement, format_value
 from pghalab.course.journal.export import JournalExport, format_time, shorten_output
 from pghalab.course.journal.reader import GivenAnswer, GivenEstimate
 from pghalab.course.kept_values import collect_values, find_values, name_unknown_values
@@ -196,9 +196,12 @@ class _Handout:
 
     def _predict(self, step: str, question: EstimateStep) -> Prediction:
         """Return the estimate with the measured value."""
-        run = self._runs.get(question.measured_by)
-        measured = None if run is None else measure(question.pattern, self._export.output(run))
+        measured = find_measurement(self._export.course.lesson_of(step), question, self._get_output)
         return Prediction(step, question, self._estimates.get(step), measured)
+
+    def _get_output(self, step: str) -> str | None:
+        run = self._runs.get(step)
+        return None if run is None else self._export.output(run)
 
     def _title(self, lesson: Lesson) -> str:
         return f"{lesson.number} {self._line(lesson.title)}"

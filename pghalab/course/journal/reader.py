@@ -188,10 +188,10 @@ def _add_entry(
         case "StepStarted":
             if run is not None and run.command:
                 kept.append(run)  # interrupted by a crash
-            running[step] = Run(step, at, rehearsal=rehearsal)
+            running[step] = Run(step, at, rehearsal=rehearsal, title=text("title"))
         case "CommandStarted":
             typed, log = entry.get("typed") is True, Path(text("log"))
-            begun = Run(step, rehearsal=rehearsal)
+            begun = Run(step, rehearsal=rehearsal, title="" if run is None else run.title)
             begun.apply(
                 CommandStarted(
                     step, text("node"), text("user"), text("command"), log, typed, entry.get("prepares") is True

@@ -56,7 +56,7 @@ def to_asciicast(export: JournalExport) -> Iterator[str]:
 
 def _render_command(export: JournalExport, run: Run, typing: random.Random) -> Iterator[str]:
     lesson = export.lesson_title(run.step)
-    title = export.title(run.step) if run.step else "a command"
+    title = export.title(run) if run.step else "a command"
     yield _event(READ, "m", f"{lesson} › {title}" if lesson else title)
     user, node = export.where(run)
     prompt = f"{user}@{node}:~$ " if node else "$ "

@@ -46,7 +46,7 @@ def to_markdown(export: JournalExport) -> Iterator[str]:
             step = entry.step
             again = " (again)" if step in shown_steps else ""
             shown_steps.add(step)
-            yield f"### {escape_markdown(export.title(step) if step else 'Commands')}{again}\n\n"
+            yield f"### {escape_markdown(export.title(entry) if step else 'Commands')}{again}\n\n"
         yield from _render_command(export, entry) if isinstance(entry, Run) else _render_answer(export, entry)
 
 

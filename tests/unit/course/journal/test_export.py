@@ -206,10 +206,15 @@ def test_runbook_has_commands_outputs_and_checks(journal, clock):
     assert "Ran “Restart”." in text
 
 
+def test_runbook_keeps_the_title_that_a_step_had(journal):
+    ran(journal, "switchover-pgha1", "patronictl switchover", title="Switch over by hand")
+    assert "### Switch over by hand\n" in "".join(to_markdown(select(journal)))
+
+
 def test_runbook_marks_commands_that_name_the_leader(journal):
     ran(journal, "leader-list", "patronictl list")
     assert "Replace them if the roles" not in "".join(to_markdown(select(journal)))
-    ran(journal, "lost-crash", "ssh pgha3 true")
+    ran(journal, "switchover-pgha2", "patronictl switchover --candidate pgha3")
     assert "".join(to_markdown(select(journal))).count("Replace them if the roles") == 1
 
 
