@@ -153,8 +153,8 @@ class RecordedRunner(Runner):
         user: User = "root" if recorded.user == "root" else "postgres"
         return CommandTarget(recorded.node, user, command)
 
-    async def fetch_target(self, step: Step) -> CommandTarget:
-        """Return the recorded command of a step, and where it ran."""
+    async def fetch_target(self, step: Step, command: str | None = None) -> CommandTarget:
+        """Return the recorded command of a step, and where it ran. A replay has no other commands."""
         return self.fill_target(step, {})
 
     async def run(

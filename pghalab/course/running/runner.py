@@ -248,9 +248,12 @@ class Runner:
         """Return the step's command and its node; unknown placeholders stay in the text."""
         return fill_target(step, self.names, {**self.values, **members})
 
-    async def fetch_target(self, step: Step) -> CommandTarget:
-        """Query the cluster and return the step's command and its node; raises LabError if a part is unknown."""
-        return await fetch_target(step, self._evaluator)
+    async def fetch_target(self, step: Step, command: str | None = None) -> CommandTarget:
+        """Query the cluster and return the step's command, or `command` instead, and its node.
+
+        Raises LabError if a part is unknown.
+        """
+        return await fetch_target(step, self._evaluator, command)
 
     def get_output(self, step_id: str) -> str | None:
         """Return the saved output of a step's last run; None if there is none."""
@@ -445,6 +448,8 @@ class Runner:
             record = self.progress.record(started.step)
             record.ran_by = CommandTarget(started.node, cast(User, started.user)).who
             record.ran = self.journal.secrets.redact(started.command)
+            # After a crash, the next start must know that the lesson has begun.
+            self.progress.save()
 
     def _save_outcome(self, run: Run) -> None:
         if run.outcome == "done":
