@@ -68,6 +68,7 @@ PLACES: dict[str, Place] = {
             Action("log", "l,f9", "full_log", "Full log", in_footer=False),
             Action("expected", "o", "expected", "Expected output", in_footer=False),
             Action("why", "W", "why", "Why?", in_footer=False, added=("W",)),
+            Action("find", "slash", "find", "Find", in_footer=False, added=("slash",)),
             Action("look", "u,f7", "look", "Run the checks again", in_footer=False),
             Action("elsewhere", "t", "run_elsewhere", "Use the free subnet", in_footer=False),
             Action("pause", "P", "pause", "Pause the live panes", in_footer=False),

@@ -74,6 +74,8 @@ class CourseDefinition:
     """Ways through a part of the lessons, by id."""
     questions: Mapping[str, str] = field(default_factory=dict)
     """The lesson or step that answers each question."""
+    synonyms: tuple[tuple[str, ...], ...] = ()
+    """Groups of words that mean the same to the search."""
     diagnoses: Mapping[str, DiagnosisSpec] = field(default_factory=dict)
     nodes: int = DEFAULT_NODES
     """The number of nodes that its lessons use."""
@@ -200,6 +202,13 @@ def _read_questions(block: LocatedMapping, key: str) -> Mapping[str, str]:
     return {str(question): str(place) for question, place in questions.items()}
 
 
+def _read_synonyms(block: LocatedMapping, key: str) -> tuple[tuple[str, ...], ...]:
+    groups = block.data[key]
+    if not isinstance(groups, list) or not all(isinstance(group, list) and len(group) > 1 for group in groups):
+        raise LessonError(block.line(key), f"`{key}` must have lines `- [word, another word]`")
+    return tuple(tuple(map(str, group)) for group in groups)
+
+
 def _read_routes(block: LocatedMapping, key: str) -> Mapping[str, Route]:
     routes = block.data[key]
     if not isinstance(routes, dict):
@@ -282,5 +291,6 @@ _READERS = {
     "hide": _read_names, "order": _read_names, "widgets": _read_widgets, "links": _read_links,
     "diagnoses": _read_diagnoses, "nodes": _read_nodes, "data_nodes": _read_nodes, "node_prefix": _read_prefix,
     "packages": _read_packages, "routes": _read_routes, "questions": _read_questions, "at_work": _read_links,
+    "synonyms": _read_synonyms,
 }  # fmt: skip
 """The keys of `course.yaml` with the functions that read them."""

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 from pghalab.course.definition import to_local_id
 from pghalab.course.known_names import find_similar
 from pghalab.course.models import Course, Lesson, Step
@@ -24,6 +26,15 @@ def find_lesson(course: Course, name: str) -> Lesson:
     """Return the lesson with this name, or the one that has the step; raises LabError like `find_place`."""
     place = find_place(course, name)
     return place if isinstance(place, Lesson) else course.lesson_of(place.id)
+
+
+def find_answers(course: Course) -> dict[str, Lesson | Step]:
+    """Return the lesson or step that answers each question. Unknown names are left out; `pghalab lint` reports them."""
+    answers = {}
+    for question, name in course.definition.questions.items():
+        with suppress(LabError):
+            answers[question] = find_place(course, name)
+    return answers
 
 
 def _unknown(course: Course, name: str) -> LabError:

@@ -10,7 +10,7 @@ parts:
 routes:
   evening:
     title: One evening
-    lessons: [first-failure, switchover, failover, lost-rows, two-servers, backup, maintenance, faults]
+    lessons: [first-failure, switchover, failover, lost-rows, two-servers, backup, maintenance]
   inherit:
     title: I inherit a cluster
     lessons: [first-failure, failover, inherited-cluster, why-it-failed-over, etcd-loss, backup, maintenance, short-answers]
@@ -40,12 +40,56 @@ questions:
   How do I raise max_connections, or patch a server?: maintenance
   What does maintenance mode do?: maintenance
   How do I turn on TLS and passwords?: secure
+  How do I renew a certificate?: secure-expiry
   How do I build this on three real machines?: own-machines
   Which values need an alert?: own-machines
   What if a server shows "start failed"?: faults
   How do I take over an existing server?: existing-server
   How do I get from PostgreSQL 17 to 18?: major-upgrade
   What do I check in a cluster that I did not build?: inherited-cluster
+synonyms:
+  - [leader, primary, master]
+  - [replica, standby, secondary, slave, follower]
+  - [failover, fail over, failed over, take over, promote]
+  - [switchover, switch over, planned failover, hand over, swap]
+  - [split brain, two primaries, two leaders, two masters, dual primary]
+  - [etcd, dcs, distributed configuration store]
+  - [quorum, majority]
+  - [node, member, machine, box, host, server, vm]
+  - [row, order, transaction, commit]
+  - [for good, permanently, forever]
+  - [store, keep, save]
+  - [proxy, load balancer, haproxy, vip, virtual ip]
+  - [pgbouncer, pooler, connection pool]
+  - [application, app, client, driver]
+  - [connection string, dsn, jdbc, target_session_attrs]
+  - [tls, ssl, encrypt, https, mtls]
+  - [certificate, cert]
+  - [password, credential]
+  - [existing server, standalone, single server, adopt, convert, migrate]
+  - [point in time, pitr]
+  - [restore, recover, undo, get back]
+  - [drop, delete]
+  - [lost rows, data loss, lose data, missing, rpo]
+  - [outage, downtime, rto]
+  - [synchronous, sync]
+  - [asynchronous, async]
+  - [maintenance mode, pause]
+  - [reboot, patch, kernel, minor upgrade]
+  - [major upgrade, major version, pg_upgrade]
+  - [setting, parameter, guc]
+  - [configuration, config]
+  - [data centre, data center, datacenter, site, dc, region, disaster recovery, dr]
+  - [alert, monitor, metric, page]
+  - [watchdog, fencing, stonith]
+  - [subscriber, subscription, logical replication, debezium, cdc]
+  - [chain, cascade, cascading]
+  - [collation, glibc, locale, icu]
+  - [hang, freeze, frozen, stuck]
+  - [cause, reason, post mortem, root cause, rca]
+  - [inherit, audit, did not build]
+  - [stop, shut down, shutdown, power off]
+  - [reinit, rebuild, reinitialize, resync]
 widgets: [quorum-table, failover]
 at_work:
   patronictl list: "which server leads, and does each replica stream?"

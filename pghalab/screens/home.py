@@ -294,14 +294,12 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
 
     def action_find(self) -> None:
         """Search the questions, the lessons and their text."""
-        from textual.command import CommandPalette
-
-        from pghalab.screens.lesson_search import LessonSearch
+        from pghalab.screens.lesson_search import create_search
 
         if self.console.session.state.course is None:
             self._postponed = self.action_find
             return
-        self.app.push_screen(CommandPalette(providers=[LessonSearch], placeholder="backup, max_conn, start failed…"))
+        self.app.push_screen(create_search())
 
     def action_choose(self) -> None:
         """Switch between the Continue button and the outline."""

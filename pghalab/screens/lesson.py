@@ -183,7 +183,20 @@ class LessonScreen(PaneScreen):
             self.call_after_refresh(self.step_view.show_results)
         arrived, self._runs_on_arrival = self._runs_on_arrival == step.id, ""
         if arrived and step.kind.stage_work and not (session.state.is_done(step.id) or session.state.read_only):
-            self.action_run_step()
+            if session.task_runner.busy and session.task_runner.active is None:
+                self._run_when_prepared(step)
+            else:
+                self.action_run_step()
+
+    @work(exclusive=True, group="stage work", exit_on_error=False)
+    async def _run_when_prepared(self, step: Step) -> None:
+        """Run stage work after the lab command that is running, unless that fails or the user has moved on."""
+        task_runner = self.console.session.task_runner
+        self.show_notice(f"This step runs as soon as “{task_runner.lab_command}” is done.")
+        await task_runner.wait()
+        _, has_failed = task_runner.lab_outcome()
+        if not has_failed and self.step is step and self.is_active:
+            self._run()
 
     def _render_names(self) -> str:
         state = self.console.session.state
@@ -653,6 +666,12 @@ class LessonScreen(PaneScreen):
         """Focus the output of the step."""
         if not self.focus_manager.focus_output():
             self.show_notice("This step has printed nothing here.")
+
+    def action_find(self) -> None:
+        """Search the questions, the lessons and their text."""
+        from pghalab.screens.lesson_search import create_search
+
+        self.app.push_screen(create_search())
 
     def action_shell(self) -> None:
         """Focus the shell."""

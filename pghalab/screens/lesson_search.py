@@ -1,84 +1,71 @@
-"""Find lessons and steps in the command palette, also by a word of their text."""
+"""Offer the hits of the course's search in the command palette."""
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterator
+import asyncio
 from functools import partial
 from typing import cast
 
 from rich.markup import escape
-from textual.command import DiscoveryHit, Hit, Hits, Provider
+from textual.command import CommandPalette, DiscoveryHit, Hit, Hits, Provider
 
-from pghalab.course.models import Course, Step
-from pghalab.course.places import find_place
+from pghalab.course.search import SearchHit, SearchIndex, list_questions
 from pghalab.screens.base_app import BaseApp
-from pghalab.text import truncate
 from pghalab.widgets.text import plain
 
-_AROUND = 30
-"""Characters shown before a word that was found in a text."""
-_SHOWN = 100
-_MARKDOWN = str.maketrans("", "", "*`|")
-_LEAST = 3
-"""Letters from which the texts are searched: fewer are in almost all of them."""
+_BEST_SCORE = 0.5
+"""Any word is enough for a hit, so the palette's own commands come first."""
 
 
 class LessonSearch(Provider):
-    """Offers the questions that the course answers, and the lessons and steps that contain all typed words."""
+    """Offers the questions that the course answers, and the lessons and steps that match a text."""
+
+    _index: SearchIndex | None = None
+
+    @property
+    def _console(self) -> BaseApp:
+        return cast("BaseApp", self.app)
+
+    async def startup(self) -> None:
+        """Index the course."""
+        if (course := self._console.session.state.course) is not None:
+            self._index = await asyncio.to_thread(SearchIndex, course)
+
+    async def shutdown(self) -> None:
+        """Free the index."""
+        if self._index is not None:
+            self._index.close()
+            self._index = None
 
     async def discover(self) -> Hits:
         """Yield all questions, before anything is typed."""
-        console = cast("BaseApp", self.app)
-        course = console.session.state.course
-        for question, step, lesson in list_questions(course) if course is not None else ():
-            yield DiscoveryHit(question, partial(console.open_step, step.id), text=question, help=lesson)
+        for hit in self._list_questions():
+            yield DiscoveryHit(
+                plain(hit.title), partial(self._console.open_step, hit.step.id), hit.title, escape(hit.description)
+            )
 
     async def search(self, query: str) -> Hits:
-        """Yield the lessons first, then the steps by title, then those by text."""
-        console = cast("BaseApp", self.app)
-        state = console.session.state
-        if state.course is not None and query.strip():
-            for score, title, step, matches in find_steps(state.course, query):
-                name = state.text(title)
-                yield Hit(
-                    score, plain(name), partial(console.open_step, step.id), text=name, help=escape(state.text(matches))
-                )
+        """Yield the hits, the best one first."""
+        text = self._console.session.state.text
+        for rank, hit in enumerate(self._find(query), 1):
+            title, open_step = text(hit.title), partial(self._console.open_step, hit.step.id)
+            yield Hit(_BEST_SCORE / rank, plain(title), open_step, title, escape(text(hit.description)))
+
+    def _find(self, query: str) -> list[SearchHit]:
+        return [] if self._index is None else self._index.search(query)
+
+    def _list_questions(self) -> list[SearchHit]:
+        course = self._console.session.state.course
+        return [] if course is None else list(list_questions(course))
 
 
-def list_questions(course: Course) -> Iterator[tuple[str, Step, str]]:
-    """Yield the questions that the course answers, each with the first step of the answer and its lesson."""
-    for question, name in course.definition.questions.items():
-        place = find_place(course, name)
-        step = place if isinstance(place, Step) else place.steps[0]
-        lesson = course.lesson_of(step.id)
-        yield question, step, f"{lesson.number} {lesson.title}"
+class QuestionSearch(LessonSearch):
+    """Offers the prepared questions if nothing matches."""
+
+    def _find(self, query: str) -> list[SearchHit]:
+        return super()._find(query) or self._list_questions()
 
 
-def find_steps(course: Course, query: str) -> Iterator[tuple[float, str, Step, str]]:
-    """Yield the score, the title and the step of each match, and the place in its text if the word is there.
-
-    A typed word is the beginning of one in the text: `fault` does not find `default`.
-    """
-    patterns = [re.compile(rf"(?<![a-z]){re.escape(word)}", re.IGNORECASE) for word in query.split()]
-
-    def matches(text: str) -> bool:
-        return all(pattern.search(text) for pattern in patterns)
-
-    for question, step, lesson_title in list_questions(course):
-        if matches(question):
-            yield 1.0, question, step, lesson_title
-    for lesson in course.lessons:
-        head = f"{lesson.number} {lesson.title}"
-        if matches(head):
-            yield 1.0, head, lesson.steps[0], f"Lesson, {lesson.minutes} min"
-        for step in lesson.steps:
-            title = f"{head} › {step.title}"
-            prose = f"{step.prose}\n{step.after}".translate(_MARKDOWN)
-            text = " ".join(f"{prose}\n{step.kind.target.command}".split())
-            if matches(step.title):
-                yield 0.9, title, step, ""
-            elif len(query) >= _LEAST and not step.kind.exercise and matches(text):
-                match = patterns[0].search(text)
-                start = max(0, match.start() - _AROUND) if match is not None else 0
-                yield 0.5, title, step, truncate(f"{'…' if start else ''}{text[start:]}", _SHOWN)
+def create_search() -> CommandPalette:
+    """Return the screen of the key `/`."""
+    return CommandPalette(providers=[QuestionSearch], placeholder="Ask a question, or paste an error message")

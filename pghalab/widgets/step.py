@@ -255,6 +255,9 @@ class StepView(KeyScroll, can_focus=True):
                 why_none=self._text(self.step.kind.card.no_check) if self.step.kind.card else "",
                 brief=hides_checks,
             )
+            # The checks of stage work are about the lab's machinery, which matters only if it fails.
+            if self.step.kind.stage_work and (run is None or run.outcome != "failed"):
+                checks.display = False
         self._show_next_keys()
         if self._follows_results:
             self.call_after_refresh(self._scroll_to_results)

@@ -340,3 +340,10 @@ async def test_question_leads_to_its_step(folder):
         await pilot.press("enter")
         await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
         assert console.app.screen.step.id == "answers-system-id"
+
+        # Also in a lesson. Without a hit, the prepared questions are offered.
+        await pilot.press("slash")
+        await until(pilot, lambda: isinstance(console.app.screen, CommandPalette))
+        await pilot.press(*"xyzzy")
+        found = console.app.screen.query_one(OptionList)
+        await until(pilot, lambda: found.option_count and "two data centres" in str(found.options[0].prompt))

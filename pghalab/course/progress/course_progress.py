@@ -9,7 +9,7 @@ from itertools import dropwhile
 from pghalab.cluster.models import ClusterEvent
 from pghalab.course.events import StepState
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.places import find_place
+from pghalab.course.places import find_answers
 
 States = Mapping[str, StepState]
 
@@ -115,7 +115,7 @@ def list_answered_questions(course: Course, states: States, skipped: Container[s
         state = states.get(place.id) if isinstance(place, Step) else lesson_state(place, states, skipped)[0]
         return state == "done"
 
-    return [question for question, name in course.definition.questions.items() if is_done(find_place(course, name))]
+    return [question for question, place in find_answers(course).items() if is_done(place)]
 
 
 def _gaps(events: Iterable[ClusterEvent]) -> Iterable[float]:

@@ -190,6 +190,7 @@ def _add_to_base(base: Course, lessons: list[Lesson], problems: list[Problem], d
             definition,
             parts={**base.definition.parts, **parts},
             routes={**_keep_routes(base.definition.routes, base_ids), **definition.routes},
+            synonyms=(*base.definition.synonyms, *definition.synonyms),
             questions={
                 **{question: place for question, place in base.definition.questions.items() if place in base_ids},
                 **definition.questions,
