@@ -9,8 +9,11 @@ import time
 from functools import partial
 from pathlib import Path
 
+from pghalab.course.progress.progress import Progress
 from pghalab.course.steps import EVERY_NODE, EstimateStep, QuestionStep, ReadStep
+from pghalab.lab.host.paths import state_dir
 from tests.drawn import Drawn
+from tests.shipped import shipped_course
 
 LEAVE = "\x1d"
 BESIDE = "Expected and printed"
@@ -21,13 +24,17 @@ TALL = 8
 """Lines of a command that may not fit the shell. readline then draws only its end."""
 _PROMPT = re.compile(r"^\s*(\w+)@(\w+):[^\n]*[#$] ?$", re.MULTILINE)
 """A prompt without input."""
+_TABS = re.compile(r"^ \S \w+@.*$", re.MULTILINE)
+"""The line above the shell."""
 
 
 class Typist(Drawn):
     """The console of a lab in a terminal."""
 
     def __init__(self, lab, names, columns, rows, env):
-        self._names = names
+        self._lab, self._names = lab, names
+        self._first_steps = {lesson.steps[0].id for lesson in shipped_course().lessons}
+        self._shown = None
         self._at = (columns, rows)
         super().__init__([sys.executable, "-m", "pghalab", "--lab", lab], columns, rows, env)
         self.seconds: dict[str, float] = {}
@@ -47,14 +54,20 @@ class Typist(Drawn):
 
     def begin(self, step):
         """Wait until the step is on the screen with its state."""
-        title = self._names.adapt_text(step.title)
-        self.until(lambda screen: _title(screen, title), f"the step “{title}”")
+        # The title may have left the screen during an attempt.
+        if step is not self._shown:
+            title = self._names.adapt_text(step.title)
+            self.until(lambda screen: _title(screen, title), f"the step “{title}”")
+            self._shown = step
 
     def do(self, step, who, *, then=""):
         """Do the shown step as `who` (`postgres@pgha1`), and wait until the console reports it as done.
 
         `then` is another command to type afterwards.
         """
+        if step.kind.stage_work:
+            self._watch(step)
+            return
         self.begin(step)
         self._keep(step, "begun")
         if isinstance(step.kind, QuestionStep):
@@ -66,7 +79,7 @@ class Typist(Drawn):
             self.until(lambda screen: "You said 30" in screen, f"the answer to “{step.id}”")
         elif step.kind.target.node == EVERY_NODE:
             self.press("r")
-            self.until(lambda screen: "✓ done · exit status" in screen, f"“{step.id}” done", 60)
+            self.until(lambda screen: "✓ done · exit status" in screen, f"“{step.id}” done", _patience(step))
         elif step.kind.card is not None and step.kind.card.copyable:
             self._command(step, who, then)
         elif not isinstance(step.kind, ReadStep):
@@ -75,6 +88,46 @@ class Typist(Drawn):
         if step.expect and step.id in self.seconds and not step.kind.exercise:
             self._look_beside(step)
         self.press("\r")
+
+    def attempt(self, command, answers=()):
+        """Type a command in the shell of the shown step, answer its questions, and return the shell's text."""
+        self.press("s")
+        self.until(lambda screen: not _leads(screen) and _prompt(screen), "a prompt")
+        self.press(f"\x1b[200~{command}\x1b[201~")
+        self.until(lambda screen: not _prompt(screen), "the typed command")
+        self.press("\r")
+        for question, answer in answers:
+            self.until(lambda screen, question=question: question in _lines(screen)[-1], f"“{question}”", 120)
+            self.press(f"{answer}\r")
+        screen = self.until(_prompt, "the end of the command", 300)
+        self.press(LEAVE)
+        self.until(_leads, "the keys of the lesson")
+        return _TABS.split(screen)[-1]
+
+    def is_done(self, step):
+        """Return whether the console has saved a step as done."""
+        return Progress.load(state_dir(self._lab) / "progress.json", read_only=True).record(step.id).done
+
+    def finish(self, step):
+        """Wait until the shown step is done, and continue."""
+        self.begin(step)
+        self.until(
+            lambda screen: "Enter: continue" in screen and self.is_done(step), f"“{step.id}” done", _patience(step)
+        )
+        self._keep(step, "done")
+        self.press("\r")
+
+    def _watch(self, step):
+        """Wait for stage work, which runs by itself unless it opens a lesson."""
+        if step.id in self._first_steps:
+            self.begin(step)
+            self.until(lambda screen: "Enter: run" in screen, "the key that runs the step")
+            self.press("\r")
+        if step.prose or step.after or step.expect:
+            self.finish(step)
+        else:
+            # The next step opens by itself.
+            self.until(lambda _: self.is_done(step), f"“{step.id}” done", _patience(step))
 
     def _keep(self, step, when):
         if self._kept:
@@ -142,6 +195,10 @@ class Typist(Drawn):
     def _is_done(self, step):
         title = self._names.adapt_text(step.title)
         self.until(lambda screen: "✓ done" in _title(screen, title), f"“{step.id}” done", 60)
+
+
+def _patience(step):
+    return step.kind.timeout + step.max_wait() + 30
 
 
 def _page(screen):

@@ -43,10 +43,11 @@ async def test_lessons_are_typed_and_presented(settings, engine):
 
 @pytest.mark.soak
 @pytest.mark.parametrize(("columns", "rows"), [(120, 40), (80, 24)])
-async def test_whole_course_is_typed(settings, engine, columns, rows):
+async def test_tutorial_is_typed(settings, engine, columns, rows):
+    """`test_typed_lessons.py` types the lessons that follow."""
     lessons = [lesson.id for lesson in load_course().lessons]
     CourseLab(settings, engine).pghalab("goto", ETCD[0])
-    type_lessons(settings, lessons[lessons.index(ETCD[0]) :], columns, rows)
+    type_lessons(settings, lessons[lessons.index(ETCD[0]) : lessons.index("switchover")], columns, rows)
 
 
 @pytest.mark.soak
@@ -74,10 +75,10 @@ def type_lessons(settings, lessons, columns, rows):
             typist.do(step, f"{where.user}@{names.adapt_text(where.node)}", then=EXTRA.get(step.id, ""))
     finally:
         typist.close()
-    # The console runs a command for all nodes.
-    on_every_node = {step.id for step in steps_of(lessons) if step.kind.target.node == EVERY_NODE}
+    # The console runs stage work, and a command for all nodes.
+    not_typed = {step.id for step in steps_of(lessons) if step.kind.stage_work or step.kind.target.node == EVERY_NODE}
     started = [entry for entry in read_journal(settings)[before:] if entry["event"] == "CommandStarted"]
-    commands = [entry for entry in started if entry["step"] not in on_every_node]
+    commands = [entry for entry in started if entry["step"] not in not_typed]
     assert commands and all(entry.get("typed") for entry in commands), "the console ran a command itself"
     # A drill lasts as long as the failure that it causes.
     drills = {step.id for step in steps_of(lessons) if step.drill}

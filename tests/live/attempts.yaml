@@ -1,0 +1,353 @@
+# What a learner types before or instead of a step's command, by the id of the step.
+#   mistake:  [a part of the command, what is typed in its place], or a whole command
+#   names:    a text that a failing check or the shell must then show
+#   undo:     what the learner types before the next attempt
+#   solution: another way to solve an exercise
+#   answers:  the answer to each question of the solution
+
+switchover-replicas: {mistake: [" pgha_patroni_cluster", ""], names: Missing argument}
+switchover-pgha2: {mistake: "patronictl switchover --candidate {{leader}} --force", names: is not a replica yet}
+switchover-pgha1:
+  mistake: patronictl restart pgha_patroni_cluster {{first_leader}} --force
+  names: is not the leader
+  solution: until curl -sf {{first_leader}}:8008/replica > /dev/null; do sleep 1; done; patronictl switchover
+  answers: {"Primary [": "", "Candidate [": "{{first_leader}}", When should the switchover: "", Are you sure: "y"}
+switchover-history: {mistake: patronictl list, names: has not printed}
+
+failover-kill: {mistake: [patroni postgres, patroni], names: you get a split brain}
+failover-list: {mistake: patronictl status, names: No such command}
+failover-return: {mistake: ["sudo ", ""], names: Patroni is not running}
+failover-rewind: {mistake: [patroni.log, patroni.out], names: has not printed}
+quorum-lost: {mistake: ["sudo ", ""], names: etcd still runs}
+quorum-read: {mistake: psql -c "select count(*) from writes", names: has not printed}
+quorum-repair: {mistake: sudo systemctl start patroni, names: no majority, solution: ssh pgha5 sudo systemctl start etcd}
+
+member-empty: {mistake: [etcd.yaml, etcd.yml], names: has not printed}
+member-list: {mistake: [member list, members list], names: unknown command}
+member-replace:
+  mistake: [":2380", ":2379"]
+  names: Remove a wrong one
+  undo: etcdctl member remove $(etcdctl member list | grep unstarted | cut -d , -f 1)
+member-start:
+  mistake: sudo systemctl start etcd
+  names: does not have the state
+  undo: sudo systemctl stop etcd
+member-second:
+  mistake: sudo systemctl start etcd
+  names: still has the member that lost its data
+  solution: |
+    sudo systemctl stop etcd; rm -rf /pgha/data/etcd/member
+    ssh pgha2 etcdctl member remove {{second_lost_member}}
+    ssh pgha2 etcdctl member add pgha4 --peer-urls=http://192.168.50.13:2380
+    sed -i '/^initial-cluster-state/d' /pgha/config/etcd.yaml; echo 'initial-cluster-state: existing' >> /pgha/config/etcd.yaml
+    nohup etcd --config-file /pgha/config/etcd.yaml > /var/log/etcd/etcd-standalone.log 2>&1 &
+
+back-ports: {mistake: [":8008", ":8080"], names: has not printed}
+
+lost-crash: {mistake: "iptables -I OUTPUT -p tcp --sport 5432 -d pgha1,pgha2,pgha3 -j DROP", names: No rule on}
+lost-return: {mistake: iptables -F OUTPUT, names: The firewall rule is still}
+lost-sync: {mistake: [" --force", " --quiet < /dev/null"], names: synchronous_mode}
+lost-crash-sync:
+  mistake: sudo iptables -I OUTPUT -p tcp --dport 5432 -d pgha1,pgha2,pgha3 -j DROP
+  names: No rule on
+  undo: sudo iptables -F OUTPUT
+lost-strict:
+  mistake: patronictl edit-config --pg synchronous_commit=on --force
+  names: confirm orders alone
+  undo: patronictl edit-config --pg synchronous_commit=null --force
+  solution: |
+    curl -s -X PATCH -d '{"synchronous_mode_strict": true}' localhost:8008/config | jq .synchronous_mode_strict
+
+two-kill: {mistake: [patroni, patronictl], names: Patroni still runs}
+two-list: {mistake: patronictl history, names: has not printed}
+two-compare: {mistake: 'psql -h {{old_leader}} -c "select pg_is_in_recovery()"', names: has not printed}
+two-rescue:
+  mistake: psql -c "set default_transaction_read_only = on"
+  names: still accepts writes
+  solution: |
+    pg_ctl restart -s -l /tmp/fenced.log -o '-p 5433'
+    psql -p 5433 -c 'copy writes to stdout' | psql -h {{leader}} -1 -c 'create temp table saved (like writes)' \
+      -c 'copy saved from stdin' -c 'insert into writes table saved on conflict do nothing'
+    pg_ctl stop
+two-return: {mistake: ["sudo ", ""], names: Patroni is not running}
+two-log: {mistake: [diverged, diverted], names: has not printed}
+two-stop: {mistake: ["sudo ", ""], names: Patroni still runs}
+two-restart:
+  mistake: sudo systemctl start patroni
+  names: is not the leader
+  solution: until patronictl failover --candidate {{stopped_leader}} --force | grep Success; do sleep 2; done
+
+loss-machine: {mistake: [" etcd", ""], names: etcd still runs}
+loss-return:
+  mistake: sudo systemctl start patroni
+  names: fewer than five healthy members
+  solution: nohup etcd --config-file /pgha/config/etcd.yaml > /var/log/etcd/etcd-standalone.log 2>&1 &
+loss-cut: {mistake: [dport 2379, dport 2397], names: No rule on, undo: sudo iptables -F OUTPUT}
+loss-failsafe:
+  mistake: [failsafe_mode, failsafe]
+  names: failsafe_mode
+  undo: patronictl edit-config -s failsafe=null --force
+loss-cut-failsafe: {mistake: ["sudo ", ""], names: No rule on}
+loss-list: {mistake: patronictl list, names: has not printed}
+loss-unblock: {mistake: [OUTPUT, INPUT], names: The firewall rule is still}
+loss-keys: {mistake: ["--prefix ", ""], names: has not printed}
+
+trap-apply:
+  mistake: ["postgresql:\n  pg_hba", "pg_hba"]
+  names: is missing
+  undo: patronictl edit-config -s pg_hba=null --force
+trap-login: {mistake: [bubba postgres, bubba], names: does not exist}
+trap-repair:
+  mistake: patronictl reload pgha_patroni_cluster --force
+  names: Not both replicas receive
+  solution: |
+    patronictl show-config | sed 's|^  - local all all peer|&\n  - host replication all samenet scram-sha-256|' |
+      patronictl edit-config --replace - --force
+trap-test: {mistake: [" pgha_patroni_cluster", ""], names: has not printed}
+
+clients-haproxy: {mistake: [GET /primary, GET /health], names: does not lead to the leader alone, undo: pkill -9 haproxy}
+clients-ports: {mistake: ["5001", "5000"], names: has not printed}
+clients-pool: {mistake: [port=5000, port=5432], names: port=5000}
+clients-pgbouncer:
+  mistake: pgbouncer -d -q /pgha/config/pgbouncer.ini
+  names: users.txt needs the name
+  undo: pkill -9 pgbouncer; rm /tmp/pgbouncer.pid
+clients-switchover: {mistake: [candidate, canditate], names: No such option}
+clients-pause:
+  mistake: echo "server_login_retry = 1" >> /pgha/config/pgbouncer.ini
+  names: still waits longer
+  solution: psql -h pgha5 -p 6432 pgbouncer -c "set server_login_retry = 2"
+clients-retry: {mistake: "patronictl switchover --candidate {{leader}} --force", names: has not printed}
+clients-timeout: {mistake: 'timeout -v 2 psql -h {{silent_replica}}', names: has not printed}
+
+backup-archive: {mistake: [" %p", ""], names: archive-push %p}
+backup-full: {mistake: [" --reset-repo1-host", ""], names: cannot both be configured as remote}
+backup-daily: {mistake: pgbackrest info, names: has not printed}
+backup-drop: {mistake: 'psql -h {{replica}} -c "drop table writes"', names: read-only transaction}
+backup-check: {mistake: [" --log-level-console=info", ""], names: has not printed}
+backup-moment: {mistake: [Transaction, Heap], names: has not printed}
+backup-restore:
+  mistake: [" --target-exclusive", ""]
+  names: or it drops the table again
+  undo: rm -r /pgha/data/restored
+backup-start: {mistake: [-D /pgha/data/restored, -D /pgha/data/restore], names: has finished its replay}
+backup-copy: {mistake: "pg_dump -t writes | psql -h {{replica}} -q -1", names: writes is missing}
+backup-prices:
+  mistake: psql -h {{leader}} -c "update prices set cents = 1"
+  names: differs from that of
+  solution: |
+    pgbackrest --stanza=pgha --pg1-path=/pgha/data/restored --archive-mode=off --type=time --target={{last_good_moment}} restore
+    pg_ctl -s -D /pgha/data/restored -l /tmp/restored.log -o '-c listen_addresses= -c hba_file=/pgha/data/restored/pg_hba.conf' start
+    until psql -Atc 'select pg_is_wal_replay_paused()' | grep t; do sleep 0.5; done
+    psql -c 'copy prices to stdout' | psql -h {{leader}} -1 -c 'truncate prices' -c 'copy prices from stdin'
+backup-replica: {mistake: pgbackrest --type=standby restore, names: was not restored from the repository}
+
+week-setting:
+  mistake: [--pg, -s]
+  names: has no `max_connections`
+  undo: patronictl edit-config -s max_connections=null --force
+week-pending: {mistake: patronictl show-config, names: has not printed}
+week-replicas: {mistake: [restart pgha_patroni_cluster --role replica --pending, reload pgha_patroni_cluster], names: "100"}
+week-switchover: {mistake: "patronictl switchover --candidate {{leader}} --force", names: "100"}
+week-buffers:
+  mistake: patronictl edit-config --pg shared_buffers=160MB --force
+  names: still runs with the old value
+  solution: |
+    until curl -s localhost:8008/cluster | jq -e '.members | all(.pending_restart)'; do sleep 1; done
+    patronictl restart pgha_patroni_cluster --force | grep Success
+week-maintenance: {mistake: [pause, maintenance], names: not in maintenance mode}
+week-pause: {mistake: [postgres, postgresql], names: still accepts writes}
+week-paused: {mistake: [list, status], names: No such command}
+week-resume: {mistake: [resume, unpause], names: still in maintenance mode}
+week-reinit: {mistake: "patronictl reinit pgha_patroni_cluster {{leader}} --force", names: No replica among}
+
+secure-open: {mistake: [/switchover, /switch], names: has not printed}
+secure-authority: {mistake: [" -out ca.crt", ""], names: has no ca.key with a ca.crt}
+secure-certificate: {mistake: [",IP:192.168.50.13", ""], names: must name both}
+secure-member-file:
+  mistake: sed -i '/^initial-/!s/"http:/"https:/' /pgha/config/etcd.yaml
+  names: client-cert-auth
+secure-member-id: {mistake: [member list, endpoint status], names: has not printed}
+secure-member: {mistake: "etcdctl member update pgha5 --peer-urls=https://192.168.50.14:2380", names: without `https`}
+secure-postgres: {mistake: [ssl=on, ssl=off], names: "off"}
+secure-clients: {mistake: [" sslrootcert=/pgha/certs/ca.crt", ""], names: root certificate file}
+secure-hostssl: {mistake: [hostssl replication, host replication], names: is missing}
+secure-test: {mistake: [" --cacert /pgha/certs/ca.crt", ""], names: has not printed}
+secure-expiry: {mistake: [" -checkend 2592000", " -dates"], names: has not printed}
+secure-renew:
+  mistake: cp /pgha/certs/new/node.* /pgha/certs/
+  names: does not present the new certificate
+  solution: patronictl reload pgha_patroni_cluster pgha2 --force
+
+own-restart: {mistake: sudo systemctl start patroni, names: No new Patroni runs}
+own-disk: {mistake: [":2379", ":8008"], names: has not printed}
+own-alerts: {mistake: alert, names: command not found}
+own-replica: {mistake: ["sudo ", ""], names: PostgreSQL still runs}
+own-alarm: {mistake: alert, names: command not found}
+own-limit:
+  mistake: sudo systemctl start patroni
+  names: may keep more than 8 GB
+  solution: |
+    until patronictl list | grep -c streaming | grep 2; do sleep 1; done
+    patronictl edit-config -s postgresql.parameters.max_slot_wal_keep_size=5000 --force
+
+faults-1-repair:
+  mistake: patronictl reload pgha_patroni_cluster --force
+  names: still refuses bubba
+  solution: patronictl show-config | sed '/bubba/s|[0-9./]*/32|samenet|' | patronictl edit-config --replace - --force
+faults-2-repair: {mistake: sudo systemctl restart etcd, names: fewer than five, solution: ssh pgha4 fault repair 2}
+faults-3-repair:
+  mistake: sudo systemctl reload patroni
+  names: Not both replicas stream
+  solution: |
+    sed -i "s/password: changed-in-spring/$(grep -m 1 -o 'password: .*' /pgha/config/patroni.yaml)/" /pgha/config/patroni.yaml
+    sudo systemctl restart patroni
+faults-4-repair:
+  mistake: etcdctl alarm disarm
+  names: would soon fail again
+  solution: |
+    etcdctl del /inventory
+    etcdctl compact --physical $(etcdctl endpoint status -w json | jq '.[0].Status.header.revision')
+    for n in pgha1 pgha2 pgha3 pgha4 pgha5; do etcdctl --endpoints=$n:2379 defrag; done; etcdctl alarm disarm
+faults-5-repair:
+  mistake: psql -h {{leader}} -c "select pg_drop_replication_slot('reports')"
+  names: still in the shared configuration
+  solution: patronictl edit-config -s slots=null --force
+faults-6-repair:
+  mistake: patronictl reload pgha_patroni_cluster --force
+  names: still in the shared configuration
+  solution: patronictl edit-config --pg shared_preload_libraries=pg_stat_statements --force
+faults-7-repair:
+  mistake: patronictl edit-config --pg log_min_duration_statement=500 --force
+  names: Not all servers log
+  solution: sed -i /log_min_duration/d $PGDATA/postgresql.auto.conf; pg_ctl reload
+
+existing-role: {mistake: [" replication ", " "], names: no replication, undo: psql -c "drop role replicator"}
+existing-generate: {mistake: [" PATRONI_SCOPE=shop", ""], names: FIXME}
+existing-slot:
+  mistake: ["plugin: pgoutput", "plugin: wal2json"]
+  names: is not that of the existing slot
+  solution: sed -i s/wal2json/pgoutput/ /pgha/config/patroni.yaml
+existing-patroni: {mistake: ["sudo ", ""], names: No Patroni on}
+existing-restart: {mistake: [restart shop, restart pgha_patroni_cluster], names: "off"}
+existing-replica: {mistake: "scp -qp pgha4:/pgha/config/patroni.yaml /pgha/config/", names: "name is"}
+existing-switchover: {mistake: [pgha5, pgha2], names: does not accept writes}
+
+upgrade-copy: {mistake: pg_basebackup -h pgha4 -U replicator -c fast -D /pgdata/17/copy, names: was never started, undo: rm -r /pgdata/17/copy}
+upgrade-rehearse: {mistake: [/opt/postgresql/18/bin/initdb, initdb], names: was not upgraded, undo: rm -r /pgdata/18/copy}
+upgrade-prepare: {mistake: ["cp /pgdata/17/shop/pg_hba.conf /pgdata/18/shop/\n", ""], names: lacks the rules}
+upgrade-stop: {mistake: [" -D /pgdata/17/shop", ""], names: PostgreSQL still runs}
+upgrade-stop-replica: {mistake: sudo systemctl stop patroni, names: PostgreSQL still runs}
+upgrade-run: {mistake: [--link, --check --link], names: was not upgraded}
+upgrade-keys: {mistake: ["/pgha/shop/initialize", "/shop/initialize"], names: still has the identifier}
+upgrade-new: {mistake: "sed -i 's|pgdata/17/|pgdata/18/|' /pgha/config/patroni.yaml", names: bin_dir}
+upgrade-replica:
+  mistake: sed -i 's|pgdata/17/|pgdata/18/|' /pgha/config/patroni.yaml
+  names: does not stream with version 18
+  solution: |
+    /opt/postgresql/18/bin/pg_basebackup -h pgha4 -U replicator -c fast -R -D /pgdata/18/shop
+    sed -i 's|postgresql/17|postgresql/18|' /pgha/config/patroni.yaml; sudo systemctl start patroni
+upgrade-statistics: {mistake: "vacuumdb -q -h pgha4 --all --analyze-in-stages --missing-stats-only", names: unrecognized option}
+upgrade-back: {mistake: ["sudo ", ""], names: does not lead with version 17}
+
+inherited-unit: {mistake: [cat patroni, cat postgresql], names: has not printed}
+inherited-list: {mistake: [list, show-config], names: has not printed}
+inherited-no-failover: {mistake: [stop patroni, stop postgresql], names: Patroni still runs}
+inherited-reason: {mistake: patronictl list, names: has not printed}
+inherited-return: {mistake: [start patroni, start postgresql], names: is not the leader}
+inherited-settings: {mistake: "grep -E 'failsafe_mode|synchronous_mode' /pgha/config/patroni.yaml", names: has not printed}
+inherited-watchdog: {mistake: fuser -v /dev/softdog, names: has not printed}
+inherited-backups: {mistake: pgbackrest info, names: has not printed}
+inherited-facts:
+  mistake: ["failsafe: no", "failsafe: yes"]
+  names: "`failsafe` is empty or wrong"
+  solution: "sed -i 's/failsafe: yes/failsafe: no/; s/backup: no/backup: disabled/' /pgha/config/facts.yaml"
+inherited-sheet: {mistake: [facts.yaml, facts.yml], names: No such file}
+
+sites-standby:
+  mistake: |
+    printf 'standby_cluster:\n  host: pgha1\n' >> /pgha/config/patroni.yaml
+  names: has no `standby_cluster` under
+  undo: sed -i '/^standby_cluster/,$d' /pgha/config/patroni.yaml
+sites-build: {mistake: ["sudo ", ""], names: Access denied}
+sites-list: {mistake: patronictl list pgha_patroni_cluster, names: has not printed}
+sites-promote:
+  mistake: patronictl switchover --candidate pgha5 --force
+  names: No server of the second site accepts
+  solution: patronictl edit-config -s standby_cluster=null --force
+sites-compare: {mistake: [pgha5, pgha4], names: has not printed}
+sites-role: {mistake: ["etcdctl del /pgha/pgha_patroni_cluster/initialize\n", ""], names: Patroni only waits}
+sites-demote: {mistake: [" --host pgha1,pgha2,pgha3 --port 5432", ""], names: has no standby leader}
+sites-positions: {mistake: [pg_last_wal_replay_lsn, pg_current_wal_lsn], names: recovery is in progress}
+sites-back: {mistake: [promote-cluster, promote], names: No such command}
+
+lost-all-script: {mistake: ["<<'END'", "<<END"], names: Without quotes around}
+lost-all-method:
+  mistake: ["\n    no_params: true", ""]
+  names: no_params
+  undo: "sed -i '/method: restore/,/keep_existing/d' /pgha/config/patroni.yaml"
+lost-all-restore: {mistake: ["sudo ", ""], names: is not the leader}
+lost-all-check: {mistake: psql -c "table pg_stat_archiver", names: has not printed}
+lost-all-archive:
+  mistake: patronictl edit-config --force -p "archive_command=pgbackrest --stanza=pgha archive-push %p"
+  names: still lacks settings
+  solution: curl -s -X PUT -d @/pgha/config/settings.json localhost:8008/config | jq .ttl
+lost-all-new-backup: {mistake: [" --reset-repo1-host", ""], names: no second full backup}
+lost-all-moment: {mistake: sudo systemctl start patroni, names: does not have the moment, undo: sudo systemctl stop patroni}
+lost-all-target: {mistake: ["sed -i", "sed -n"], names: "--type=time"}
+
+why-history: {mistake: patronictl list, names: has not printed}
+why-logs: {mistake: ["grep -E", grep], names: has not printed}
+why-old-log: {mistake: [patroni.log, patroni.out], names: has not printed}
+why-collect: {mistake: ["pgha3:", "pgha2:"], names: is the log of another server}
+why-report: {mistake: [/tmp/, /var/tmp/], names: has not printed}
+why-repair:
+  mistake: sudo systemctl reload patroni
+  names: The cause is still there
+  solution: sudo iptables -D OUTPUT 1
+
+subscribers-settings: {mistake: ["\n  - host postgres replicator 192.168.50.0/24 scram-sha-256", ""], names: a rule for replicator}
+subscribers-create:
+  mistake: [" with (failover = true)", ""]
+  names: Drop a wrong one
+  undo: psql -c "drop subscription shop" -c "truncate writes"
+subscribers-copy: {mistake: [pg_replication_slots, pg_replication_slot], names: does not exist}
+subscribers-switch: {mistake: "patronictl switchover --candidate {{leader}} --force", names: is not a replica yet}
+subscribers-log: {mistake: ["/pgdata/17/data/log/", /var/log/patroni/], names: has not printed}
+subscribers-drop:
+  mistake: psql -c "select pg_sync_replication_slots()"
+  names: no lasting copy
+  solution: psql "dbname=postgres replication=database" -c "DROP_REPLICATION_SLOT shop"
+subscribers-crash: {mistake: [patroni postgres, patronictl], names: no former leader is down}
+
+answers-priority:
+  mistake: ['"  failover', '"failover']
+  names: begins with two spaces
+  undo: sed -i /^failover/d /pgha/config/patroni.yaml
+answers-kill: {mistake: [patroni postgres, patroni], names: PostgreSQL still runs}
+answers-return: {mistake: ["sudo ", ""], names: Patroni is not running}
+answers-reload: {mistake: ["\npatronictl reload pgha_patroni_cluster --force | grep Reload", ""], names: Was its Patroni reloaded}
+answers-reconnect: {mistake: [pg_stat_replication, pg_stat_wal_receiver], names: does not exist}
+answers-report: {mistake: [pg_sleep(8), pg_sleep(0)], names: has not printed}
+answers-feedback:
+  mistake: psql -h {{leader}} -c "alter system set hot_standby_feedback = on"
+  names: still removes rows
+  undo: psql -h {{leader}} -c "alter system reset hot_standby_feedback"
+  solution: |
+    curl -s -X PATCH -d '{"postgresql": {"parameters": {"hot_standby_feedback": "on"}}}' localhost:8008/config | jq .ttl
+answers-mismatch: {mistake: [patroni/patroni.log, etcd/etcd-standalone.log], names: has not printed}
+answers-copy:
+  mistake: sudo systemctl start patroni; while pgrep -x patroni; do sleep 1; done
+  names: stops again while the data is foreign
+  solution: mv /pgdata/17/data /tmp/foreign; sudo systemctl start patroni
+answers-no-space: {mistake: [receipts, receipt], names: does not exist}
+answers-duplicate: {mistake: ["'Chmel'", Chmel], names: only once}
+answers-reindex: {mistake: psql -c "reindex table names", names: could not create unique index}
+answers-delay: {mistake: ["|noloadbalance", ""], names: noloadbalance}
+answers-delayed-drop: {mistake: "pg_dump -t invoice", names: no matching tables}
+answers-cascade:
+  mistake: ['"  replicatefrom', '"replicatefrom']
+  names: does not receive its WAL
+  undo: sed -i /^replicatefrom/d /pgha/config/patroni.yaml
+
+first-kill: {mistake: [patroni postgres, patronictl], names: No replica has taken over}

@@ -1,0 +1,76 @@
+"""The lessons with plain steps, typed in the console: first with a mistake, and each exercise in a second way."""
+
+import asyncio
+
+import pytest
+import yaml
+
+from pghalab.course.events import explain
+from pghalab.course.reading.lint import FIRST_PLAIN_LESSON
+from pghalab.course.running.runner import Runner
+from pghalab.lab.host.paths import state_dir
+from tests.live.subjects import COURSE
+from tests.paths import ROOT
+from tests.typist import Typist
+
+ATTEMPTS = yaml.safe_load((ROOT / "tests/live/attempts.yaml").read_text(encoding="utf-8"))
+LESSONS = [lesson for lesson in COURSE.lessons if lesson.number >= FIRST_PLAIN_LESSON]
+NAMED_WITHIN = 60
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("lesson", sorted(LESSONS, key=lambda lesson: -lesson.minutes), ids=lambda lesson: lesson.id)
+async def test_lesson_is_typed(cluster, lesson):
+    await type_lesson(cluster, lesson)
+
+
+async def type_lesson(lab, lesson):
+    lab.pghalab("goto", lesson.id)
+    async with lab.open_runner() as opened:
+        typist = Typist(lab.name, opened.names, 120, 40, {"PYTHONPATH": str(ROOT)})
+        try:
+            await asyncio.to_thread(typist.open)
+            for step in lesson.steps:
+                print(step.id, flush=True)
+                await take(typist, opened.lab, lab.name, step)
+        finally:
+            typist.close()
+    assert not typist.differs, "\n".join(f"{step}:\n{shown}" for step, shown in typist.differs.items())
+
+
+async def take(typist, lab, name, step):
+    attempt = ATTEMPTS.get(step.id, {})
+    if attempt:
+        await asyncio.to_thread(typist.begin, step)
+    # The console saves the values that the steps keep.
+    runner = Runner.open(lab, state_dir(name), course=COURSE, read_only=True)
+
+    async def fill(command):
+        return (await runner.fetch_target(step, runner.names.adapt_command(command.rstrip("\n")))).command
+
+    if mistake := attempt.get("mistake"):
+        if isinstance(mistake, list):
+            mistake = step.kind.target.command.replace(*mistake)
+        printed = await asyncio.to_thread(typist.attempt, await fill(mistake))
+        async with asyncio.timeout(NAMED_WITHIN):
+            while attempt["names"] not in (findings := f"{printed}\n{await list_findings(runner, step)}"):
+                print(findings)
+                await asyncio.sleep(2)
+        assert not typist.is_done(step), typist.screen
+    if undo := attempt.get("undo"):
+        await asyncio.to_thread(typist.attempt, await fill(undo))
+    if solution := attempt.get("solution"):
+        answers = [(question, await fill(answer)) for question, answer in attempt.get("answers", {}).items()]
+        await asyncio.to_thread(typist.attempt, await fill(solution), answers)
+        await asyncio.to_thread(typist.finish, step)
+    else:
+        target = step.kind.target
+        await asyncio.to_thread(typist.do, step, f"{target.user}@{runner.names.adapt_text(target.node)}")
+        if isinstance(attempt.get("mistake"), list):
+            # A part of the command may have worked already, and prints something else now.
+            typist.differs.pop(step.id, None)
+
+
+async def list_findings(runner, step):
+    results = (await runner.check([step.id]))[step.id]
+    return "\n".join(explain(result) for result in results if not result.ok)
