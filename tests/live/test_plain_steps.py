@@ -1,4 +1,4 @@
-"""Lessons with plain steps as a learner takes them: with mistakes, own solutions and interruptions."""
+"""Lessons with plain steps after interruptions, and after mistakes that need a new start of the lesson."""
 
 import asyncio
 
@@ -73,7 +73,8 @@ async def test_split_brain_survives_interruptions(cluster):
 
 
 RESTORE = "pgbackrest --stanza=pgha --pg1-path=/pgha/data/restored --archive-mode=off restore"
-START_COPY = "pg_ctl -s -D /pgha/data/restored -l /tmp/restored.log -o '-c listen_addresses=' start"
+OPTIONS = "-c listen_addresses= -c hba_file=/pgha/data/restored/pg_hba.conf"
+START_COPY = f"pg_ctl -s -D /pgha/data/restored -l /tmp/restored.log -o '{OPTIONS}' start"
 PAUSED = "until psql -Atc 'select pg_is_wal_replay_paused()' | grep t; do sleep 0.5; done"
 COPY_PRICES = f"psql -c 'copy prices to stdout' | psql {LEADER} -1 -c 'truncate prices' -c 'copy prices from stdin'"
 

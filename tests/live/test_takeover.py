@@ -54,9 +54,8 @@ async def test_slots_and_an_old_replica_survive_the_takeover(lab, state):
     await read(old, "psql -Atc \"select pg_create_physical_replication_slot('forgotten', true)\"")
     position = await read(old, POSITION)
 
-    await take("existing-config")
-    await take("existing-patroni")
-    await take("existing-restart")
+    for step in ("role", "generate", "config", "slot", "patroni", "restart"):
+        await take(f"existing-{step}")
     await wait_on_node(old, f"! {SLOTS} | grep -x forgotten")
     assert await read(old, POSITION) == position
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from pghalab.course.reading.loader import load_course
@@ -19,7 +21,7 @@ start-fast=y
 pg1-path=/pgdata/17/shop
 pg1-socket-path=/tmp
 END
-pgbackrest --stanza=shop stanza-create && patronictl -c /pgha/config/shop.yaml edit-config --force \\
+pgbackrest --stanza=shop stanza-create && patronictl edit-config --force \\
   -p "archive_command=pgbackrest --stanza=shop archive-push %p"
 """
 BACKUP = """
@@ -42,27 +44,26 @@ async def test_wal_is_archived_after_the_upgrade(lab, state, forgotten):
     runner = Runner.open(lab, state, course=load_course())
     leader, repository = list(lab.nodes.values())[3:]
 
-    async def take(step, command=None):
-        events = [event async for event in runner.run(step, command=command)]
-        assert events[-1].outcome == "done", events[-1]
+    async def take(*steps):
+        for step in steps:
+            events = [event async for event in runner.run(f"upgrade-{step}")]
+            assert events[-1].outcome == "done", events[-1]
 
     async def run(node, command):
         done = await node.run(runner.names.adapt_command(command), user="postgres", timeout=180)
         assert done.exit_status == 0, f"{command}: {done.stdout}{done.stderr}"
         return done.stdout.strip()
 
-    await take("upgrade-start")
+    await take("start")
     await run(leader, CONFIGURE)
     await wait_on_node(leader, "psql -h /tmp -Atc 'show archive_command' | grep pgbackrest")
     await run(repository, BACKUP.format(path="/pgdata/17/shop"))
-    await take("upgrade-prepare")
+    await take("prepare", "stop", "stop-replica", "run", "keys")
 
-    upgrade = runner.course.step("upgrade-run").kind.target.command
-    before, after = upgrade.split("for key in initialize status")
-    # The plan of the lesson: before version 18 starts.
-    plan = f"{CORRECT_PATH}pgbackrest --stanza=shop --no-online stanza-upgrade\n"
-    command = f"{before}{'' if forgotten else plan}for key in initialize status{after}"
-    await take("upgrade-run", runner.names.adapt_command(command))
+    (advice,) = re.findall(r"(?m)^ +(pgbackrest .*)", runner.course.step("upgrade-plan").prose)
+    if not forgotten:
+        await run(leader, CORRECT_PATH + advice)
+    await take("new")
     if forgotten:
         await wait_on_node(leader, f"{SWITCH}{ARCHIVED} | grep '^f|[1-9]'")
         await run(leader, f"{CORRECT_PATH}pgbackrest --stanza=shop stanza-upgrade")

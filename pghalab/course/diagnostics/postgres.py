@@ -317,8 +317,8 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "hba-top-level": MistakeType(
         rules_at_top_level,
-        "Patroni ignores pg_hba, because it is beside postgresql in the configuration instead of below it.",
-        f"Indent the list below postgresql. {EDIT_CONFIG}",
+        "Patroni ignores pg_hba, because it is beside postgresql in the configuration instead of under it.",
+        f"Indent the list under postgresql. {EDIT_CONFIG}",
     ),
     "hba-no-localhost": MistakeType(
         no_localhost,

@@ -37,12 +37,6 @@ ASKED = "Asked: "
 """The start of a paragraph in the notes with a question that audiences often ask, and its answer."""
 FIRST_PLAIN_LESSON = 14
 """The lessons before it keep the commands of the tutorial."""
-LESSONS_WITH_SCRIPTS = (
-    "switchover", "member", "looking-back", "lost-rows", "etcd-loss", "hba-trap", "clients", "maintenance", "secure",
-    "own-machines", "faults", "existing-server", "major-upgrade", "inherited-cluster", "data-centres",
-    "all-servers-lost", "why-it-failed-over", "subscribers", "short-answers", "first-failure",
-)  # fmt: skip
-"""Later lessons that still show scripts. No lesson may be added."""
 _WAITS_FOR_ALL = re.compile(r"(?:^|[;&|])[ \t]*wait[ \t]*(?:$|[;&|])", re.MULTILINE)
 _IN_CHECKS = ("node", "address")
 """Placeholders that a check fills in itself, for each node."""
@@ -83,7 +77,7 @@ def lint(course: Course) -> list[Problem]:
         # Other authors decide themselves whether their lessons are presented.
         if course.definition.id == BUILTIN:
             messages += _check_notes(lesson)
-            if lesson.number >= FIRST_PLAIN_LESSON and lesson.id not in LESSONS_WITH_SCRIPTS:
+            if lesson.number >= FIRST_PLAIN_LESSON:
                 messages += _check_plain_commands(lesson)
             messages += [(step.line, message) for step in lesson.steps for message in _check_diagnoses(step)]
         problems += (Problem(lesson.path, line, definition.to_author_names(message)) for line, message in messages)

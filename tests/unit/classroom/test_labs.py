@@ -162,14 +162,14 @@ async def test_one_failed_lab_does_not_stop_the_others(docker, snapshot):
 async def test_moved_lab_keeps_its_state_as_a_snapshot(docker, disk, snapshot):
     await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
     # Another source may have another password, to which the data is tied.
-    later = await take_snapshot(SOURCE, "lesson-15", (*DONE, "switchover-replicas"))
+    later = await take_snapshot(SOURCE, "lesson-15", (*DONE, "hba-proof"))
     disk.password = "other"
     later = replace(
         later, settings={**later.settings, "pghalab.password": ""} | {"pghalab.password": fingerprint("other")}
     )
     await EngineLabs().move(NAMES[0], later, lambda _: None)
     assert load_settings(NAMES[0]).password == "other"
-    assert "switchover-replicas" in read_progress(NAMES[0])
+    assert "hba-proof" in read_progress(NAMES[0])
     assert (await read_snapshots(NAMES[0])).keys() == {"before-move", "lesson-15"}
 
     disk.password = "secret"
@@ -182,7 +182,7 @@ async def test_moved_lab_keeps_its_state_as_a_snapshot(docker, disk, snapshot):
 async def test_moved_participant_keeps_finished_steps_of_other_lessons(docker, snapshot):
     await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
     saved = Progress.load(lab_folder(NAMES[0]) / "progress.json")
-    for step in ("switchover-replicas", "failover-kill", "lost-crash"):
+    for step in ("hba-proof", "failover-kill", "lost-crash"):
         saved.mark_done(step)
     saved.record("lost-crash").ran = "psql"
     saved.save()
@@ -190,9 +190,9 @@ async def test_moved_participant_keeps_finished_steps_of_other_lessons(docker, s
     later = replace(later, place=replace(later.place, before="failover"))
     await EngineLabs().move(NAMES[0], later, lambda _: None)
     # The lesson of the move begins again, and so does the unfinished one.
-    assert set(read_progress(NAMES[0])) == {*DONE, "switchover-replicas"}
+    assert set(read_progress(NAMES[0])) == {*DONE, "hba-proof"}
     await EngineLabs().move_back(NAMES[0], 0.0, lambda _: None)
-    assert set(read_progress(NAMES[0])) == {*DONE, "switchover-replicas", "failover-kill", "lost-crash"}
+    assert set(read_progress(NAMES[0])) == {*DONE, "hba-proof", "failover-kill", "lost-crash"}
 
 
 async def test_moves_keep_the_newest_states_and_the_participants_snapshots(docker, snapshot):

@@ -74,6 +74,16 @@ def test_typed_number(typed, seconds, rows):
     assert (read_estimate(typed, "seconds"), read_estimate(typed, "rows")) == (seconds, rows)
 
 
+def test_measurement_of_an_earlier_release_is_kept(tmp_path):
+    progress = Progress(tmp_path / "progress.json")
+    lesson = shipped_course().lesson_of("lost-estimate")
+    released = {"lost-crash": "lost rows       844 (34 to 877)"}
+    (prediction,) = list_predictions(lesson, progress, released.get)
+    assert prediction.measured == 844
+    (prediction,) = list_predictions(lesson, progress, {**released, "lost-count": "lost rows       7"}.get)
+    assert prediction.measured == 7
+
+
 def test_values_have_their_unit():
     values = [format_value(value, "seconds") for value in (0, 0.25, 5, 30.64, 31.04, 1200)]
     assert values == ["0 s", "0.25 s", "5 s", "30.6 s", "31 s", "1200 s"]

@@ -1,9 +1,11 @@
 import re
 
 import pytest
+import yaml
 
 from pghalab.course.reading.loader import LESSONS_FOLDER as LESSONS_FOLDER
 from pghalab.course.steps import EditStep, QuestionStep
+from tests.paths import ROOT
 from tests.shipped import shipped_course
 
 # The released lessons. New ones follow them.
@@ -84,7 +86,8 @@ def test_author_is_credited(course):
 
 def test_steps_have_hints_and_lessons_have_notes(course):
     for step in steps(course):
-        if step.kind.acts:
+        # Stage work has nothing to type. If it fails, its diagnoses name the cause.
+        if step.kind.acts and not step.kind.stage_work:
             assert len(step.hints) == 3, step.id
     assert [lesson.id for lesson in course.lessons if not any(step.notes for step in lesson.steps)] == []
 
@@ -133,7 +136,7 @@ def test_tutorial_deletes_only_an_unused_data_directory(course, step_id):
 
 
 def test_etcd_member_is_deleted_only_if_its_neighbours_run(course):
-    guard = course.step("member-empty").guard
+    guard = course.step("member-disk").guard
     assert [check.params["on"] for check in guard] == [["pgha1", "pgha2", "pgha3", "pgha4"]]
 
 
@@ -176,15 +179,26 @@ def test_pg_hba_allows_needed_connections(course):
 
 
 def test_switchover_works_with_any_leader(course):
-    for name in ("switchover-pgha2", "switchover-pgha1"):
-        step = course.step(name)
-        assert "--leader {{leader}} --candidate {{replica}} " in step.kind.target.command
-        members, writer = step.guard
-        assert (members.name, members.params) == ("cluster", {"streaming": 2})
-        assert (writer.name, writer.otherwise != "") == ("job", True)
-        # Who leads may change later, which undoes nothing.
-        assert {check.name for check in step.checks} == {"output", "cluster"}
-        assert not step.optional
+    away, back = course.step("switchover-pgha2"), course.step("switchover-pgha1")
+    assert "--candidate {{replica}} " in away.kind.target.command
+    assert "--candidate {{first_leader}} " in back.kind.target.command
+    assert [(check.name, check.params) for check in away.guard] == [("cluster", {"streaming": 2})]
+    assert not (away.optional or back.optional)
+
+
+def test_later_lessons_have_exercises(course):
+    without = [lesson.number for lesson in course.lessons[13:] if not any(step.kind.exercise for step in lesson.steps)]
+    assert without == [17, 36]
+    assert sum(step.kind.exercise for step in course.steps) >= 30
+
+
+def test_each_later_exercise_is_tried_in_two_ways(course):
+    attempts = yaml.safe_load((ROOT / "tests/live/attempts.yaml").read_text(encoding="utf-8"))
+    for name, attempt in attempts.items():
+        if isinstance(attempt["mistake"], list):
+            assert attempt["mistake"][0] in course.step(name).kind.target.command, name
+    exercises = [step.id for lesson in course.lessons[13:] for step in lesson.steps if step.kind.exercise]
+    assert [name for name in exercises if "solution" not in attempts.get(name, {})] == []
 
 
 def test_shown_patroni_yaml_matches_the_setup_script(course):

@@ -133,9 +133,9 @@ async def test_endpoint_status_is_accepted_in_every_format(lab, course, step, po
             "Restart if the PostgreSQL version is less than provided []: \nSuccess: restart on member pgha2\n",
         ),
         ("switchover-pgha2", 'Are you sure? [y/N]: y\n2026-11-25 13:50:25.6 Successfully switched over to "pgha2"\n'),
-        ("switchover-pgha1", '2026-11-25 13:50:25.6 Successfully failed over to "pgha1"\n'),
+        ("switchover-pgha2", '2026-11-25 13:50:25.6 Successfully failed over to "pgha1"\n'),
         ("failover-list", "| pgha2  | pgha2 | Leader  | running   |  5 |\n"),
-        ("back-ports", '{"health":"true","reason":""}\n[{"name":"pgha1"}]\n{"state":"running","role":"primary"}\n'),
+        ("back-ports", '{"health":"true","reason":""}\n{"role":"primary"}\n/tmp:5432 - accepting connections\n'),
     ],
 )
 async def test_equivalent_commands_are_accepted(lab, course, step, printed):
@@ -149,29 +149,22 @@ ssh() { echo "Cluster: pgha_patroni_cluster"; sudo "$@"; }
 sleep() { :; }
 heal() { :; }
 timeout() { shift; "$@"; }
-psql() { echo "libpq haproxy pgbouncer no-shutdown"; }
+psql() { echo "1 libpq haproxy pgbouncer no-shutdown"; }
 writer() { [ "$1" = start ] || printf 'lost rows       0\\nlongest gap     0.1 s\\n'; }
 """
 """The programs of the drills on nodes on which `iptables` does not work."""
-CUTS = (
-    "lost-crash",
-    "lost-crash-sync",
-    "loss-cut",
-    "loss-cut-failsafe",
-    "clients-power",
-    "clients-timeout",
-    "sites-lost",
-)
 
 
-@pytest.mark.parametrize("step", CUTS)
-async def test_drill_whose_firewall_rule_failed_is_not_done(lab, course, step):
-    command = course.step(step).kind.target.command
-    done = await asyncio.to_thread(
-        subprocess.run, ["bash", "-c", WITHOUT_FILTER + command], capture_output=True, text=True, timeout=60
-    )
-    assert not await accepts(lab, course, step, done.stdout)
+def run_without_filter(step):
+    script = WITHOUT_FILTER + step.kind.target.command
+    return subprocess.run(["bash", "-c", script], capture_output=True, text=True, timeout=60, check=False)
 
 
-def test_every_drill_with_a_firewall_rule_is_tested(course):
-    assert tuple(step.id for step in course.steps if "iptables -I" in step.kind.target.command) == CUTS
+async def test_drill_whose_firewall_rule_failed_is_not_done(lab, course):
+    cuts = [step for step in course.steps if "iptables -I" in step.kind.target.command]
+    unchecked = [step.id for step in cuts if not any("iptables -S" in str(check.params) for check in step.checks)]
+    assert len(cuts) > 5 and unchecked == ["clients-power", "sites-lost"]
+    power, sites = [await asyncio.to_thread(run_without_filter, course.step(name)) for name in unchecked]
+    assert not await accepts(lab, course, "clients-power", power.stdout)
+    # It ends before it kills the servers, which its checks need.
+    assert sites.returncode == 3

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pghalab.course.reading.lint import LESSONS_WITH_SCRIPTS
+from pghalab.course.reading.lint import FIRST_PLAIN_LESSON
 from pghalab.course.reading.plain_commands import find_script_parts
 from tests.shipped import shipped_course
 
@@ -44,8 +44,8 @@ def test_solution_may_have_more_commands():
     assert list(find_script_parts("a\nb\nc\nd", is_solution=True)) == []
 
 
-def test_only_lessons_with_scripts_are_exempt():
-    for lesson in shipped_course().lessons:
-        shown = [step for step in lesson.steps if not step.kind.stage_work]
-        if lesson.id in LESSONS_WITH_SCRIPTS:
-            assert any(part for step in shown for part in find_script_parts(step.kind.target.command)), lesson.id
+def test_later_lessons_show_no_script():
+    steps = [step for lesson in shipped_course().lessons[FIRST_PLAIN_LESSON - 1 :] for step in lesson.steps]
+    for step in steps:
+        if not step.kind.stage_work:
+            assert not list(find_script_parts(step.kind.target.command, is_solution=step.kind.exercise)), step.id
