@@ -64,3 +64,14 @@ def test_progress_of_the_current_id_wins(course, lab, tmp_path):
     saved.record("back-history").output, saved.record("switchover-history").output = "old", "new"
     saved.save()
     assert runner_on(lab, FakeSources(), tmp_path, course).progress.record("switchover-history").output == "new"
+
+
+def test_lessons_that_a_release_had_finished_stay_finished(course, lab, tmp_path):
+    saved = Progress.load(tmp_path / "progress.json")
+    for line in RELEASED.read_text(encoding="utf-8").splitlines():
+        saved.mark_done(line.split()[0])
+    saved.save()
+    runner = runner_on(lab, FakeSources(), tmp_path, course)
+    records = {step.id: runner.progress.record(step.id) for step in course.steps}
+    assert [name for name, record in records.items() if not (record.done or record.skipped)] == []
+    assert runner.find_unfinished_lesson() is None
