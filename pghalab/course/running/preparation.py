@@ -12,7 +12,6 @@ from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.events import CheckResult
 from pghalab.course.models import ClusterCondition, Course, Lesson, Step
 from pghalab.course.progress.lesson_progress import list_needed_steps
-from pghalab.course.running.evaluator import CONNECT_TIMEOUT
 from pghalab.course.running.runner import Runner
 from pghalab.course.steps import WaitStep
 from pghalab.lab.types import LabError
@@ -93,16 +92,8 @@ async def has_effect(runner: Runner, step: Step) -> bool:
 
 
 async def is_effect_gone(runner: Runner, step: Step) -> bool:
-    """Return whether a check of a step fails, apart from its output.
-
-    A node that does not answer proves nothing. It is asked again for a while, because it may just have started.
-    """
-    until = time.monotonic() + CONNECT_TIMEOUT
-    while True:
-        verdicts = {result.verdict for result in await _check_effect(runner, step)}
-        if "fails" in verdicts or "unknown" not in verdicts or time.monotonic() > until:
-            return "fails" in verdicts
-        await asyncio.sleep(RETRY_EVERY)
+    """Return whether a check of a step fails, apart from its output. A node that does not answer proves nothing."""
+    return any(result.verdict == "fails" for result in await _check_effect(runner, step))
 
 
 async def wait_for_condition(runner: Runner, condition: ClusterCondition, patience: float) -> str:
