@@ -1,7 +1,7 @@
 """Take the manual's pictures of the console, and the recording of a failover, on a real lab.
 
 `python -m tests.record_pictures --lab NAME` writes `home.png`, `console.png` and `failover.gif` in `docs`. It needs a
-lab on which `pghalab run --to failover-question` was run, Chromium and Pillow (`pip install pillow`). It kills the
+lab on which `pghalab goto failover-kill` was run, Chromium and Pillow (`pip install pillow`). It kills the
 leader.
 """
 
@@ -38,7 +38,7 @@ async def take_home_and_console(lab):
         await until(lambda: isinstance(app.screen, LessonScreen), 60)
         await pilot.press("s")
         await until(lambda: any(shell.prompts for shell in app.session.shells.all), 60)
-        app.screen.focused.post_message(events.Paste("writer report"))
+        app.screen.focused.post_message(events.Paste("patronictl list"))
         await pilot.press("enter")
         await pilot.pause(4)
         return home, app.export_screenshot(title="pghalab")
