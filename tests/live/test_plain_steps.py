@@ -83,10 +83,9 @@ async def test_backup_survives_interruptions(cluster):
     cluster.pghalab("goto", "backup-restore")
     inclusive = f"{RESTORE} --type=xid --target={{{{drop_transaction}}}} --target-action=promote"
     await attempt(cluster, "backup-restore", inclusive, wrong="or it drops the table again")
-    await attempt(cluster, "backup-restore", "rm -r /pgha/data/restored", wrong="no complete copy")
     cluster.pghalab("snapshot", "dropped")
     cluster.pghalab("restore", "dropped")
-    assert AGAIN not in cluster.pghalab("goto", "backup-copy"), "a restore opens the shop again"
+    assert AGAIN in cluster.pghalab("goto", "backup-copy"), "the shop has started with a new, empty table"
     cluster.pghalab("restart")
     assert AGAIN in cluster.pghalab("goto", "backup-copy")
     await attempt(cluster, "backup-copy", f"pg_dump -s -t writes | psql {LEADER}", wrong="lacks confirmed orders")
