@@ -87,8 +87,8 @@ def define_export(parser: CommandParser) -> None:
     parser.describe(
         "To print to standard output, use `-` as FILE. `--real` needs no lab: it writes the course's configuration for "
         "your own Debian 13 machines, with TLS, backups and alerts, and a README.md with the steps to install it. With "
-        "--force, it updates such a folder: passwords and files that you changed stay, and new versions of these files "
-        "are written beside them.",
+        "--force, it updates such a folder and names the machines that change. The passwords, the machine for backups "
+        "and the networks stay. So do files that you changed: their new versions are written beside them.",
         example="pghalab export --real cluster --hosts db1=10.0.0.11,db2=10.0.0.12,db3=10.0.0.13",
     )
     parser.add_argument("--compose", metavar="FILE", help="write a Compose file")

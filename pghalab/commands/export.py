@@ -8,6 +8,7 @@ from pathlib import Path
 
 from pghalab.commands.lab_access import open_lab
 from pghalab.lab.deploy.export import plan_export, to_compose_file, to_shell_script, write_file
+from pghalab.lab.deploy.own_machines.earlier import EarlierExport, read_earlier_export
 from pghalab.lab.deploy.own_machines.files import make_files
 from pghalab.lab.deploy.own_machines.folder import write_folder
 from pghalab.lab.deploy.own_machines.machines import find_remark, parse_machines, parse_networks
@@ -61,12 +62,17 @@ def _export_own_machines(arguments: argparse.Namespace) -> int:
         raise LabError(
             "No hosts.", todo="Add them: `--hosts db1=10.0.0.11,db2=10.0.0.12,db3=10.0.0.13`", kind="bad-value"
         )
-    machines = parse_machines(arguments.hosts, arguments.etcd_hosts or "", arguments.backup_host or "")
-    applications = parse_networks(arguments.applications, machines) if arguments.applications else []
     folder = Path(arguments.real)
+    earlier = read_earlier_export(folder) if arguments.force else EarlierExport()
+    hosts = arguments.hosts, arguments.etcd_hosts or ""
+    machines = parse_machines(*hosts, arguments.backup_host or earlier.find_backup_host(parse_machines(*hosts)))
+    networks = earlier.applications if arguments.applications is None else arguments.applications
+    applications = parse_networks(networks, machines) if networks else []
     files = make_files(machines, applications, read_passwords(folder) if arguments.force else {})
     for path in write_folder(folder, files, force=arguments.force):
         say_error(f"{path} has your changes and was kept. Its new version is {path.name}.new.")
+    for change in earlier.describe_changes(machines):
+        say_error(change)
     if remark := find_remark(machines):
         say_error(remark)
     say(f"{folder}: configuration for {len(machines)} machines. Begin with {folder / 'README.md'}.")

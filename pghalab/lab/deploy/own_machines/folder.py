@@ -17,7 +17,7 @@ def write_folder(folder: Path, texts: Mapping[str, str], *, force: bool) -> list
     """Write the files below a folder, and return those that the user changed.
 
     A changed file stays, and its new version is written beside it, with `.new` after its name. Raises LabError, before
-    writing, if a file exists and `force` is not set.
+    writing, if a file exists and `force` is not set, or if the user's text would be lost.
     """
     if not force and (existing := [path for name in texts if (path := folder / name).exists()]):
         raise LabError(
@@ -25,28 +25,43 @@ def write_folder(folder: Path, texts: Mapping[str, str], *, force: bool) -> list
             todo="Use another folder, or add --force to update this one. It keeps the passwords and your changes.",
         )
     exported = _read_sums(folder)
-    kept = []
+    kept, writes = [], {}
     for name, text in texts.items():
         path = folder / name
         beside = path.with_name(f"{path.name}.new")
         present, new = _digest_file(path), _digest(text.encode())
         if present in (None, exported.get(name)):
-            _write(path, text)
-        elif present != new and (exported.get(name) != new or beside.exists()):
-            _write(beside, text)
+            writes[path] = text
+        elif present != new and exported.get(name) != new:
+            if _digest_file(beside) not in (None, exported.get(name), new):
+                raise LabError(
+                    f"{beside} has your changes, and there is a newer version of it.",
+                    todo=f"Move them to {path.name}, delete {beside.name}, and export again.",
+                )
+            writes[beside] = text
             kept.append(path)
+        elif present != new and beside.exists():
+            kept.append(path)
+    for path, text in writes.items():
+        _write(path, text)
     _write(folder / SUMS, "".join(f"{_digest(text.encode())}  {name}\n" for name, text in texts.items()))
     return kept
 
 
 def _read_sums(folder: Path) -> dict[str, str]:
+    """Return the digests of the last export by name; raises LabError if another program has written the file."""
     try:
         lines = (folder / SUMS).read_text(encoding="utf-8").splitlines()
     except FileNotFoundError:
         return {}
     except (OSError, ValueError) as error:
         raise LabError(f"Cannot read {folder / SUMS}.", todo="Correct or delete the file.") from error
-    return {name: digest for digest, _, name in (line.partition("  ") for line in lines)}
+    sums = {name: digest for digest, _, name in (line.partition("  ") for line in lines)}
+    names = list(sums)
+    # An export's own order. No listing of a folder has it.
+    if names[:1] != ["README.md"] or names[-1] != "application/pg_service.conf":
+        raise LabError(f"{folder / SUMS} is not the list that pghalab writes.", todo="Rename it, and export again.")
+    return sums
 
 
 def _digest_file(path: Path) -> str | None:

@@ -301,6 +301,64 @@ def test_second_export_keeps_passwords_and_changes(tmp_path, capsys):
     assert (tmp_path / "db1/node.key").read_text() == "key"
 
 
+def export(folder, *options):
+    return cli.main(["export", "--real", str(folder), "--force", *options])
+
+
+def read_all(folder):
+    return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
+
+
+@pytest.mark.parametrize(
+    ("options", "store"), [([], "10.0.0.13"), (["--backup-host", "vault=10.0.0.20"], "10.0.0.20")], ids=["db3", "vault"]
+)
+def test_more_servers_leave_backups_and_networks(options, store, tmp_path, capsys):
+    assert export(tmp_path, "--hosts", HOSTS, "--applications", "10.7.0.0/16", *options) == 0
+    assert capsys.readouterr().err == ""
+    assert export(tmp_path, "--hosts", f"{HOSTS},db4=10.0.0.14,db5=10.0.0.15") == 0
+    assert f"repo1-host={store}\n" in (tmp_path / "db5/pgbackrest.conf").read_text()
+    assert "10.7.0.0/16" in (tmp_path / "db5/pgha.nft").read_text()
+    said = [line.partition(",")[0].partition(". ")[0] for line in capsys.readouterr().err.splitlines()]
+    assert said == [f"{name} is a new {what}" for name in ("db4", "db5") for what in ("etcd member", "database server")]
+
+
+@pytest.mark.parametrize(
+    ("options", "changes"),
+    [
+        ([HOSTS, "--backup-host", "vault=10.0.0.20"], ["The backups move from db3 to vault"]),
+        ([HOSTS.replace("0.13", "0.23")], ["db3 moves from 10.0.0.13 to 10.0.0.23"]),
+        ([HOSTS.replace("db3", "db4")], ["db3 is no longer an etcd member", "The backups move from db3 to db4"]),
+    ],
+)
+def test_second_export_names_changed_machines(options, changes, tmp_path, capsys):
+    assert export(tmp_path, "--hosts", HOSTS) == 0
+    assert export(tmp_path, "--hosts", *options) == 0
+    said = capsys.readouterr().err
+    assert [change for change in changes if change not in said] == []
+
+
+def test_edited_new_file_is_never_overwritten(tmp_path, capsys):
+    moved = HOSTS.replace("0.13", "0.23")
+    assert export(tmp_path, "--hosts", HOSTS) == 0
+    (tmp_path / "db2/haproxy.cfg").write_text("mine")
+    assert export(tmp_path, "--hosts", moved) == 0
+    (tmp_path / "db2/haproxy.cfg.new").write_text("half merged")
+    before = read_all(tmp_path)
+    assert export(tmp_path, "--hosts", moved) == 0
+    assert export(tmp_path, "--hosts", HOSTS) != 0
+    assert "haproxy.cfg.new has your changes" in capsys.readouterr().err
+    assert read_all(tmp_path) == before
+
+
+@pytest.mark.parametrize("force", [[], ["--force"]])
+def test_own_list_of_digests_is_never_overwritten(force, tmp_path, capsys):
+    (tmp_path / "SHA256SUMS").write_text(f"{'0' * 64}  README.md\n")
+    before = read_all(tmp_path)
+    assert cli.main(["export", "--real", str(tmp_path), "--hosts", HOSTS, *force]) != 0
+    assert "not the list that pghalab writes" in capsys.readouterr().err
+    assert read_all(tmp_path) == before
+
+
 def find_shop_password(texts):
     return next(re.search(r'"shop" "(\w+)"', text)[1] for path, text in texts.items() if path.name == "userlist.txt")
 
