@@ -64,8 +64,9 @@ def _export_own_machines(arguments: argparse.Namespace) -> int:
         )
     folder = Path(arguments.real)
     earlier = read_earlier_export(folder) if arguments.force else EarlierExport()
-    hosts = arguments.hosts, arguments.etcd_hosts or ""
-    machines = parse_machines(*hosts, arguments.backup_host or earlier.find_backup_host(parse_machines(*hosts)))
+    servers, only_etcd = arguments.hosts, arguments.etcd_hosts or ""
+    backup_host = arguments.backup_host or earlier.find_backup_host(parse_machines(servers, only_etcd))
+    machines = parse_machines(servers, only_etcd, backup_host)
     networks = earlier.applications if arguments.applications is None else arguments.applications
     applications = parse_networks(networks, machines) if networks else []
     files = make_files(machines, applications, read_passwords(folder) if arguments.force else {})

@@ -26,8 +26,11 @@ class EarlierExport:
         store = next((machine for machine in self.machines if machine.backups), None)
         if store is None:
             return ""
-        kept = next((machine for machine in machines if machine.name == store.name), None if store.etcd else store)
-        return f"{kept.name}={kept.address}" if kept else ""
+        for machine in machines:
+            if machine.name == store.name:
+                return f"{machine.name}={machine.address}"
+        # A machine that only stores backups is in no list of hosts.
+        return "" if store.etcd else f"{store.name}={store.address}"
 
     def describe_changes(self, machines: Sequence[Machine]) -> Iterator[str]:
         """Yield each difference that the new files alone do not bring to a running cluster."""
