@@ -25,13 +25,15 @@ def write_folder(folder: Path, texts: Mapping[str, str], *, force: bool) -> list
             todo="Use another folder, or add --force to update this one. It keeps the passwords and your changes.",
         )
     exported = _read_sums(folder)
-    kept, writes = [], {}
+    kept, outdated, writes = [], [], {}
     for name, text in texts.items():
         path = folder / name
         beside = path.with_name(f"{path.name}.new")
         present, new = _digest_file(path), _digest(text.encode())
         if present in (None, exported.get(name)):
             writes[path] = text
+            if name in exported and _digest_file(beside) == exported[name]:
+                outdated.append(beside)
         elif present != new and exported.get(name) != new:
             if _digest_file(beside) not in (None, exported.get(name), new):
                 raise LabError(
@@ -44,6 +46,8 @@ def write_folder(folder: Path, texts: Mapping[str, str], *, force: bool) -> list
             kept.append(path)
     for path, text in writes.items():
         _write(path, text)
+    for path in outdated:
+        path.unlink()
     _write(folder / SUMS, "".join(f"{_digest(text.encode())}  {name}\n" for name, text in texts.items()))
     return kept
 

@@ -350,6 +350,17 @@ def test_edited_new_file_is_never_overwritten(tmp_path, capsys):
     assert read_all(tmp_path) == before
 
 
+def test_outdated_new_file_is_removed(tmp_path):
+    """The next export would read the cluster from it."""
+    assert export(tmp_path, "--hosts", HOSTS) == 0
+    (tmp_path / "README.md").write_text("mine")
+    assert export(tmp_path, "--hosts", HOSTS, "--backup-host", "old=10.0.0.20") == 0
+    (tmp_path / "README.md").unlink()
+    assert export(tmp_path, "--hosts", HOSTS, "--backup-host", "vault=10.0.0.21") == 0
+    assert export(tmp_path, "--hosts", HOSTS) == 0
+    assert "repo1-host=10.0.0.21\n" in (tmp_path / "db1/pgbackrest.conf").read_text()
+
+
 @pytest.mark.parametrize("force", [[], ["--force"]])
 def test_own_list_of_digests_is_never_overwritten(force, tmp_path, capsys):
     (tmp_path / "SHA256SUMS").write_text(f"{'0' * 64}  README.md\n")
