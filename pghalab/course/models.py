@@ -15,7 +15,7 @@ from pghalab.course.output_diff.rules import NONE, Rules
 from pghalab.course.steps import StepType
 
 WidgetName = Literal["quorum-table", "failover"]
-PaneName = Literal["nodes", "writes", "etcd", "patroni", "events"]
+PaneName = Literal["map", "nodes", "writes", "etcd", "patroni", "events"]
 ClusterCondition = Literal[
     "image", "nodes", "etcd-config", "etcd", "patroni-config", "leader", "replicas", "cluster", "free"
 ]
@@ -37,6 +37,8 @@ class CheckSpec:
     line: int
     otherwise: str = ""
     """For a guard: what the user can do if it fails. For a check: what is wrong if it fails."""
+    goal: str = ""
+    """The author's sentence that is true when the check passes. Checks with the same sentence form one goal."""
 
     def max_wait(self, *, failed: bool) -> float:
         """Return how many seconds to wait for the check after the step's command has ended."""

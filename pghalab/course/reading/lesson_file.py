@@ -29,6 +29,7 @@ from pghalab.course.steps.base import (
 from pghalab.course.templating import replace_node_names
 from pghalab.course.yaml_lines import SPACES, LessonError, LocatedMapping, YamlError, parse_yaml
 from pghalab.lab.host.files import read_text
+from pghalab.text import join_words
 
 LARGEST: Final = 1_000_000
 """The most bytes of a lesson. The longest one has 30,000."""
@@ -294,7 +295,7 @@ def _read_names(block: LocatedMapping, key: str, what: str = "a step id") -> tup
 
 
 def _read_checks(block: LocatedMapping, key: str) -> Iterator[CheckSpec]:
-    optional_keys = ("otherwise",) if key == "guard" else ("within", "otherwise")
+    optional_keys = ("otherwise",) if key == "guard" else ("goal", "within", "otherwise")
     for index, entry in enumerate(block.data.get(key, [])):
         yield _read_check(entry, block.entry(key, index), optional_keys)
 
@@ -304,16 +305,17 @@ def _read_check(entry: object, line: int, optional_keys: Sequence[str]) -> Check
         raise LessonError(line, "write a check as `- name: {parameters}`")
     names = [name for name in entry if name not in optional_keys]
     if len(names) != 1:
-        optional = " and ".join(f"`{name}`" for name in optional_keys)
+        optional = join_words([f"`{name}`" for name in optional_keys])
         raise LessonError(line, f"a check must have exactly one name, and optionally {optional}")
     params = entry[names[0]]
     params = {} if params is None else params
     if not isinstance(params, dict):
         raise LessonError(line, f"the parameters of `{names[0]}` must be a mapping (`{{}}` if there are none)")
-    otherwise = entry.get("otherwise", "")
-    if not isinstance(otherwise, str):
-        raise LessonError(line, "`otherwise` must be text")
+    otherwise, goal = entry.get("otherwise", ""), entry.get("goal", "")
+    for key, text in (("otherwise", otherwise), ("goal", goal)):
+        if not isinstance(text, str):
+            raise LessonError(line, f"`{key}` must be text")
     return CheckSpec(
         str(names[0]), {str(name): value for name, value in params.items()},
-        parse_seconds("within", entry.get("within", DEFAULT_WITHIN), line), line, otherwise.strip(),
+        parse_seconds("within", entry.get("within", DEFAULT_WITHIN), line), line, otherwise.strip(), goal.strip(),
     )  # fmt: skip

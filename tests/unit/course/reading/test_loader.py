@@ -80,7 +80,7 @@ def test_lesson_is_loaded(tmp_path):
         ("kind: command", "kind: command\npause: true", 21, "`pause` must be a whole number"),
         ("kind: command", "kind: command\npause: 0", 21, "`pause` must be a whole number of seconds from 1 to 600"),
         ("kind: command", "kind: command\npause: 601", 21, "`pause` must be a whole number of seconds from 1 to 600"),
-        ("kind: command", "kind: command\nwatch: logs", 21, "unknown pane `logs`; known are nodes, writes, etcd"),
+        ("kind: command", "kind: command\nwatch: logs", 21, "unknown pane `logs`; known are map, nodes, writes"),
         ("kind: command", "kind: magic", 20, "`kind` must be one of"),
         ("node: pgha1\n", "nodes: pgha1\n", 21, "unknown key `nodes`"),
         ("node: pgha1\n", "", 20, "needs `node`"),
