@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pghalab.course.steps.base import AS_POSTGRES, EVERY_NODE, CommandTarget, StepCardSpec, StepType
+from pghalab.course.steps.pages import is_page
 from pghalab.course.steps.types import (
     ActionStep,
     CommandStep,
@@ -32,6 +33,7 @@ __all__ = [
     "StepCardSpec",
     "StepType",
     "WaitStep",
+    "is_page",
     "read_kind",
 ]  # fmt: skip
 
