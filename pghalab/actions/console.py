@@ -70,6 +70,7 @@ PLACES: dict[str, Place] = {
             Action("why", "W", "why", "Why?", in_footer=False, added=("W",)),
             Action("find", "slash", "find", "Find", in_footer=False, added=("slash",)),
             Action("look", "u,f7", "look", "Run the checks again", in_footer=False),
+            Action("checks", "C", "checks", "Show the checks behind the goals", in_footer=False, added=("C",)),
             Action("elsewhere", "t", "run_elsewhere", "Use the free subnet", in_footer=False),
             Action("pause", "P", "pause", "Pause the live panes", in_footer=False),
             Action("time", "m", "app.time", "Cluster history", in_footer=False),
@@ -189,6 +190,7 @@ PLACES: dict[str, Place] = {
         "The live panes",
         ("lesson", "live", "demo", "time"),
         (
+            Action("map", "0", "pane('map')", "Map", in_footer=False, added=("0",)),
             Action("nodes", "2", "pane('nodes')", "Nodes", in_footer=False),
             Action("etcd", "5", "pane('etcd')", "etcd", in_footer=False),
             Action("patroni", "6", "pane('patroni')", "Patroni", in_footer=False),

@@ -48,6 +48,8 @@ class CheckResult:
     """False if the check was inconclusive, for example because the node is unreachable. `ok` is then False too."""
     begins: bool = False
     """The service was started a moment ago, so the check may still pass by itself."""
+    number: int = 0
+    """The position of the check in its step, from 1; 0 outside a step, and in the files of earlier releases."""
 
     @property
     def verdict(self) -> Verdict:

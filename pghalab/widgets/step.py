@@ -75,6 +75,7 @@ class StepView(KeyScroll, can_focus=True):
         self.step: Step | None = None
         self._notes_shown = False
         self._corrections_shown = False
+        self._checks_shown = False
         self.ready = False
         """Whether all parts of the step exist. They do not while another step is loaded."""
         self.hints_shown = 0
@@ -372,6 +373,11 @@ class StepView(KeyScroll, can_focus=True):
             if self._notes_shown:
                 self.call_after_refresh(notes.scroll_visible, animate=False)
         return self._notes_shown
+
+    def toggle_checks(self) -> bool:
+        """Show the checks instead of the goals, or the goals again, in every step. Return whether checks are shown."""
+        self._checks_shown = not self._checks_shown
+        return self._checks_shown
 
     def show_results(self) -> None:
         """Scroll to the command, its checks and the explanation, and keep following as they grow."""

@@ -10,9 +10,12 @@ import time
 from collections.abc import AsyncGenerator, Sequence
 from dataclasses import dataclass, replace
 
-from pghalab.course.events import SUCCESSFUL, CommandStarted, StepEnded, explain
+from pghalab.course.events import SUCCESSFUL, CheckResult, CommandStarted, StepEnded, explain
+from pghalab.course.goals import list_goals
+from pghalab.course.kept_values import name_unknown_values
 from pghalab.course.models import Lesson, Step
 from pghalab.course.output_diff.compare import describe_differences
+from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.run import Run
 from pghalab.course.running.reporting import Reporter, SilentReporter, StepReport, prepare, run_step
 from pghalab.course.running.runner import Runner
@@ -38,6 +41,8 @@ class Proof:
     """Why the step could not be tested; empty if it was."""
     title: str = ""
     """The claim that was tested, if it is about more than the step."""
+    remarks: tuple[str, ...] = ()
+    """For the author to read: each goal with its state before and after the step."""
 
     @property
     def ok(self) -> bool:
@@ -57,7 +62,7 @@ async def prove_steps(runner: Runner, steps: Sequence[Step], reporter: Reporter)
         step for step, results in (await runner.check(created)).items() if all(result.ok for result in results)
     }
     already_done |= {step.id for step in steps if runner.statuses[step.id].done}
-    passed_early: dict[str, bool] = {}
+    early: dict[str, tuple[CheckResult, ...]] = {}
     lesson = ""
     for index, step in enumerate(steps):
         lesson_id = runner.course.lesson_of(step.id).id
@@ -68,11 +73,11 @@ async def prove_steps(runner: Runner, steps: Sequence[Step], reporter: Reporter)
                 for wait in steps[index:]
                 if isinstance(wait.kind, WaitStep) and runner.course.lesson_of(wait.id).id == lesson_id
             ]
-            passed_early = {step_id: await passes(runner, step_id) for step_id in waits} if waits else {}
+            early = {step_id: await _check(runner, step_id) for step_id in waits}
         if step.id in already_done:
             proof = Proof(await run_step(runner, step, reporter), skipped="already done before the test")
         else:
-            proof = await _test_step(runner, step, reporter, passed_early)
+            proof = await _test_step(runner, step, reporter, early.get(step.id))
         yield proof
         if not proof.report.ok:
             return
@@ -100,7 +105,11 @@ async def prove_course(runner: Runner, lessons: Sequence[Lesson]) -> AsyncGenera
 
 async def passes(runner: Runner, step_id: str) -> bool:
     """Return whether a step's checks pass now."""
-    return all(result.ok for result in (await runner.check([step_id]))[step_id])
+    return all(result.ok for result in await _check(runner, step_id))
+
+
+async def _check(runner: Runner, step_id: str) -> tuple[CheckResult, ...]:
+    return (await runner.check([step_id]))[step_id]
 
 
 async def _passes_soon(runner: Runner, step_id: str) -> bool:
@@ -112,20 +121,24 @@ async def _passes_soon(runner: Runner, step_id: str) -> bool:
     return True
 
 
-async def _test_step(runner: Runner, step: Step, reporter: Reporter, passed_early: dict[str, bool]) -> Proof:
+async def _test_step(runner: Runner, step: Step, reporter: Reporter, early: tuple[CheckResult, ...] | None) -> Proof:
+    """Test a step. `early` are the results of a `wait` step at the start of its lesson."""
     confirmed: list[str] = []
     faults: list[str] = []
     has_checks = step.kind.acts and bool(step.checks)
+    before: tuple[CheckResult, ...] = ()
     if has_checks:
-        passed = passed_early[step.id] if step.id in passed_early else await passes(runner, step.id)
+        before = await _check(runner, step.id) if early is None else early
+        passed = all(result.ok for result in before)
         (faults if passed else confirmed).append("already passes before the run" if passed else "fails before")
     report = await run_step(runner, step, reporter)
+    remarks = _describe_goals(runner, step, before, report.run.results or runner.statuses[step.id].results)
     # A `wait` step may have nothing to do any more.
-    expected = SUCCESSFUL if step.id in passed_early or faults else ("done",)
+    expected = SUCCESSFUL if early is not None or faults else ("done",)
     if report.outcome not in expected:
         reason = f": {report.run.reason}" if report.run.reason else ""
         wrong = "".join(f"; {explain(result)}" for result in report.failed_checks)
-        return Proof(report, tuple(confirmed), (*faults, f"{report.outcome}{reason}{wrong}"))
+        return Proof(report, tuple(confirmed), (*faults, f"{report.outcome}{reason}{wrong}"), remarks=remarks)
     confirmed.append(report.outcome)
     if has_checks:
         after = await _passes_soon(runner, step.id)
@@ -135,7 +148,21 @@ async def _test_step(runner: Runner, step: Step, reporter: Reporter, passed_earl
         (faults if false_diagnoses else confirmed).append(false_diagnoses or "no mistake")
     change = await _run_again(runner, step)
     (faults if change else confirmed).append(change or "no change on the second run")
-    return Proof(report, tuple(confirmed), tuple(faults))
+    return Proof(report, tuple(confirmed), tuple(faults), remarks=remarks)
+
+
+def _describe_goals(
+    runner: Runner, step: Step, before: tuple[CheckResult, ...], after: tuple[CheckResult, ...]
+) -> tuple[str, ...]:
+    """Return a line for each goal: `goal: open -> reached: Another server leads`."""
+    values = name_unknown_values(runner.course, runner.values)
+    states = {True: "reached", False: "open"}
+    pairs = zip(list_goals(step, StepStatus(results=before)), list_goals(step, StepStatus(results=after)), strict=True)
+    return tuple(
+        f"goal: {states[old.reached]} -> {states[new.reached]}: {runner.names.adapt_prose(new.text, values)}"
+        + (" (already reached before the step)" if old.reached else "")
+        for old, new in pairs
+    )
 
 
 async def _find_false_diagnoses(runner: Runner, step: Step) -> str:
@@ -162,12 +189,12 @@ async def _run_again(runner: Runner, step: Step) -> str:
 
 
 def to_tap(number: int, proof: Proof) -> str:
-    """Return the result as TAP version 14, with the faults as comments; see https://testanything.org."""
+    """Return the result as TAP version 14, with remarks and faults as comments; see https://testanything.org."""
     if proof.skipped:
         return f"ok {number} - {_escaped(proof.report.step.id)} # SKIP {_escaped(proof.skipped)}"
     title = proof.title or f"{proof.report.step.id}: {', '.join(proof.confirmed) or 'nothing was checked'}"
     lines = [f"{'ok' if proof.ok else 'not ok'} {number} - {_escaped(title)}"]
-    lines += [f"# {one_line(fault)}" for fault in proof.faults]
+    lines += [f"# {one_line(comment)}" for comment in (*proof.remarks, *proof.faults)]
     return "\n".join(lines)
 
 

@@ -92,16 +92,18 @@ class StepEvaluator:
             return (CheckResult("an earlier step", False, saw, ""),)
         return await evaluate(replace(spec, params=fill_params(spec.params, values)), context)
 
-    def _name_mistakes(self, step: Step, groups: Results) -> Results:
-        """Return the results of a step's checks, with the lesson's own words for those that fail."""
+    def _label_results(self, step: Step, groups: Results) -> Results:
+        """Return the results of a step's checks with their numbers, and the lesson's own words for those that fail."""
 
         def reword(spec: CheckSpec, result: CheckResult) -> CheckResult:
             if not (spec.otherwise and result.verdict == "fails" and result.wanted):
                 return result
             return replace(result, saw=self.names.adapt_prose(spec.otherwise, self.values), wanted="")
 
-        pairs = zip(step.checks, groups, strict=True)
-        return tuple(tuple(reword(spec, result) for result in group) for spec, group in pairs)
+        return tuple(
+            tuple(replace(reword(spec, result), number=number) for result in group)
+            for number, (spec, group) in enumerate(zip(step.checks, groups, strict=True), 1)
+        )
 
     async def check_steps(self, steps: Sequence[Step]) -> list[Results]:
         """Run the checks of some steps at the same time, with their saved outputs."""
@@ -110,7 +112,7 @@ class StepEvaluator:
                 *(self._run_checks(step.checks, probe, self.progress.record(step.id).output) for step in steps)
             )
         pairs = zip(steps, results, strict=True)
-        return [self.hand_work.accept(step, self._name_mistakes(step, groups)) for step, groups in pairs]
+        return [self.hand_work.accept(step, self._label_results(step, groups)) for step, groups in pairs]
 
     async def wait_for_results(
         self, check: Callable[[], Awaitable[T]], results: Callable[[T], Iterable[CheckResult]]

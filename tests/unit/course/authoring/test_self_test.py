@@ -92,3 +92,17 @@ async def test_unstable_result_fails(tmp_path, monkeypatch):
     (proof,) = [proof async for proof in prove_steps(runner, select_steps(runner.course), Ends())]
     assert "does not pass after the run" in proof.faults
     assert replace(proof.report, faults=proof.faults).ok is False
+
+
+async def test_goals_are_printed_with_their_states(tmp_path):
+    goals = "\n    goal: etcd runs on pgha1\n  - command: {on: [pgha1], command: 'true'}\n    goal: pgha1 answers"
+
+    def script(node, command):
+        return starts_etcd(node, command) if "start etcd" in command else [CommandResult("exited", 0, 0.1)]
+
+    (proof,) = await proofs(tmp_path, script, START + goals)
+    assert proof.ok
+    assert to_tap(1, proof).splitlines()[1:] == [
+        "# goal: open -> reached: etcd runs on pgha1",
+        "# goal: reached -> reached: pgha1 answers (already reached before the step)",
+    ]

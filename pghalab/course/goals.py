@@ -1,0 +1,46 @@
+"""The goals of a step: the sentences of its author that are true when its checks pass."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from pghalab.course.events import CheckResult
+from pghalab.course.models import Step
+from pghalab.course.progress.step_status import StepStatus
+
+
+@dataclass(frozen=True, slots=True)
+class Goal:
+    """A goal and its state."""
+
+    text: str
+    """As in the lesson: without the lab's names and the kept values."""
+    reached: bool
+    failures: tuple[CheckResult, ...] = ()
+    """The results that did not pass. A reached goal has some if the cluster has changed since its step was done."""
+
+
+def list_goals(step: Step, status: StepStatus) -> tuple[Goal, ...]:
+    """Return the goals of a step in the order of its checks; none if its author wrote none.
+
+    All goals of a done step are reached, also if its results are missing or come from an earlier release.
+    """
+    numbers: dict[str, set[int]] = {}
+    for number, spec in enumerate(step.checks, 1):
+        if spec.goal:
+            numbers.setdefault(spec.goal, set()).add(number)
+    passed = {result.number for result in status.results} - {result.number for result in _list_failures(status)}
+    return tuple(
+        Goal(text, status.done or own <= passed, tuple(r for r in _list_failures(status) if r.number in own))
+        for text, own in numbers.items()
+    )
+
+
+def list_other_failures(step: Step, status: StepStatus) -> tuple[CheckResult, ...]:
+    """Return the results that did not pass and belong to no goal: their checks only protect the lesson."""
+    of_goals = {number for number, spec in enumerate(step.checks, 1) if spec.goal}
+    return tuple(result for result in _list_failures(status) if result.number not in of_goals)
+
+
+def _list_failures(status: StepStatus) -> list[CheckResult]:
+    return [result for result in status.results if not result.ok]
