@@ -48,6 +48,17 @@ class Reading(Generic[T]):
 
 
 @dataclass(frozen=True, slots=True)
+class Receiver:
+    """A server that copies from another one: a row of `pg_stat_replication` there."""
+
+    node: str
+    is_copy: bool = False
+    """It takes a base backup, instead of streaming the WAL."""
+    is_sync: bool = False
+    """Commits can wait for it."""
+
+
+@dataclass(frozen=True, slots=True)
 class NodeHealth:
     """The state of one node and its services."""
 
@@ -79,6 +90,12 @@ class NodeHealth:
     """The first rule of its firewall that blocks packets to other machines; checked only while something is wrong."""
     read_only_default: bool = False
     """It is a primary with `default_transaction_read_only`, which refuses writes unless a client overrides that."""
+    source: str | None = None
+    """The node from which its PostgreSQL streams (`pg_stat_wal_receiver`); empty if there is none, None if unknown."""
+    stalled: bool = False
+    """It is connected to its source, which has newer WAL, but nothing arrives."""
+    receivers: tuple[Receiver, ...] = ()
+    """The servers that copy from its PostgreSQL."""
 
     @property
     def accepts_writes(self) -> bool:
@@ -268,6 +285,8 @@ class PatroniView:
     """Seconds until the leader key expires unless it is renewed; known only if its holder does not answer."""
     others: tuple[OtherCluster, ...] = ()
     """The other Patroni clusters on the lab's nodes, by scope."""
+    ttl: int | None = None
+    """Seconds for which the leader key lasts after it was renewed."""
 
     @property
     def exists(self) -> bool:

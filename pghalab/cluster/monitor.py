@@ -80,6 +80,7 @@ class Monitor:
         self._patroni = PatroniDcsReader(self._nodes, self._services, self._roles)
         self._changes = events.ChangeDetector(self._publish_event)
         self._writes: dict[str, bool | None] = {}
+        self._stalled: frozenset[str] = frozenset()
         self._published: dict[Source, float] = {}
         """When each source's reading was published."""
         self._etcd_poller = NodePoller(self._names, self._poll_etcd, self._etcd_polled, ETCD_EVERY)
@@ -311,6 +312,9 @@ class Monitor:
             own_address=node.address,
             firewall=self._firewall.rule(name),
             read_only_default=runs and roles.has_read_only_default(name),
+            source=roles.replication.source(name),
+            stalled=name in roles.replication.stalled,
+            receivers=roles.replication.receivers(name),
         )
 
     # PostgreSQL
@@ -326,6 +330,10 @@ class Monitor:
         self._nodes_changed()
         if self._roles.has_writer():
             self._writers.check_now()
+        if self._roles.replication.stalled != self._stalled:
+            self._stalled = self._roles.replication.stalled
+            # A firewall rule may be the reason.
+            self._data_poller.refresh()
         writes = {name: self._roles.answers.writes(name) for name in self._names}
         if writes != self._writes:
             self._writes = writes
@@ -423,7 +431,8 @@ class Monitor:
         has_data = await self._poll_data_dirs(name)
         cluster = ClusterState(self._nodes_reading(), self._etcd.reading(), self._patroni_reading())
         # A healthy lab is spared the command.
-        if self._nodes[name].link != "up" or all(alert.severity == "notice" for alert in find_alerts(cluster)):
+        is_healthy = not self._stalled and all(alert.severity == "notice" for alert in find_alerts(cluster))
+        if self._nodes[name].link != "up" or is_healthy:
             return has_data
         return await self._firewall.poll(name) and has_data
 

@@ -277,6 +277,7 @@ def build_view(
         paused=dcs.paused,
         lease_left=lease_left,
         others=others,
+        ttl=_parse_int(dcs.config.get("ttl")),
     )
 
 

@@ -7,7 +7,7 @@ import logging
 import re
 import struct
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -15,7 +15,9 @@ from weakref import WeakKeyDictionary
 
 from pghalab.cluster import http
 from pghalab.cluster.http import NoAnswer, NodeUnreachable
+from pghalab.cluster.models import Receiver
 from pghalab.cluster.polling import ServiceTracker
+from pghalab.cluster.replication import ReplicationTracker
 from pghalab.lab.host import environment
 from pghalab.lab.types import Lab, LabError, Node, Tunnel
 
@@ -59,10 +61,19 @@ select pg_is_in_recovery(),
            <= (select count(*) from pg_stat_activity where backend_type = 'client backend'),
        exists (select from pg_stat_activity where application_name = 'writer'),
        current_setting('default_transaction_read_only')::boolean,
+       coalesce((select sender_host from pg_stat_wal_receiver where status = 'streaming'), ''),
+       (select coalesce(json_agg(json_build_array(
+                   host(client_addr), state = 'backup', sync_state in ('sync', 'quorum'))), '[]')
+          from pg_stat_replication
+         where client_addr is not null and pid not in (select pid from pg_stat_activity where datid is not null)),
+       (case when pg_is_in_recovery() then pg_last_wal_receive_lsn() else pg_current_wal_flush_lsn() end - '0/0')::int8,
        {ARCHIVING}
 from pg_control_system(), pg_stat_archiver
 """
-"""Returns the server's role and the reasons why clients have to wait, in one row."""
+"""Returns the server's role, the reasons why clients have to wait, and its replication, in one row.
+
+A logical subscriber is connected to a database, and is left out.
+"""
 _SYNC_STANDBYS: Final = re.compile(r"\s*(?:(?:any|first)\s+)?(\d+)\s*\(", re.IGNORECASE)
 """The number of standbys in `synchronous_standby_names` (PostgreSQL docs: ANY 2 (…), FIRST 2 (…), 2 (…))."""
 _OUT_OF_CONNECTIONS: Final = ("too many clients already", "remaining connection slots are reserved")
@@ -90,6 +101,12 @@ class ServerRole:
     """Why the server cannot archive its WAL; empty if it can, or if it does not have to."""
     read_only_default: bool = False
     """Transactions are read-only unless a client asks otherwise (`default_transaction_read_only`)."""
+    source: str = ""
+    """The host from which it streams the WAL; empty if there is none."""
+    receivers: tuple[Receiver, ...] = ()
+    """The servers that copy from it, by their addresses."""
+    position: int | None = None
+    """The end of the WAL that it has written or received, in bytes."""
 
 
 _connections: WeakKeyDictionary[Node, psycopg.AsyncConnection[tuple[Any, ...]]] = WeakKeyDictionary()
@@ -141,11 +158,12 @@ async def _read_role(connection: psycopg.AsyncConnection[tuple[Any, ...]]) -> Se
     cursor = await connection.execute(_ROLE_QUERY.encode())
     row = await cursor.fetchone()
     assert row is not None
-    in_recovery, system_id, names, waits, file, streaming, full, writer, read_only, *archiving = row
-    archives, has_command, archived, failed = archiving
+    in_recovery, system_id, names, waits, file, streaming, full, writer, read_only, *rest = row
+    source, receivers, position, archives, has_command, archived, failed = rest
     sync_wait = find_sync_wait(names, file, streaming) if waits and not in_recovery else ""
     archive_problem = find_archive_problem(has_command, archived, failed) if archives else ""
-    return ServerRole(not in_recovery, system_id, sync_wait, full, writer, archive_problem, read_only)
+    role = ServerRole(not in_recovery, system_id, sync_wait, full, writer, archive_problem, read_only)
+    return replace(role, source=source, receivers=tuple(Receiver(*row) for row in receivers), position=position)
 
 
 def _timeout_error(node: Node, timeout: float) -> LabError:
@@ -435,6 +453,7 @@ class WriteRoleTracker:
         self._next_login: dict[str, float] = {}
         self._pauses: dict[str, float] = {}
         self.answers = RoleAnswers()
+        self.replication = ReplicationTracker(lab.nodes)
         self.system_ids: dict[str, str] = {}
         """The last known database system identifier of each server."""
         self._roles: dict[str, ServerRole] = {}
@@ -463,6 +482,7 @@ class WriteRoleTracker:
         self._services.mark_answered("postgres", name)
         self.system_ids[name] = role.system_id
         self._roles[name] = role
+        self.replication.record(name, role.source, role.receivers, role.position)
         self._full.discard(name)
         self.answers.record(name, role.writes, asked, time.monotonic())
         return True
@@ -508,6 +528,7 @@ class WriteRoleTracker:
     def forget(self, name: str) -> None:
         """Drop the state of a server whose node has stopped."""
         self.answers.forget(name)
+        self.replication.forget(name)
         self._roles.pop(name, None)
         self._full.discard(name)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import struct
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -17,6 +18,8 @@ class Server:
         self.standby_names = ""
         self.full = False
         self.read_only = False
+        self.source = ""
+        self.receivers: list[tuple[str, bool, bool]] = []
         self.archive_failed: float | None = None
         """When archiving failed last (`time.time`). It succeeded last at 1000.0."""
         self.startups: list[dict[str, str]] = []
@@ -59,6 +62,9 @@ class Server:
                 ("full", 16, b"t" if self.full else b"f"),
                 ("writer", 16, b"f"),
                 ("read_only", 16, b"t" if self.read_only else b"f"),
+                ("source", 25, self.source.encode()),
+                ("receivers", 114, json.dumps(self.receivers).encode()),
+                ("position", 20, None),
                 ("archives", 16, b"t"),
                 ("has_command", 16, b"t"),
                 ("archived", 701, b"1000"),

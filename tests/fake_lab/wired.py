@@ -84,7 +84,11 @@ class Wired:
         node = lab.nodes[name]
         self._runs(node, "postgres", "PostgreSQL")
         truth = await self._sources.patroni(node)
-        return postgres.ServerRole(truth["role"] == "primary", str(truth["database_system_identifier"]))
+        is_streaming = truth.get("replication_state") == "streaming"
+        leader = (await self._sources.keys(node, patroni.PREFIX)).get(f"{patroni.PREFIX}leader", "")
+        return postgres.ServerRole(
+            truth["role"] == "primary", str(truth["database_system_identifier"]), source=leader if is_streaming else ""
+        )
 
     async def probe(self, node):
         self._runs(node, "postgres", "PostgreSQL")

@@ -12,7 +12,7 @@ import json
 import time
 from bisect import bisect_right
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final, get_args, get_type_hints
 
 from pghalab.cluster.models import (
@@ -21,6 +21,7 @@ from pghalab.cluster.models import (
     SOURCES,
     ClusterEvent,
     ClusterState,
+    Patroni,
     Reading,
     Source,
 )
@@ -162,9 +163,12 @@ def apply_diff(old: Any, change: Any) -> Any:
 
 
 def _remove_volatile_fields(state: Any) -> Any:
-    """Return a JSON value without the figures that change all the time."""
+    """Return a JSON value in which each figure that changes all the time only shows whether it is known."""
     if isinstance(state, dict):
-        return {key: _remove_volatile_fields(value) for key, value in state.items() if key not in _VOLATILE_FIELDS}
+        return {
+            key: value is None if key in _VOLATILE_FIELDS else _remove_volatile_fields(value)
+            for key, value in state.items()
+        }
     return [_remove_volatile_fields(value) for value in state] if isinstance(state, list) else state
 
 
@@ -174,6 +178,14 @@ def _reading(source: Source, state: Any, at: float) -> Reading[Any]:
     error = from_json(str | None, state.get("error"), LONGEST)
     value = None if state.get("value") is None else from_json(_VALUE_TYPES[source], state["value"], LONGEST)
     return Reading(value, error, time.monotonic(), at)
+
+
+def _count_down(reading: Patroni, at: float) -> Patroni:
+    """Return a reading with the seconds that the leader key has left at a later time."""
+    view = reading.value
+    if view is None or view.lease_left is None:
+        return reading
+    return replace(reading, value=replace(view, lease_left=max(0, view.lease_left - int(at - reading.at))))
 
 
 MAX_MOMENTS = 200_000
@@ -243,5 +255,6 @@ class ClusterTimeline:
         if at - readings["writes"].at > SHOWN_FOR:
             # The console was closed before the writer ended.
             readings["writes"] = NOT_READ
+        readings["patroni"] = _count_down(readings["patroni"], at)
         events = self.events[: bisect_right(self.events, at, key=lambda event: event.at)]
         return ClusterState(**readings, events=tuple(events[-EVENTS_KEPT:]), recorded=True)
