@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import Awaitable, Callable, Coroutine, Mapping
+from collections.abc import Awaitable, Callable, Collection, Coroutine, Mapping
 from dataclasses import replace
 from functools import partial
 from typing import Any, Final, Literal
@@ -47,6 +47,10 @@ CONTAINERS_TIMEOUT: Final = 6.0
 RESTART_AFTER: Final = 5.0
 REFRESH_AGE: Final = 5.0
 """Seconds after which an unchanged reading is published again, to show its age."""
+FIRST_READING_TIMEOUT: Final = 8.0
+"""The most seconds for which the first readings wait for each other. A part of them would look like an outage."""
+LEASE_TICK: Final = 1.0
+"""Seconds between two readings while the leader key runs out."""
 
 
 class Monitor:
@@ -61,6 +65,9 @@ class Monitor:
         self._containers_due = asyncio.Event()
         self._nodes_replaced = asyncio.Event()
         self._tasks: set[asyncio.Task[None]] = set()
+        self._first_readings: dict[Source, Reading[Any]] | None = {}
+        """The readings that are held back until every source has answered once; None afterwards."""
+        self._counts_down = False
         self._reset()
 
     def _reset(self) -> None:
@@ -96,6 +103,7 @@ class Monitor:
     async def run(self) -> None:
         """Monitor until cancelled; if the lab's nodes are replaced, start again from an empty state."""
         unsubscribe = self._lab.subscribe(self._lab_changed)
+        timeout = asyncio.get_running_loop().call_later(FIRST_READING_TIMEOUT, self._publish_first_readings)
         try:
             while True:
                 loops = (
@@ -112,6 +120,7 @@ class Monitor:
                 self._writers.forget()
                 self._reset()
         finally:
+            timeout.cancel()
             unsubscribe()
 
     async def _stop(self, tasks: list[asyncio.Task[None]]) -> None:
@@ -375,8 +384,9 @@ class Monitor:
         return succeeded
 
     def _patroni_polled(self) -> None:
-        if self._patroni.is_leader_silent():
-            self._spawn(self._poll_lease())
+        if self._patroni.is_leader_silent() and not self._counts_down:
+            self._counts_down = True
+            self._spawn(self._count_down_lease())
         self._patroni_changed()
         self._nodes_changed()
 
@@ -387,9 +397,14 @@ class Monitor:
             self._changes.update("patroni", events.patroni_facts(reading.value, servers))
         self._publish_reading("patroni", reading)
 
-    async def _poll_lease(self) -> None:
-        if await self._patroni.update_lease():
-            self._patroni_changed()
+    async def _count_down_lease(self) -> None:
+        try:
+            while self._patroni.is_leader_silent() and not self._paused:
+                await self._patroni.update_lease()
+                self._patroni_changed()
+                await asyncio.sleep(LEASE_TICK)
+        finally:
+            self._counts_down = False
 
     def _patroni_reading(self) -> Patroni:
         error, view = self._patroni.error, self._etcd.reading().value
@@ -461,7 +476,35 @@ class Monitor:
         self._cluster = replace(self._cluster, events=(*self._cluster.events, event)[-EVENTS_KEPT:])
         self._publish(self._cluster, event)
 
+    def _has_read_everything(self, sources: Collection[Source]) -> bool:
+        """Whether each service of each running node was asked, and Patroni's keys were read if etcd serves them."""
+        if self._containers_error is not None:
+            return True
+        stopped, view = self._stopped_nodes(), self._etcd.reading().value
+        running = [name for name, node in self._nodes.items() if name not in stopped and node.link != "refused"]
+        answers = [self._services.failures(service, name) for service in ("patroni", "postgres") for name in running]
+        return (
+            self._containers.keys() >= self._nodes.keys()
+            and None not in answers
+            and (not running or "etcd" in sources)
+            and (self._patroni.dcs is not None or view is None or not view.has_quorum)
+        )
+
+    def _publish_first_readings(self) -> None:
+        readings, self._first_readings = self._first_readings or {}, None
+        changed: dict[str, Any] = {str(source): reading for source, reading in readings.items()}
+        self._cluster = replace(self._cluster, **changed)
+        for source in readings:
+            self._published[source] = time.monotonic()
+            self._publish(self._cluster, source)
+
     def _publish_reading(self, source: Source, reading: Reading[Any]) -> None:
+        if self._first_readings is not None:
+            self._first_readings[source] = reading
+            if self._has_read_everything(self._first_readings):
+                self._first_readings |= {"nodes": self._nodes_reading(), "patroni": self._patroni_reading()}
+                self._publish_first_readings()
+            return
         last, now = self._cluster.readings[source], time.monotonic()
         is_recent = now - self._published.get(source, float("-inf")) < REFRESH_AGE
         if is_recent and (last.value, last.error) == (reading.value, reading.error):

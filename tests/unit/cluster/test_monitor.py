@@ -15,6 +15,7 @@ from tests.fake_lab.node import FakeNode
 from tests.ui import views
 from tests.unit.moments import listed
 from tests.unit.monitored_lab import MEMBER
+from tests.waiting import until
 
 
 async def test_start_publishes_all_states_and_no_event(monitored):
@@ -67,7 +68,7 @@ async def test_container_that_was_never_listed_is_not_absent(monitored, monkeypa
     early = []
 
     async def list_late():
-        await monitored.until(lambda: monitored.logins > 0 and any(kind == "nodes" for kind, _ in monitored.updates))
+        await until(lambda: monitored.logins > 0)
         # The engine reports one container after the other.
         monitored.lab.tell(monitored.lab.container("pgha1", "running"), monitored.lab.container("pgha2", "running"))
         early.extend(reading.value for kind, reading in monitored.updates if kind == "nodes")
@@ -77,7 +78,7 @@ async def test_container_that_was_never_listed_is_not_absent(monitored, monkeypa
     async with monitored.watched():
         await monitored.until(lambda: bool(monitored.last("nodes").value[0].writes))
         await listing
-    assert set(early) == {None}
+    assert early == []
     assert monitored.events() == []
 
 
