@@ -42,12 +42,13 @@ from pghalab.cluster.tables import (
     TableView,
     Tone,
     format_age,
-    format_cell,
     format_lsn,
     format_size,
     join_cells,
+    measure_line,
     state_cell,
 )
+from pghalab.cluster.write_status import is_down
 from pghalab.cluster.writers import HISTORY_SECONDS
 from pghalab.text import join_words
 
@@ -528,8 +529,6 @@ def _lag_cell(count: int | None) -> Cell:
 
 ENOUGH: Final = 0.75
 """The part of its rate from which on a writer counts as on time: the figures of single seconds vary."""
-SILENT: Final = 2.0
-"""Seconds without a confirmed row after which an outage is shown."""
 SHORT_STRIP: Final = 20
 """The least number of seconds that are shown beside other facts."""
 
@@ -560,7 +559,7 @@ def build_writes(reading: Writes, width: int = 0) -> TableView:
     writers, width = reading.value or (), width or 1000
     if len(writers) == 1:
         (writer,) = writers
-        lines = [_strip(writer, min(width, HISTORY_SECONDS)), describe_writer(writer)]
+        lines = [draw_seconds(writer, min(width, HISTORY_SECONDS)), describe_writer(writer)]
     else:
         lines = _writer_lines(writers, width)
     return TableView(_lines_above(reading, *lines), (), ())
@@ -571,22 +570,22 @@ def _writer_lines(writers: Sequence[WriterStatus], width: int) -> list[Line]:
     names = max((len(writer.name) for writer in writers), default=0)
     for count in (4, 3, 2, 1):
         facts = [describe_writer(writer, count) for writer in writers]
-        longest = max((len("".join(map(format_cell, line))) for line in facts), default=0)
+        longest = max((measure_line(line) for line in facts), default=0)
         space = width - names - longest - 4
         if space >= SHORT_STRIP:
             break
     length = max(1, min(space, HISTORY_SECONDS))
     return [
-        (Cell(writer.name.ljust(names + 2), bold=True), *_strip(writer, length), Cell("  "), *line)
+        (Cell(writer.name.ljust(names + 2), bold=True), *draw_seconds(writer, length), Cell("  "), *line)
         for writer, line in zip(writers, facts, strict=True)
     ]
 
 
-def _strip(writer: WriterStatus, length: int) -> Line:
-    """Return a character for each of the last seconds, aligned to the right."""
+def draw_seconds(writer: WriterStatus, length: int, before: str = " ") -> Line:
+    """Return a character for each of the last seconds, aligned to the right; `before` fills the rest."""
     seconds = [_second(rows, writer.rate) for rows in writer.per_second[-length:]]
     cells = [Cell(mark * len(list(group)), tone) for (mark, tone), group in groupby(seconds)]
-    return Cell(" " * (length - len(seconds))), *cells
+    return Cell(before * (length - len(seconds)), "quiet"), *cells
 
 
 def _second(rows: int, rate: int) -> tuple[str, Tone]:
@@ -597,7 +596,7 @@ def _second(rows: int, rate: int) -> tuple[str, Tone]:
 
 def describe_writer(writer: WriterStatus, count: int = 4) -> Line:
     """Return the first `count` facts: the server that accepts the rows, the lost rows, the longest gap, the rate."""
-    outage = writer.runs and writer.silent >= SILENT
+    outage = is_down(writer)
     if not writer.runs:
         facts = [Cell("writer stopped", "quiet", "off")]
     elif outage:

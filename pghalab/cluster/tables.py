@@ -147,6 +147,11 @@ def join_cells(parts: Sequence[Cell]) -> Line:
     return tuple(line)
 
 
+def measure_line(line: Line) -> int:
+    """Return the number of characters of a line."""
+    return sum(len(format_cell(cell)) for cell in line)
+
+
 def fit_line(line: Line, width: int) -> Line:
     """Return as much of a line of `join_cells` as fits, in whole statements; at least one, even if it is too long.
 
@@ -155,7 +160,7 @@ def fit_line(line: Line, width: int) -> Line:
     parts = list(line[::2])
 
     def is_too_long() -> bool:
-        return sum(len(format_cell(cell)) for cell in join_cells(parts)) > width
+        return measure_line(join_cells(parts)) > width
 
     def drop(cells: Sequence[Cell]) -> None:
         for cell in cells:

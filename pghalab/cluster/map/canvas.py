@@ -1,0 +1,76 @@
+"""A grid of characters on which lines join where they meet."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from itertools import groupby
+from typing import Final
+
+from pghalab.cluster.tables import Cell, Line, Tone, format_cell
+
+_BLANK: Final = Cell(" ")
+_JOINTS: Final = {
+    frozenset(directions): joint
+    for directions, joint in {
+        "ns": "│", "ew": "─", "ne": "╰", "nw": "╯", "se": "╭", "sw": "╮",
+        "nse": "├", "nsw": "┤", "new": "┴", "sew": "┬", "nsew": "┼",
+    }.items()
+}  # fmt: skip
+"""The character for each set of directions in which lines leave it: north, south, east and west."""
+_DASHED: Final = {"│": "╎", "─": "╌"}
+
+
+class Canvas:
+    """Characters with their tones. Those beyond the width are left out."""
+
+    def __init__(self, width: int) -> None:
+        self._width = width
+        self._cells: dict[tuple[int, int], Cell] = {}
+
+    def write(self, x: int, y: int, *cells: Cell) -> None:
+        """Write cells one after the other, over what is there."""
+        for cell in cells:
+            for character in format_cell(cell):
+                self._cells[x, y] = Cell(character, cell.tone, bold=cell.bold)
+                x += 1
+
+    def frame(self, x: int, y: int, width: int, height: int, tone: Tone, *, dashed: bool = False) -> None:
+        """Draw an empty box."""
+        across, side = ("╌", "╎") if dashed else ("─", "│")
+        self.write(x, y, Cell(f"╭{across * (width - 2)}╮", tone))
+        for row in range(y + 1, y + height - 1):
+            self.write(x, row, Cell(side, tone))
+            self.write(x + width - 1, row, Cell(side, tone))
+        self.write(x, y + height - 1, Cell(f"╰{across * (width - 2)}╯", tone))
+
+    def connect(self, lane: int, ends: dict[int, int], tone: Tone, *, dashed: bool = False) -> None:
+        """Join ends with a horizontal line in the row `lane`. `ends` has the row of each by its column.
+
+        The ends themselves are not drawn. Where two connections cross, the vertical line stays whole.
+        """
+        left, right = min(ends), max(ends)
+        for x in range(left, right + 1):
+            directions = {"w"} if x > left else set()
+            directions |= {"e"} if x < right else set()
+            if x in ends:
+                directions.add("n" if ends[x] < lane else "s")
+                for y in range(min(ends[x], lane) + 1, max(ends[x], lane)):
+                    self._join(x, y, "│", tone, dashed=dashed)
+            if (x, lane) not in self._cells:
+                self._join(x, lane, _JOINTS[frozenset(directions)], tone, dashed=dashed)
+
+    def _join(self, x: int, y: int, joint: str, tone: Tone, *, dashed: bool) -> None:
+        self._cells[x, y] = Cell(_DASHED.get(joint, joint) if dashed else joint, tone)
+
+    @property
+    def lines(self) -> tuple[Line, ...]:
+        """The rows, down to the last one that is used."""
+        height = max((y for _, y in self._cells), default=-1) + 1
+        return tuple(self._build_line(y) for y in range(height))
+
+    def _build_line(self, y: int) -> Line:
+        cells = [self._cells.get((x, y), _BLANK) for x in range(self._width)]
+        while cells and cells[-1].text == " ":
+            cells.pop()
+        runs = groupby(cells, key=lambda cell: replace(cell, text=""))
+        return tuple(replace(style, text="".join(cell.text for cell in run)) for style, run in runs)

@@ -1,0 +1,114 @@
+"""The lines around the machines: the shop's writes, etcd's members and the leader key."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from pghalab.cluster.alerts import describe_wait
+from pghalab.cluster.models import ClusterState, EtcdEndpoint, EtcdView, WriterStatus
+from pghalab.cluster.render import draw_seconds
+from pghalab.cluster.tables import Cell, Line, measure_line
+from pghalab.cluster.write_status import describe_writes, is_down, name_writer
+from pghalab.cluster.writers import HISTORY_SECONDS
+from pghalab.text import join_words, truncate
+
+LABEL: Final = 5
+"""The columns of `shop`, `etcd` and `key`, with the space after them."""
+LONGEST_NAME: Final = 12
+LONGEST_BAR: Final = 30
+DEFAULT_TTL: Final = 30
+"""Patroni's default."""
+
+
+def draw_shop(cluster: ClusterState, writers: Sequence[WriterStatus], width: int) -> list[Line]:
+    """Return a line for each writer, with a character for each second; without one, whether it could write."""
+    if not writers:
+        status = describe_writes(cluster)
+        return [] if status is None else [(Cell(status.text, status.tone, status.mark),)]
+    names = [truncate(name_writer(writer), LONGEST_NAME) for writer in writers]
+    label = max(LABEL - 1, *map(len, names)) + 1
+    several = len(cluster.writes.value or ()) > 1
+    facts = [_describe_writer(writer, names_server=several) for writer in writers]
+    # The strip keeps its length when the shop goes down.
+    length = max(1, min(width - label - max(len(" down 100 s"), *map(measure_line, facts)), HISTORY_SECONDS))
+    return [
+        (Cell(name.ljust(label), bold=True), *draw_seconds(writer, length, "·"), *fact)
+        for name, writer, fact in zip(names, writers, facts, strict=True)
+    ]
+
+
+def _describe_writer(writer: WriterStatus, *, names_server: bool) -> Line:
+    if is_down(writer):
+        return (Cell(f" down {writer.silent:.0f} s", "bad", bold=True),)
+    lost = (Cell(f" {writer.lost} lost", "bad", bold=True),) if writer.lost else ()
+    if not writer.runs:
+        return (Cell(" closed", "quiet"), *lost)
+    if names_server and writer.server:
+        return (Cell(f" → {writer.server}"), *lost)
+    return lost or (Cell(f" {writer.rate} rows/s", "quiet"),)
+
+
+def draw_etcd(cluster: ClusterState, *, brief: bool = False) -> Line:
+    """Return a mark for each member of etcd, and its quorum."""
+    view, label = cluster.etcd.value, Cell("etcd ", bold=True)
+    if view is None or not view.exists:
+        return (label, Cell("not running", "quiet"))
+    if cluster.etcd.error:
+        return (label, Cell("unknown", "warn", "ask"))
+    gap = "" if brief else " "
+    marks = [cell for row in view.endpoints for cell in (_mark_member(row, view), Cell(gap))]
+    return (label, *marks, Cell(" "), _describe_quorum(view, brief=brief))
+
+
+def _mark_member(row: EtcdEndpoint, view: EtcdView) -> Cell:
+    if row.follows and not view.is_foreign(row):
+        return Cell("●", "ok")
+    if row.runs and not view.is_foreign(row) and not view.has_quorum:
+        return Cell("◐", "warn")
+    # While the cluster is founded, a member that has not started yet is no fault.
+    has_joined = not view.waits and any(member.name == row.node and member.client_urls for member in view.listed)
+    return Cell("✗", "bad") if has_joined else Cell("○", "quiet")
+
+
+def _describe_quorum(view: EtcdView, *, brief: bool) -> Cell:
+    if view.waits:
+        return Cell("no majority yet" if brief else describe_wait(view), "warn")
+    if view.unsure:
+        return Cell("quorum unknown", "warn")
+    if not view.has_quorum:
+        if view.alive >= view.majority:
+            return Cell("no leader", "bad", bold=True)
+        return Cell("NO QUORUM" if brief else f"NO QUORUM, {view.majority} needed", "bad", bold=True)
+    if view.alarms:
+        return Cell("rejects writes", "bad", bold=True)
+    return Cell("quorum" if brief else f"quorum, can lose {view.can_lose}", "quiet" if view.can_lose else "warn")
+
+
+def draw_key(cluster: ClusterState, width: int) -> Line:
+    """Return the holder of the leader key, and its countdown if it is not renewed; empty without a cluster."""
+    view, label = cluster.patroni.value, Cell("key".ljust(LABEL), bold=True)
+    if view is None or not view.exists:
+        return ()
+    if cluster.patroni.error:
+        return (label, Cell("unknown, etcd does not serve it", "warn", "ask"))
+    if view.leader is None:
+        return (label, Cell("free: no leader", "bad", bold=True) if view.system_id else Cell("free", "quiet"))
+    holder = (label, Cell(view.leader, "accent", "star"))
+    if view.lease_left is None:
+        return (*holder, Cell(" holds the leader key", "quiet"))
+    ttl = max(view.ttl or DEFAULT_TTL, view.lease_left, 1)
+    length = max(0, min(width - measure_line(holder) - len(f"  expires in {ttl} s"), LONGEST_BAR))
+    left = round(length * view.lease_left / ttl)
+    bar = (Cell(f" {'█' * left}", "warn"), Cell("░" * (length - left), "quiet")) if length else ()
+    return (*holder, *bar, Cell(f" expires in {view.lease_left} s", "warn", bold=True))
+
+
+def list_notes(cluster: ClusterState) -> list[Line]:
+    """Return the states that no box has room for."""
+    notes: list[Line] = []
+    if names := [row.name for row in cluster.nodes.value or () if row.firewall]:
+        notes.append((Cell(f"a firewall rule cuts off {join_words(names)}", "bad", "bad"),))
+    if cluster.patroni.value is not None and cluster.patroni.value.paused:
+        notes.append((Cell("maintenance mode: no failover", "warn", "paused"),))
+    return notes

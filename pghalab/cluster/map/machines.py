@@ -1,0 +1,211 @@
+"""The machines of the map, and the connections between them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from typing import Final, Literal
+
+from pghalab.cluster.alerts import find_writers
+from pghalab.cluster.models import DATA_NODES, ClusterState, NodeHealth, PatroniMember
+from pghalab.cluster.tables import Cell, Tone, format_size
+
+SECOND_ROW: Final = 2
+"""The most machines in the second row. Further ones are only in the tables."""
+NOTABLE_LAG: Final = 100_000
+"""Bytes from which a lag is shown. The servers are asked at different moments, which looks like a small lag."""
+NOTHING: Final = Cell("")
+_ROLES: Final = {
+    "Leader": Cell("leader", "accent", bold=True),
+    "Standby Leader": Cell("standby leader", "accent", bold=True),
+    "Sync Standby": Cell("sync replica", "accent"),
+    "Quorum Standby": Cell("quorum replica", "accent"),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Machine:
+    """A node, as its box shows it."""
+
+    name: str
+    role: Cell
+    """Its role in Patroni, or why it has none."""
+    database: Cell = NOTHING
+    """What its PostgreSQL does."""
+    star: Cell = NOTHING
+    """The star of the leader key's holder."""
+    scope: str = ""
+    """Its Patroni cluster, if that is not the lab's own."""
+    timeline: int | None = None
+    is_cut_off: bool = False
+
+    @property
+    def tone(self) -> Tone:
+        """The tone of its frame."""
+        if self.is_cut_off or "bad" in (self.role.tone, self.database.tone):
+            return "bad"
+        return "accent" if self.star.tone == "accent" else "quiet"
+
+
+@dataclass(frozen=True, slots=True)
+class Link:
+    """A connection over which one server copies from another."""
+
+    source: str
+    target: str
+    state: Literal["streaming", "copying", "stalled", "doubtful"]
+    """`copying`: a base backup; `stalled`: no WAL arrives; `doubtful`: one end reports it, the other is silent."""
+
+
+def list_rows(cluster: ClusterState) -> list[list[Machine]]:
+    """Return the rows of machines: the servers, and the other nodes while they have a database or no server has one."""
+    rows = cluster.nodes.value or ()
+    servers, others = rows[:DATA_NODES], rows[DATA_NODES:]
+    in_use = [row for row in others if row.postgres != "none" or row.patroni != "none"]
+    if in_use or not any(_has_database(row, cluster) for row in servers):
+        shown = [*in_use, *(row for row in others if row not in in_use)][:SECOND_ROW]
+        others = tuple(row for row in others if row in shown)
+    else:
+        others = ()
+    return [[_describe_machine(row, cluster) for row in group] for group in (servers, others) if group]
+
+
+def list_links(cluster: ClusterState) -> list[Link]:
+    """Return the connections that PostgreSQL reports, at most one to each server."""
+    rows = {row.name: row for row in cluster.nodes.value or ()}
+    links = {link.target: link for link in _list_sent(rows)}
+    for row in rows.values():
+        if row.source:
+            source = rows.get(row.source)
+            is_silent = source is None or source.source is None
+            links[row.name] = Link(
+                row.source, row.name, "stalled" if row.stalled else "doubtful" if is_silent else "streaming"
+            )
+    return [link for link in links.values() if link.source in rows and link.source != link.target]
+
+
+def _list_sent(rows: dict[str, NodeHealth]) -> Iterator[Link]:
+    """Yield the connections that only their source reports, because the other end cannot answer."""
+    for row in rows.values():
+        for receiver in row.receivers:
+            target = rows.get(receiver.node)
+            # A backup program on a node takes a base backup, too, but it makes no server there.
+            if target is not None and target.source is None and target.postgres != "none":
+                yield Link(row.name, target.name, "copying" if receiver.is_copy else "doubtful")
+
+
+def _find_member(name: str, cluster: ClusterState) -> tuple[str, PatroniMember | None]:
+    """Return a node's member of Patroni, and its scope if that is not the lab's own."""
+    view = cluster.patroni.value
+    if view is None:
+        return "", None
+    others = ((other.scope, member) for other in view.others for member in other.members if member.host == name)
+    own = (("", member) for member in view.members if member.name == name)
+    return next(others, None) or next(own, ("", None))
+
+
+def _has_database(row: NodeHealth, cluster: ClusterState) -> bool:
+    """Whether a database runs on the node, or is known to be on its disk."""
+    runs = row.postgres in ("running", "starting", "no answer") or row.patroni in ("running", "starting", "no answer")
+    is_known = bool(row.system_id) if row.managed is None else row.managed
+    return runs or is_known or _find_member(row.name, cluster)[1] is not None
+
+
+def _describe_machine(row: NodeHealth, cluster: ClusterState) -> Machine:
+    scope, member = _find_member(row.name, cluster)
+    role, database = _describe_node(row, cluster) or (
+        _describe_role(row, member, cluster, is_own=not scope),
+        _describe_database(row, member, cluster),
+    )
+    star = _draw_star(row.name, member if scope else None, cluster)
+    if cluster.nodes.error:
+        role, database, star = (replace(cell, tone="quiet", bold=False) for cell in (role, database, star))
+    timeline = member.timeline if member is not None and member.answers else None
+    return Machine(row.name, role, database, star, scope, timeline, bool(row.firewall))
+
+
+def _draw_star(name: str, other: PatroniMember | None, cluster: ClusterState) -> Cell:
+    """Return the star if the node holds the leader key; `other` is its member in another cluster."""
+    if other is not None:
+        return Cell("★", "accent") if other.role.endswith("Leader") else NOTHING
+    if cluster.patroni.value is None or cluster.patroni.value.leader != name:
+        return NOTHING
+    return Cell("☆", "quiet") if cluster.patroni.error else Cell("★", "accent")
+
+
+def _describe_node(row: NodeHealth, cluster: ClusterState) -> tuple[Cell, Cell] | None:
+    """Return the two lines of a machine on which neither Patroni nor PostgreSQL can have a role; otherwise None."""
+    if row.container in ("absent", "foreign"):
+        return Cell("no machine", "quiet"), NOTHING
+    if row.container == "paused":
+        return Cell("frozen", "bad", "paused", bold=True), NOTHING
+    if row.container in ("exited", "created"):
+        return Cell("power off", "bad", "bad", bold=True), NOTHING
+    if row.ssh != "up":
+        return Cell("connecting", "quiet") if row.ssh == "connecting" else Cell("no contact", "warn", "ask"), NOTHING
+    if row.postgres == "none" or not _has_database(row, cluster):
+        etcd = {"running": Cell("etcd runs", "ok"), "waiting": Cell("etcd waits", "warn")}.get(row.etcd)
+        return (etcd, Cell("no database", "quiet")) if etcd else (Cell("empty", "quiet"), NOTHING)
+    if row.postgres == "stopped" and row.patroni in ("stopped", "none"):
+        return Cell("stopped", "bad", "bad", bold=True), NOTHING
+    return None
+
+
+def _describe_role(row: NodeHealth, member: PatroniMember | None, cluster: ClusterState, *, is_own: bool) -> Cell:
+    if row.patroni in ("stopped", "none"):
+        # Outside the lab's cluster, a server without Patroni is no fault.
+        return Cell("no Patroni", "bad" if row.managed or member is not None else "quiet")
+    if row.patroni == "no answer":
+        return Cell("no answer", "warn")
+    if member is None:
+        return Cell("?" if row.patroni == "unknown" else "no member", "quiet")
+    if is_own and cluster.patroni.error:
+        # Without the key, only the server's own role is known.
+        return Cell("primary" if row.writes else "replica" if row.writes is False else "?", "quiet")
+    if member.role == "Leader" and row.writes is False:
+        return Cell("has the key", "warn")
+    if member.role == "Replica" and row.writes:
+        return Cell("primary", "warn")
+    return _ROLES.get(member.role, Cell("replica"))
+
+
+def _describe_database(row: NodeHealth, member: PatroniMember | None, cluster: ClusterState) -> Cell:
+    state = member.state if member is not None and member.answers else ""
+    if state == "creating replica":
+        return Cell("copying", "warn", "half")
+    if row.postgres == "no answer":
+        return Cell("hangs", "bad", "bad", bold=True)
+    if row.full:
+        return Cell("full", "bad", "bad", bold=True)
+    if row.writes:
+        return _describe_primary(row, find_writers(cluster.nodes.value or ()))
+    if row.writes is False:
+        return _describe_standby(row, member)
+    if state.endswith("failed") or state == "crashed":
+        return Cell("failed", "bad", "bad", bold=True)
+    if state.startswith(("starting", "restarting", "initializing", "running custom")) or row.postgres == "starting":
+        return Cell("starting", "warn", "half")
+    if state == "stopping":
+        return Cell("stopping", "warn", "half")
+    return Cell("stopped", "bad", "bad") if row.postgres == "stopped" else Cell("?", "quiet")
+
+
+def _describe_primary(row: NodeHealth, writers: Sequence[str]) -> Cell:
+    if row.read_only_default:
+        return Cell("read-only", "warn")
+    if row.sync_wait:
+        return Cell("writes wait", "bad", bold=True)
+    if len(writers) > 1 and row.name in writers:
+        return Cell("READ-WRITE", "bad", bold=True)
+    return Cell("read-write", "ok")
+
+
+def _describe_standby(row: NodeHealth, member: PatroniMember | None) -> Cell:
+    if row.source is None:
+        return Cell("read-only")
+    if not row.source:
+        return Cell("no source", "warn")
+    if row.stalled:
+        return Cell("gets no WAL", "bad")
+    lag = (member.replay_lag if member is not None else None) or 0
+    return Cell(f"lag {format_size(lag)}", "warn") if lag >= NOTABLE_LAG else Cell("streaming", "ok")

@@ -1,0 +1,56 @@
+"""Draw the map as a strip of up to three lines, for a small terminal."""
+
+from __future__ import annotations
+
+from pghalab.cluster.map import legend
+from pghalab.cluster.map.canvas import Canvas
+from pghalab.cluster.map.drawing import describe_missing, shorten_name
+from pghalab.cluster.map.machines import Link, Machine, list_links, list_rows
+from pghalab.cluster.models import DATA_NODES, ClusterState
+from pghalab.cluster.tables import Cell, Line, measure_line
+
+LONGEST_NAME = 8
+
+
+def draw_strip(cluster: ClusterState, width: int) -> tuple[Line, ...]:
+    """Return the shop's line, a column for each machine, and etcd with the leader key."""
+    if (missing := describe_missing(cluster)) is not None:
+        return ((missing,),)
+    canvas, column = Canvas(width), width // DATA_NODES
+    writers = cluster.writes.value or ()
+    share = width // max(1, len(writers))
+    shops = [legend.draw_shop(cluster, [writer], share - 2)[0] for writer in writers]
+    shops = shops or legend.draw_shop(cluster, (), width)
+    for index, line in enumerate(shops):
+        canvas.write(index * share, 0, *line)
+    rows, links = list_rows(cluster), {link.target: link for link in list_links(cluster)}
+    first = 1 if shops else 0
+    for y, row in enumerate(rows, first):
+        for index, machine in enumerate(row):
+            canvas.write(index * column, y, *_describe_machine(machine, links.get(machine.name), cluster, column - 1))
+    if len(rows) > 1:
+        canvas.write((DATA_NODES - 1) * column, first + 1, *legend.draw_etcd(cluster, brief=True))
+    else:
+        canvas.write(0, first + 1, *legend.draw_etcd(cluster, brief=True))
+        note = next(iter(legend.list_notes(cluster)), ())
+        counts_down = cluster.patroni.value is not None and cluster.patroni.value.lease_left is not None
+        canvas.write(
+            column, first + 1, *(note if note and not counts_down else legend.draw_key(cluster, width - column))
+        )
+    return canvas.lines
+
+
+def _describe_machine(machine: Machine, link: Link | None, cluster: ClusterState, width: int) -> Line:
+    """Return `▼ pgha1 ★ read-write` or `pgha2 ← pgha1 streaming`, with the role if it fits."""
+    name = [Cell("▌", machine.tone), Cell(shorten_name(machine.name, LONGEST_NAME), bold=True), machine.star]
+    if link is not None:
+        arrow = Cell(
+            "←" if link.state in ("streaming", "copying") else "⇠", "ok" if link.state == "streaming" else "warn"
+        )
+        name += [Cell(" "), arrow, Cell(f" {shorten_name(link.source, LONGEST_NAME)}")]
+    role, database = machine.role, machine.database
+    for words in ((role, database), (database,), (role,)):
+        line = (*name, *(cell for word in words if word.text for cell in (Cell(" "), word)))
+        if measure_line(line) <= width:
+            return line
+    return tuple(name)
