@@ -9,7 +9,8 @@ from textual.content import Content
 from textual.widget import Widget
 
 from pghalab.cluster.models import WriterStatus
-from pghalab.cluster.render import ENOUGH, SILENT
+from pghalab.cluster.render import ENOUGH
+from pghalab.cluster.write_status import SILENT
 from pghalab.cluster.writers import HISTORY_SECONDS
 from pghalab.theme import BAD, OK, QUIET, WARN
 from pghalab.widgets.text import plain
