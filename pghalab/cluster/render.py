@@ -48,7 +48,7 @@ from pghalab.cluster.tables import (
     measure_line,
     state_cell,
 )
-from pghalab.cluster.write_status import is_down
+from pghalab.cluster.write_status import describe_writes, is_down
 from pghalab.cluster.writers import HISTORY_SECONDS
 from pghalab.text import join_words
 
@@ -101,14 +101,14 @@ def _all_stopped(nodes: Nodes, services: Sequence[tuple[NodeHealth, str]]) -> bo
 
 
 def build_headline(
-    lab: str, cluster: ClusterState, lab_error: str = "", paused: bool = False, empty_text: str = "checking…"
+    lab: str, cluster: ClusterState, lab_error: str = "", paused: bool = False, empty_text: str = "reading…"
 ) -> Line:
-    """Return `lab pgha · ● 5 of 5 nodes up · etcd 5 of 5, quorum · ★ pgha1 leads, timeline 1, 2 streaming`.
+    """Return `lab pgha · ● the shop writes to pgha1 · ● 5 of 5 nodes up · etcd 5 of 5, quorum · ★ pgha1 leads, …`.
 
-    An empty `lab` leaves its name out. `lab_error` is why the lab cannot be used, `empty_text` the text until the first
-    check has finished.
+    The statements that matter most are bold. An empty `lab` leaves its name out. `lab_error` is why the lab cannot be used, `empty_text` the text until the first
+    reading.
     """
-    parts = [Cell(f"lab {lab}", bold=True)] if lab else []
+    parts = [Cell(f"lab {lab}")] if lab else []
     if paused:
         parts.append(Cell("display paused", "warn", "paused"))
     if lab_error:
@@ -120,7 +120,10 @@ def build_headline(
         return join_cells([*parts, Cell(error.splitlines()[0], "bad", "bad")])
     if not any(node.container not in ("absent", "foreign") for node in rows):
         return join_cells([*parts, Cell("no nodes", "quiet")])
-    parts += _primary_cells(rows)
+    primaries, writes = _primary_cells(rows), describe_writes(cluster)
+    # Two servers that accept writes are no good news.
+    is_split = len(find_writers(rows)) > 1
+    parts += primaries if writes is None or (is_split and writes.tone == "ok") else (writes, *primaries)
     parts += [
         Cell(f"writes on {row.name} wait for a standby", "bad", "bad", bold=True) for row in rows if row.sync_wait
     ]
@@ -134,7 +137,7 @@ def build_headline(
     elif etcd is not None:
         parts += [Cell("etcd unknown", "warn", "ask")] if cluster.etcd.error else _etcd_cells(etcd)
     if patroni is not None and patroni.exists:
-        parts += _writer_cells(rows) if cluster.patroni.error else [_leader_cell(patroni)]
+        parts.append(Cell("leader unknown", "warn", "ask") if cluster.patroni.error else _leader_cell(patroni))
     return join_cells(parts)
 
 
@@ -171,24 +174,14 @@ def _etcd_cells(view: EtcdView) -> list[Cell]:
     return [Cell(text, ("ok" if view.alive == view.members else "warn") if view.has_quorum else "bad")]
 
 
-def _writer_cells(rows: tuple[NodeHealth, ...]) -> list[Cell]:
-    """Return which servers accept writes while Patroni's leader key cannot be read."""
-    parts = [Cell("leader unknown", "warn", "ask")]
-    writing = find_writers(rows)
-    if len(writing) == 1:
-        parts.append(Cell(f"{writing[0]} accepts writes", "warn", "warn"))
-    elif not writing and any(row.writes is False for row in rows):
-        parts.append(Cell("no server known to accept writes", "bad", "bad"))
-    return parts
-
-
 def _leader_cell(view: PatroniView) -> Cell:
     holder = view.holder
     if view.leader is None:
         # The first node takes the leader key only after the bootstrap.
         return Cell("no leader", "bad", "bad") if view.system_id else Cell("cluster is initializing", "warn", "half")
     if holder is None or not holder.answers:
-        return Cell(describe_silent_leader(view), "warn", "warn", bold=True)
+        expires = f"the key of {view.leader} expires in {view.lease_left} s"
+        return Cell(describe_silent_leader(view) if view.lease_left is None else expires, "warn", "warn", bold=True)
     if holder.writes is False and not view.is_standby:
         return Cell(f"{view.leader} holds the leader key but is read-only", "warn", "warn")
     timeline = f", timeline {holder.timeline}" if holder.timeline else ""
@@ -325,7 +318,7 @@ def _etcd_cell(node: NodeHealth, etcd: Etcd) -> Cell:
         return _waiting_cell(view)
     if not member.follows:
         return Cell("no leader", "warn", "half")
-    return Cell("leader", "accent", "star") if member.is_leader else Cell("member", "ok", "on")
+    return Cell("leader" if member.is_leader else "member", "ok", "on")
 
 
 def _waiting_cell(view: EtcdView) -> Cell:
@@ -413,7 +406,7 @@ def _endpoint_row(member: EtcdEndpoint, view: EtcdView) -> tuple[Cell, ...]:
     elif member.raft_term is None:
         leader = Cell("no answer", "bad", "bad")
     elif member.is_leader:
-        leader = Cell("true", "accent", "star", bold=True)
+        leader = Cell("true", "ok", "on", bold=True)
     else:
         leader = Cell("false", "", "off")
     return (

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Final, Literal
 
 from pghalab.text import one_line
@@ -155,23 +155,13 @@ def measure_line(line: Line) -> int:
 def fit_line(line: Line, width: int) -> Line:
     """Return as much of a line of `join_cells` as fits, in whole statements; at least one, even if it is too long.
 
-    Good news is left out first, then the details after a semicolon, then warnings, then the last problems.
+    Good news is left out first, then warnings, then problems. Bold statements are the last to go, from the end.
     """
     parts = list(line[::2])
-
-    def is_too_long() -> bool:
-        return measure_line(join_cells(parts)) > width
-
-    def drop(cells: Sequence[Cell]) -> None:
-        for cell in cells:
-            if len(parts) > 1 and is_too_long():
-                parts.remove(cell)
-
-    drop([cell for cell in parts if cell.tone not in ("warn", "bad")])
-    if is_too_long():
-        parts = [replace(cell, text=cell.text.partition("; ")[0]) for cell in parts]
-    drop([cell for cell in reversed(parts) if cell.tone == "warn"])
-    drop(parts[::-1])
+    severity = {"warn": 1, "bad": 2}
+    for cell in sorted(reversed(parts), key=lambda cell: (cell.bold, 0 if cell.bold else severity.get(cell.tone, 0))):
+        if len(parts) > 1 and measure_line(join_cells(parts)) > width:
+            parts.remove(cell)
     return join_cells(parts)
 
 

@@ -17,10 +17,12 @@ from textual.worker import Worker
 
 from pghalab import theme
 from pghalab.cluster.models import ClusterState
+from pghalab.cluster.tables import Line
 from pghalab.keymap import format_key
 from pghalab.session.events import ClusterSeen, LabCommandProgressed, RunProgressed, SessionEvent, TaskStarted
 from pghalab.theme import WARN
 from pghalab.widgets.banner import RecordedMark
+from pghalab.widgets.cluster_map import MapStrip
 from pghalab.widgets.keys import format_keys, sort_bindings
 from pghalab.widgets.live_pane import LivePane, PaneColumn
 from pghalab.widgets.outline import Outline
@@ -147,10 +149,14 @@ class ConsoleScreen(Screen[None]):
 
     def render_headline(self) -> Content:
         """Return the lab's condition in one line."""
+        return theme.line_content(self.build_headline())
+
+    def build_headline(self) -> Line:
+        """Return the lab's condition in one line."""
         state = self.console.session.state
         trouble = str(state.lab_error) if state.lab_error is not None else ""
         # A participant has only one lab. The page shows their name and the course.
-        return theme.line_content(state.headline(trouble, has_name=not self.console.policy.has_instructor))
+        return state.headline(trouble, has_name=not self.console.policy.has_instructor)
 
     def show_notice(self, text: str) -> None:
         """Show a notice in which `{lesson.hint}` is replaced by the name of that action's key."""
@@ -212,6 +218,8 @@ class PaneScreen(ConsoleScreen):
 
     def _show_panes(self, cluster: ClusterState) -> None:
         self.query_one(PaneColumn).show(cluster)
+        for strip in self.query(MapStrip):
+            strip.show(cluster)
         self.set_class(any(row.container not in ("absent", "foreign") for row in cluster.nodes.value or ()), "-live")
 
     def action_pause(self) -> None:
@@ -228,8 +236,10 @@ class PaneScreen(ConsoleScreen):
         """Hide the panes that the layout hides."""
         hidden = self.console.pane_layout.hidden
         panes = self.query_one(PaneColumn)
-        panes.hide(hidden)
-        self.update_classes({"-no-live": panes.first is None, "-no-outline": "outline" in hidden})
+        panes.hide(hidden, self.console.pane_layout.added)
+        self.update_classes(
+            {"-no-live": panes.first is None, "-no-map": "map" in hidden, "-no-outline": "outline" in hidden}
+        )
 
     def action_pane(self, name: str) -> None:
         """Focus a live pane, and show it if it was hidden."""

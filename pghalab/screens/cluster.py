@@ -9,7 +9,7 @@ from textual.binding import BindingType
 
 from pghalab.screens.base import ActivityLine, PaneScreen, on_session_event
 from pghalab.session.events import ClusterSeen, LabErrorChanged, LabOpened
-from pghalab.widgets.common import StableStatic
+from pghalab.widgets.headline import Headline
 from pghalab.widgets.keys import KeyLine, bindings
 from pghalab.widgets.live_pane import LivePane, PaneColumn
 
@@ -18,7 +18,6 @@ class ClusterScreen(PaneScreen):
     """Shows the lab's condition and the live panes."""
 
     DEFAULT_CSS = """
-    ClusterScreen #condition { height: auto; width: 1fr; padding: 0 1; background: $panel; }
     ClusterScreen PaneColumn { height: 1fr; }
     """
     HELP = """\
@@ -30,7 +29,7 @@ Nodes, etcd, Patroni and Events in real time, and Writes while a writer runs. **
 
     def compose(self) -> ComposeResult:
         """Create the condition, the running command, the panes and the keys."""
-        yield StableStatic("", id="condition")
+        yield Headline(id="condition")
         yield ActivityLine()
         yield PaneColumn()
         yield KeyLine()
@@ -48,7 +47,7 @@ Nodes, etcd, Patroni and Events in real time, and Writes while a writer runs. **
 
     @on_session_event(ClusterSeen, LabOpened, LabErrorChanged)
     def _show_condition(self) -> None:
-        self.query_one("#condition", StableStatic).set_text(self.render_headline())
+        self.query_one(Headline).show(self.build_headline())
 
     def action_back(self) -> None:
         """Restore an enlarged pane, or close the screen."""

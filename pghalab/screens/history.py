@@ -275,7 +275,9 @@ Go back beyond the first moment to load earlier ones.
 
     def action_pane(self, name: str) -> None:
         """Focus a pane."""
-        self.query_one(PaneColumn).query_one(f"#{name}").focus()
+        panes = self.query_one(PaneColumn)
+        panes.add(name)
+        self.call_after_refresh(panes.query_one(f"#{name}").focus)
 
     def action_copy(self) -> None:
         """Copy the output of the command."""

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import cast
+
 from textual.app import ComposeResult
 from textual.containers import Vertical
 from textual.content import Content
@@ -9,13 +11,19 @@ from textual.screen import Screen
 from textual.widget import Widget
 from textual.widgets import OptionList, Static
 
+from pghalab.cluster.tables import Cell, join_cells
 from pghalab.course.models import Step
+from pghalab.screens.base import ConsoleScreen
 from pghalab.screens.text_viewer import Page
+from pghalab.session.repair import find_repair
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from pghalab.text import clean
 from pghalab.theme import WARN
 from pghalab.widgets.banner import describe_problem
+from pghalab.widgets.cluster_map import MapStrip
+from pghalab.widgets.common import StableStatic
+from pghalab.widgets.headline import Headline
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.live_pane import PaneColumn
 from pghalab.widgets.output import OutputView, format_comparison
@@ -26,21 +34,22 @@ from pghalab.widgets.terminal import TerminalView
 from pghalab.widgets.text import plain
 
 TABS = {
+    "live": "{panes.map} Cluster",
     "lesson": "{lesson.area-lesson} Lesson",
-    "live": "{panes.nodes} Cluster",
     "outline": "{lesson.area-outline} Outline",
     "shell": "{lesson.area-shell} Shell",
 }
 
 
 class LessonHead(Vertical):
-    """The lab's condition, the tabs of a small terminal, and a banner while there is a problem."""
+    """The lab's condition, a banner while there is a problem, and the tabs and the map of a small terminal."""
 
     def compose(self) -> ComposeResult:
-        """Create the three lines."""
-        yield Static("", id="top")
+        """Create the lines."""
+        yield Headline(id="top")
+        yield MapStrip()
         yield Static("", id="tabs")
-        yield Static("", id="banner")
+        yield StableStatic("", id="banner")
 
     def show_area(self, area: str) -> None:
         """Highlight the tab of the visible area."""
@@ -51,20 +60,24 @@ class LessonHead(Vertical):
 
     def show(self, condition: Content, state: SessionState) -> None:
         """Show the lab's condition and the most severe problem."""
-        if state.read_only:
-            condition = Content.assemble(
-                ("‖ READ-ONLY  ", f"bold {WARN}"), plain(state.read_only_reason, WARN), "  ", condition
-            )
+        headline = cast("ConsoleScreen", self.screen).build_headline()
+        prefix = Content("")
         if state.paused:
-            condition = link_keys(self, "‖ PAUSED, {lesson.pause} continues  ", f"bold {WARN}") + condition
-        self._show_line("#top", condition)
-        self._show_line("#banner", describe_problem(self, state))
-
-    def _show_line(self, line: str, content: Content) -> None:
-        widget = self.query_one(line, Static)
-        widget.display = bool(content.plain)
-        if not content.is_same(widget.content if isinstance(widget.content, Content) else Content("")):
-            widget.update(content, layout=False)
+            prefix += link_keys(self, "‖ PAUSED, {lesson.pause} continues  ", f"bold {WARN}")
+        if state.read_only:
+            prefix += Content.assemble(("‖ READ-ONLY  ", f"bold {WARN}"), plain(state.read_only_reason, WARN), "  ")
+        # The map has the good news.
+        parts = [cell for cell in headline[::2] if cell.bold or cell.tone != "ok" or not state.cluster.patroni.value]
+        repair = find_repair(state)
+        # A banner would move the map in the moment that the lesson is about.
+        is_planned = repair is not None and repair.by == "lesson"
+        if is_planned:
+            parts.append(Cell("this lesson has caused it", "warn"))
+        self.query_one(Headline).show(join_cells(parts), prefix)
+        problem = Content("") if is_planned else describe_problem(self, state)
+        banner = self.query_one("#banner", StableStatic)
+        banner.display = bool(problem.plain)
+        banner.set_text(problem)
 
 
 class FocusManager:

@@ -14,7 +14,10 @@ _FOREIGN_EVENT = "belongs to another cluster"
 def hide_causes(cluster: ClusterState) -> ClusterState:
     """Return the cluster as an ordinary monitoring shows it: which services work, but not why one does not."""
     if cluster.nodes.value is not None:
-        nodes = tuple(replace(row, etcd="running") if row.etcd == "waiting" else row for row in cluster.nodes.value)
+        nodes = tuple(
+            replace(row, etcd="running" if row.etcd == "waiting" else row.etcd, firewall="")
+            for row in cluster.nodes.value
+        )
         cluster = replace(cluster, nodes=replace(cluster.nodes, value=nodes))
     view = cluster.etcd.value
     if view is not None:

@@ -12,8 +12,11 @@ from pghalab.lab.host.files import UnusableFile, read_json, write_atomic
 VERSION = 1
 LIMIT = 10_000
 """Maximum bytes of the file."""
-PANES = ("nodes", "etcd", "patroni", "events")
-"""The live panes that are always there."""
+TABLES = ("nodes", "etcd", "patroni", "events")
+PANES = ("map", *TABLES)
+"""The live panes that always have something to show."""
+ON_REQUEST = ("nodes", "writes")
+"""The panes whose content the map has, too. They are shown after their key was pressed."""
 HIDEABLE = (*PANES, "writes", "outline")
 ZOOMABLE = (*PANES, "outline", "lesson", "live")
 """Without `writes`: at the next start there may be no writer."""
@@ -27,6 +30,8 @@ class Layout:
     def __init__(self, path: Path) -> None:
         self._path = path
         self.hidden: frozenset[str] = frozenset()
+        self.added: frozenset[str] = frozenset()
+        """The panes of `ON_REQUEST` that the user has asked for."""
         self.zoomed: dict[str, str] = {}
         """The zoomed pane of each screen that has one."""
         self.source_text = False
@@ -51,22 +56,32 @@ class Layout:
                 layout.hidden = frozenset(name for name in HIDEABLE if name in hidden)
             if isinstance(zoomed, dict):
                 layout.zoomed = {name: zoomed[name] for name in SCREENS if zoomed.get(name) in ZOOMABLE}
+            if isinstance(added := data.get("added"), list):
+                layout.added = frozenset(name for name in ON_REQUEST if name in added)
+            else:
+                layout._adopt_map()
             layout.source_text = data.get("source_text") is True
             layout.route = str(data.get("route", ""))
         return layout
 
+    def _adopt_map(self) -> None:
+        """Keep the purpose of a layout from a release without the map: no cluster at all, or the enlarged nodes."""
+        if self.hidden.issuperset(TABLES):
+            self.hidden |= {"map"}
+        self.added = frozenset(ON_REQUEST).intersection(self.zoomed.values())
+
     def hide(self, name: str) -> None:
         """Hide a pane."""
-        self._set(self.hidden | {name}, self.zoomed)
+        self._set(self.hidden | {name}, self.added - {name}, self.zoomed)
 
     def show(self, name: str) -> None:
         """Show a pane."""
-        self._set(self.hidden - {name}, self.zoomed)
+        self._set(self.hidden - {name}, self.added | {name}.intersection(ON_REQUEST), self.zoomed)
 
     def zoom(self, screen: str, name: str) -> None:
         """Let a pane fill a screen; an empty name ends that."""
         rest = {other: pane for other, pane in self.zoomed.items() if other != screen}
-        self._set(self.hidden, {**rest, screen: name} if name in ZOOMABLE else rest)
+        self._set(self.hidden, self.added, {**rest, screen: name} if name in ZOOMABLE else rest)
 
     def show_source_text(self, visible: bool) -> None:
         """Show or hide where the original training text is wrong."""
@@ -79,9 +94,9 @@ class Layout:
         self.route = name
         self._save()
 
-    def _set(self, hidden: frozenset[str], zoomed: dict[str, str]) -> None:
-        if (hidden, zoomed) != (self.hidden, self.zoomed):
-            self.hidden, self.zoomed = hidden, zoomed
+    def _set(self, hidden: frozenset[str], added: frozenset[str], zoomed: dict[str, str]) -> None:
+        if (hidden, added, zoomed) != (self.hidden, self.added, self.zoomed):
+            self.hidden, self.added, self.zoomed = hidden, added, zoomed
             self._save()
 
     def _save(self) -> None:
@@ -89,6 +104,7 @@ class Layout:
             "version": VERSION,
             "pghalab": __version__,
             "hidden": sorted(self.hidden),
+            "added": sorted(self.added),
             "zoomed": self.zoomed,
             "source_text": self.source_text,
             "route": self.route,

@@ -1,4 +1,4 @@
-"""The live panes: nodes, writers, etcd, Patroni and events."""
+"""The live panes: the map, Patroni, etcd and events, and on request nodes and writers."""
 
 from __future__ import annotations
 
@@ -15,16 +15,17 @@ from textual.widgets import Static
 from pghalab import theme
 from pghalab.actions import ACTIONS
 from pghalab.cluster import render
+from pghalab.cluster.map.drawing import draw_map
 from pghalab.cluster.models import NOT_READ, ClusterState, Reading
 from pghalab.cluster.tables import TableView, format_age, format_table
+from pghalab.session.layout import ON_REQUEST
+from pghalab.widgets.cluster_map import MapView
 from pghalab.widgets.common import KeyScroll
 from pghalab.widgets.keys import bindings, key
 from pghalab.widgets.table import Table
 
-FRESH_FOR = 6.0
-"""Seconds within which a healthy source is polled again. A younger age is not shown, to avoid repaints."""
 STALE_AFTER = 10.0
-"""Seconds after which data is marked as old."""
+"""Seconds after which a pane shows the age of its data."""
 
 
 class LivePane(KeyScroll):
@@ -156,11 +157,10 @@ class LivePane(KeyScroll):
 
     def _age(self) -> tuple[str, str]:
         if self.state == "none":
-            return "no data", "dim"
+            return "", ""
         if self.cluster.recorded:
             return "■ RECORDED", "bold $text-warning"
-        seconds = self._clock() - self.reading.taken_at
-        age = format_age(seconds)
+        age = format_age(self._clock() - self.reading.taken_at)
         if self._paused:
             return f"‖ PAUSED {age}", "bold $text-warning"
         match self.state:
@@ -168,7 +168,7 @@ class LivePane(KeyScroll):
                 return f"✗ FAILED {age} ago", "bold $text-error"
             case "stale":
                 return f"! STALE {age}", "bold $text-warning"
-        return ("● live, < 6 s", "dim") if seconds < FRESH_FOR else (f"{age} ago", "dim")
+        return "", ""
 
     def _paint(self) -> None:
         self._show_title()
@@ -180,6 +180,38 @@ class LivePane(KeyScroll):
         summary = self.query_one(".pane-summary", Static)
         summary.display = bool(table.lines)
         summary.update(Content("\n").join(map(theme.line_content, table.lines)))
+
+
+class MapPane(LivePane):
+    """Shows the map, dimmed while its data is old."""
+
+    DEFAULT_CSS = """
+    MapPane.-stale > MapView { text-opacity: 50%; }
+    MapPane.-maximized > MapView { height: 1fr; }
+    """
+    TITLE = "Map"
+
+    def compose(self) -> ComposeResult:
+        """Create the title and the map."""
+        yield Static(f" {self.key_label}{self.TITLE}", classes="pane-title", markup=False)
+        yield MapView()
+
+    @property
+    def reading(self) -> Reading[Any]:
+        """The nodes."""
+        return self.cluster.nodes
+
+    def build_table(self, width: int = 0) -> TableView:
+        """Return the map as lines without a table."""
+        return TableView(draw_map(self.cluster, width or self.content_size.width), (), ())
+
+    def _show_title(self) -> None:
+        super()._show_title()
+        self.set_class(self.state == "stale" and not self.cluster.recorded, "-stale")
+
+    def _paint(self) -> None:
+        self._show_title()
+        self.query_one(MapView).show(self.cluster)
 
 
 class NodesPane(LivePane):
@@ -273,10 +305,8 @@ class EventsPane(LivePane):
         return render.build_events(self.cluster.events[-MAX_EVENTS if width else 0 :])
 
 
-PANE_ORDER = ("nodes", "writes", "etcd", "patroni", "events")
+PANE_ORDER = ("map", "nodes", "writes", "patroni", "etcd", "events")
 """The usual order of the panes."""
-ALWAYS_FIRST = ("nodes", "writes")
-"""The panes that are always at the top."""
 
 
 class PaneColumn(KeyScroll, can_focus=False):
@@ -291,15 +321,24 @@ class PaneColumn(KeyScroll, can_focus=False):
 
     _hidden: Collection[str] = ()
     """The panes that the user hid."""
+    _added: Collection[str] = ()
+    """The panes of `ON_REQUEST` that the user asked for."""
+    _watched: Collection[str] = ()
+    """The panes that the step names."""
 
     def compose(self) -> ComposeResult:
         """Create the panes."""
+        yield MapPane(id="map")
         yield NodesPane(id="nodes")
         yield WritesPane(id="writes")
-        yield EtcdPane(id="etcd")
         yield PatroniPane(id="patroni")
+        yield EtcdPane(id="etcd")
         yield EventsPane(id="events")
         yield Static("", id="hidden", markup=False)
+
+    def on_mount(self) -> None:
+        """Leave out the panes that nothing has asked for."""
+        self._display_panes()
 
     @property
     def first(self) -> LivePane | None:
@@ -312,27 +351,34 @@ class PaneColumn(KeyScroll, can_focus=False):
         return sum(pane.display for pane in self.query_children(LivePane))
 
     def put_first(self, names: Collection[str]) -> None:
-        """Move these panes to the top, below the fixed ones."""
+        """Show these panes at the top, below the map."""
+        self._watched = names
+        self._display_panes()
         panes = list(self.query_children(LivePane))
-        order = sorted(
-            panes, key=lambda pane: (pane.id not in ALWAYS_FIRST, pane.id not in names, PANE_ORDER.index(str(pane.id)))
-        )
+        order = sorted(panes, key=lambda pane: (pane.id != "map", pane.id not in names, PANE_ORDER.index(str(pane.id))))
         for pane in order if order != panes else ():
             self.move_child(pane, before=self.query_one("#hidden"))
         # The events would leave no room for the panes below them.
         self.query_one(EventsPane).set_class(order[-1].id != "events", "-above")
 
-    def hide(self, names: Collection[str]) -> None:
-        """Hide these panes, show the others, and name the keys that restore the hidden ones."""
-        self._hidden = names
-        hidden = []
-        for pane in self.query_children(LivePane):
-            pane.display = pane.available and pane.id not in names
-            if pane.id in names:
-                hidden.append(f"{pane.key_label}{pane.TITLE}")
+    def hide(self, names: Collection[str], added: Collection[str] = ON_REQUEST) -> None:
+        """Hide these panes, and name the keys that restore them. Of those on request, show only the `added` ones."""
+        self._hidden, self._added = names, added
+        self._display_panes()
+        panes = self.query_children(LivePane)
+        hidden = [f"{pane.key_label}{pane.TITLE}" for pane in panes if pane.id in names and pane.id not in ON_REQUEST]
         line = self.query_one("#hidden", Static)
         line.display = bool(hidden)
         line.update(f"hidden: {' · '.join(hidden)}")
+
+    def _display_panes(self) -> None:
+        for pane in self.query_children(LivePane):
+            is_wanted = pane.id not in ON_REQUEST or pane.id in (*self._added, *self._watched)
+            pane.display = pane.available and is_wanted and pane.id not in self._hidden
+
+    def add(self, name: str) -> None:
+        """Show a pane that is only shown on request."""
+        self.hide(self._hidden, (*self._added, name))
 
     def show(self, cluster: ClusterState) -> None:
         """Show the state of the cluster."""
@@ -342,7 +388,7 @@ class PaneColumn(KeyScroll, can_focus=False):
             if pane.available != was_available:
                 if self.screen.maximized is pane:
                     self.screen.minimize()
-                pane.display = pane.available and pane.id not in self._hidden
+                self._display_panes()
 
     def pause(self, paused: bool) -> None:
         """Show whether the panes are paused."""

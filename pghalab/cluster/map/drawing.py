@@ -8,7 +8,7 @@ from typing import Final
 
 from pghalab.cluster.map import legend
 from pghalab.cluster.map.canvas import Canvas
-from pghalab.cluster.map.machines import Link, Machine, list_links, list_rows
+from pghalab.cluster.map.machines import NO_MACHINE, Link, Machine, list_links, list_rows
 from pghalab.cluster.models import DATA_NODES, ClusterState, WriterStatus
 from pghalab.cluster.tables import Cell, Line, Tone, format_cell
 from pghalab.cluster.write_status import is_down
@@ -64,11 +64,9 @@ def draw_map(cluster: ClusterState, width: int, height: int = 0) -> tuple[Line, 
 
 
 def describe_missing(cluster: ClusterState) -> Cell | None:
-    """Return why there is nothing to draw; None if there is a machine."""
+    """Return why there is nothing to draw; None once the nodes were read."""
     if cluster.nodes.value is None:
         return Cell(cluster.nodes.error.splitlines()[0], "bad") if cluster.nodes.error else Cell("reading…", "quiet")
-    if all(row.container in ("absent", "foreign") for row in cluster.nodes.value):
-        return Cell("No machines yet.", "quiet")
     return None
 
 
@@ -131,7 +129,9 @@ class _Drawing:
 
     def _draw_box(self, machine: Machine, top: int) -> None:
         size, left = self._size, self._left[machine.name]
-        self._canvas.frame(left, top, size.width, size.height, machine.tone, dashed=machine.is_cut_off)
+        self._canvas.frame(
+            left, top, size.width, size.height, machine.tone, dashed=machine.is_cut_off or machine.role == NO_MACHINE
+        )
         room = size.width - 4
         texts = [Cell(shorten_name(machine.name, room - 2), bold=True), machine.role, machine.database]
         if size.is_large:

@@ -15,6 +15,7 @@ SECOND_ROW: Final = 2
 NOTABLE_LAG: Final = 100_000
 """Bytes from which a lag is shown. The servers are asked at different moments, which looks like a small lag."""
 NOTHING: Final = Cell("")
+NO_MACHINE: Final = Cell("no machine", "quiet")
 _ROLES: Final = {
     "Leader": Cell("leader", "accent", bold=True),
     "Standby Leader": Cell("standby leader", "accent", bold=True),
@@ -136,7 +137,7 @@ def _draw_star(name: str, other: PatroniMember | None, cluster: ClusterState) ->
 def _describe_node(row: NodeHealth, cluster: ClusterState) -> tuple[Cell, Cell] | None:
     """Return the two lines of a machine on which neither Patroni nor PostgreSQL can have a role; otherwise None."""
     if row.container in ("absent", "foreign"):
-        return Cell("no machine", "quiet"), NOTHING
+        return NO_MACHINE, NOTHING
     if row.container == "paused":
         return Cell("frozen", "bad", "paused", bold=True), NOTHING
     if row.container in ("exited", "created"):

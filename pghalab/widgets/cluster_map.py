@@ -1,0 +1,62 @@
+"""The map of the cluster as a widget."""
+
+from __future__ import annotations
+
+from textual.content import Content
+
+from pghalab import theme
+from pghalab.cluster.map.drawing import LEAST_WIDTH, draw_map
+from pghalab.cluster.map.strip import draw_strip
+from pghalab.cluster.models import ClusterState
+from pghalab.cluster.tables import Cell, Line, measure_line
+from pghalab.widgets.common import StableStatic
+
+SHARE = 0.4
+"""The part of the screen's height up to which a map without a height of its own draws large boxes."""
+
+
+class MapView(StableStatic):
+    """Shows the map. With a height other than `auto`, the map is centred, and a strip if its boxes do not fit."""
+
+    DEFAULT_CSS = "MapView { height: auto; width: 1fr; text-wrap: nowrap; text-overflow: clip; }"
+
+    def __init__(self, *, id: str | None = None) -> None:  # noqa: A002
+        super().__init__("", id=id)
+        self._cluster = ClusterState()
+        self._lines: tuple[Line, ...] = ()
+
+    def show(self, cluster: ClusterState) -> None:
+        """Show the state of the cluster. Nothing is repainted unless the drawing changes."""
+        earlier, self._cluster = self._cluster, cluster
+        if not cluster.confirms(earlier):
+            self._paint()
+
+    def on_resize(self) -> None:
+        """Draw the map for the new size."""
+        self._paint()
+
+    def _paint(self) -> None:
+        width, height = self.content_size
+        if width and (lines := self.draw(self._cluster, width, height)) != self._lines:
+            self._lines = lines
+            self.set_text(Content("\n").join(map(theme.line_content, lines)))
+
+    def draw(self, cluster: ClusterState, width: int, height: int) -> tuple[Line, ...]:
+        """Return the lines for this size."""
+        if width < LEAST_WIDTH:
+            return draw_strip(cluster, width)
+        if self.styles.height is None or self.styles.height.is_auto:
+            return draw_map(cluster, width, int(self.screen.size.height * SHARE))
+        lines = draw_map(cluster, width, height)
+        if len(lines) > height:
+            return draw_strip(cluster, width)
+        margin = Cell(" " * ((width - max(map(measure_line, lines))) // 2))
+        return ((),) * ((height - len(lines)) // 3) + tuple((margin, *line) for line in lines)
+
+
+class MapStrip(MapView):
+    """Shows the map as a strip."""
+
+    def draw(self, cluster: ClusterState, width: int, height: int) -> tuple[Line, ...]:
+        """Return the strip."""
+        return draw_strip(cluster, width)

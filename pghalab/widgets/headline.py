@@ -1,0 +1,43 @@
+"""The top line of a screen."""
+
+from __future__ import annotations
+
+from textual.content import Content
+
+from pghalab import theme
+from pghalab.cluster.tables import Line, fit_line, format_cell
+from pghalab.widgets.common import StableStatic
+
+
+class Headline(StableStatic):
+    """Shows as many whole statements about the lab as fit. It is red while writes fail or go to two servers."""
+
+    DEFAULT_CSS = """
+    Headline { height: 1; width: 1fr; padding: 0 1; background: $panel; text-wrap: nowrap; text-overflow: ellipsis; }
+    Headline.-alarm { background: $error; color: $background; text-style: bold; }
+    """
+
+    def __init__(self, *, id: str | None = None) -> None:  # noqa: A002
+        super().__init__("", id=id)
+        self._line: Line = ()
+        self._prefix = Content("")
+
+    def show(self, line: Line, prefix: Content | None = None) -> None:
+        """Show a line of `build_headline`, after a text that is never left out."""
+        self._line, self._prefix = line, prefix or Content("")
+        self._paint()
+
+    def on_resize(self) -> None:
+        """Fit the line to the new width."""
+        self._paint()
+
+    def _paint(self) -> None:
+        width = self.content_size.width or self.app.size.width
+        line = fit_line(self._line, width - self._prefix.cell_length)
+        is_alarm = any(cell.tone == "bad" and cell.bold for cell in line)
+        self.set_class(is_alarm, "-alarm")
+        if is_alarm:
+            # The colours of the statements cannot be read on red.
+            self.set_text(Content("".join([self._prefix.plain, *map(format_cell, line)])))
+        else:
+            self.set_text(self._prefix + theme.line_content(line))
