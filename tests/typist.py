@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 
 from pghalab.course.progress.progress import Progress
-from pghalab.course.steps import EVERY_NODE, EstimateStep, QuestionStep, ReadStep
+from pghalab.course.steps import EVERY_NODE, EstimateStep, QuestionStep, ReadStep, is_page
 from pghalab.lab.host.paths import state_dir
 from tests.drawn import Drawn
 from tests.shipped import shipped_course
@@ -18,6 +18,7 @@ from tests.shipped import shipped_course
 LEAVE = "\x1d"
 BESIDE = "Expected and printed"
 """The page with the comparison. It is the first page if the output differs."""
+MORE = "space: more"
 COMPARED = 60.0
 """Seconds until the output is compared. A step of several lines may be done before its last line has ended."""
 TALL = 8
@@ -87,7 +88,7 @@ class Typist(Drawn):
         self._keep(step, "done")
         if step.expect and step.id in self.seconds and not step.kind.exercise:
             self._look_beside(step)
-        self.press("\r")
+        self._go_on()
 
     def attempt(self, command, answers=()):
         """Type a command in the shell of the shown step, answer its questions, and return the shell's text."""
@@ -115,19 +116,31 @@ class Typist(Drawn):
             lambda screen: "Enter: continue" in screen and self.is_done(step), f"“{step.id}” done", _patience(step)
         )
         self._keep(step, "done")
+        self._go_on()
+
+    def _go_on(self):
+        """Read the page to its end, and continue."""
+        self.until(self._is_at_end, "the end of the page")
         self.press("\r")
 
+    def _is_at_end(self, screen):
+        if MORE in screen:
+            self.press("G")
+        return MORE not in screen
+
     def _watch(self, step):
-        """Wait for stage work, which runs by itself unless it opens a lesson."""
+        """Run stage work that is a page or opens a lesson. All other stage work runs on the way to the next page."""
+        if is_page(step):
+            self.begin(step)
+            self.press("r")
+            self.finish(step)
+            return
         if step.id in self._first_steps:
             self.begin(step)
-            self.until(lambda screen: "Enter: run" in screen, "the key that runs the step")
-            self.press("\r")
-        if step.prose or step.after or step.expect:
-            self.finish(step)
-        else:
-            # The next step opens by itself.
-            self.until(lambda _: self.is_done(step), f"“{step.id}” done", _patience(step))
+            self._go_on()
+        self.until(
+            lambda screen: self.is_done(step) and f"◐ {step.title}" not in screen, f"“{step.id}” done", _patience(step)
+        )
 
     def _keep(self, step, when):
         if self._kept:

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 from textual.worker import Worker
 
 from pghalab.course.events import Outcome
+from pghalab.session.command_tracker import TYPED_ELSEWHERE
 from pghalab.session.live_run import LiveRun
-from pghalab.session.shell_commands import ShellCommand
 
 if TYPE_CHECKING:
     from pghalab.screens.lesson import LessonScreen
@@ -24,7 +24,6 @@ class HintController:
     def __init__(self, screen: LessonScreen) -> None:
         self._screen = screen
         self._diagnosed_run: tuple[LiveRun, Outcome | None] | None = None
-        self._diagnosed_command: ShellCommand | None = None
         self._diagnosis: Worker[None] | None = None
         self._asked = False
         """Whether the user asked for the last diagnosis. Then an empty result is reported too."""
@@ -44,17 +43,12 @@ class HintController:
             screen.notify("There is no other hint." if screen.step.hints else "This step has no hints.", markup=False)
 
     def diagnose_typed_command(self) -> None:
-        """Diagnose the lab after the user typed the step's command and it failed, or typed it on the wrong node or as
-        the wrong user."""
+        """Diagnose the lab after the user typed the step's command and it failed."""
         run = self._screen.console.session.task_runner.runs.get(self._screen.step.id)
         if run is not None and (run.awaits_effect or run.outcome == "failed") and run.typed:
             previous, self._diagnosed_run = self._diagnosed_run, (run, run.outcome)
             if previous != self._diagnosed_run:
                 self.diagnose()
-        elsewhere = self._screen.console.session.command_tracker.misplaced_commands.get(self._screen.step.id)
-        if elsewhere is not None and elsewhere is not self._diagnosed_command:
-            self._diagnosed_command = elsewhere
-            self.diagnose()
 
     def diagnose(self, *, asked: bool = False) -> None:
         """Show which of the step's common mistakes are present. If `asked`, report also that there are none."""
@@ -79,9 +73,12 @@ class HintController:
         self._repeat = True
         while self._repeat and step is self._screen.step:
             self._repeat = False
-            diagnoses = await session.diagnose(step.id)
+            found = await session.diagnose(step.id)
+            # A command in the wrong shell has a notice of its own.
+            diagnoses = [diagnosis for diagnosis in found if diagnosis.name != TYPED_ELSEWHERE]
             is_done = session.state.is_done(step.id)
             # The user may have moved to another step, and the mistake may be fixed by now.
             if step is self._screen.step:
-                view.show_diagnoses(() if is_done else diagnoses, asked=asked and not is_done, scroll=scroll)
+                is_asked = asked and not is_done and (bool(diagnoses) or not found)
+                view.show_diagnoses(() if is_done else diagnoses, asked=is_asked, scroll=scroll)
                 scroll = False

@@ -9,11 +9,13 @@ from textual import on, work
 from textual.app import ComposeResult
 from textual.binding import BindingType
 from textual.containers import Horizontal
+from textual.content import Content
 from textual.widget import Widget
 from textual.widgets import OptionList
 
+from pghalab.course.goals import list_goals
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.steps import ReadStep
+from pghalab.course.steps import ReadStep, is_page
 from pghalab.lab.types import LabError
 from pghalab.screens import lesson_layout
 from pghalab.screens.base import ActivityLine, PaneScreen, SessionMessage, on_session_event
@@ -32,16 +34,20 @@ from pghalab.session.events import (
     RunFinished,
     RunProgressed,
     SessionEvent,
+    StageWorkChanged,
     StatesChanged,
 )
 from pghalab.session.first_failure import FIRST_BUILT, has_ready_made_cluster
 from pghalab.session.repair import find_obstacle
+from pghalab.theme import OK
 from pghalab.widgets.command import CommandView
 from pghalab.widgets.estimate import EstimateCard
 from pghalab.widgets.keys import KeyLine, bindings
 from pghalab.widgets.live_pane import LivePane, PaneColumn
+from pghalab.widgets.misplaced_notice import MisplacedNotice
 from pghalab.widgets.outline import Outline
 from pghalab.widgets.question import QuestionCard
+from pghalab.widgets.stage_line import StageLine
 from pghalab.widgets.step import StepView
 from pghalab.widgets.text import plain
 from pghalab.widgets.why import find_reasons
@@ -104,8 +110,10 @@ class LessonScreen(PaneScreen):
         self._was_busy = False
         self._names = ""
         """The names and kept values with which the current step was rendered."""
-        self._runs_on_arrival = ""
-        """The step to which the user has continued with Enter. If it is stage work, it runs at once."""
+        self._held_enter = False
+        """Whether an Enter was ignored on this page because of its stage work."""
+        self._rows_seen = 0.0
+        """How many rows of the page, from its top, have been on the screen."""
         self._asked_to_build = False
 
     @property
@@ -133,6 +141,8 @@ class LessonScreen(PaneScreen):
         """The head, the running command, the three areas, the shells and the keys."""
         yield LessonHead()
         yield ActivityLine()
+        yield StageLine()
+        yield MisplacedNotice()
         with Horizontal(id="areas"):
             yield Outline(id="outline")
             yield StepView(id="lesson")
@@ -145,6 +155,7 @@ class LessonScreen(PaneScreen):
         """Show the step, and update elapsed times every second."""
         # The areas own this timer: when the console closes, they are removed before the screen.
         self.query_one("#areas").set_interval(1.0, self._tick)
+        self.watch(self.step_view, "scroll_y", self._note_rows_seen, init=False)
         self.focus_manager.show("lesson")
         self.step_view.show_corrections(self.console.pane_layout.source_text)
         self._show_head()
@@ -154,7 +165,7 @@ class LessonScreen(PaneScreen):
 
     def go_to(self, step_id: str) -> None:
         """Show another step."""
-        self._step_id = step_id
+        self._step_id, self._held_enter = step_id, False
         if self.is_mounted:
             self._show_step()
 
@@ -167,6 +178,7 @@ class LessonScreen(PaneScreen):
         self._names = self._render_names()
         self.query_one(PaneColumn).put_first(step.watch)
         await self.step_view.show(self.lesson, step, session.state.text)
+        self._rows_seen = 0.0
         self._show_outline()
         self.query_one(Outline).point_at(f"step:{step.id}")
         self.refresh_bindings()
@@ -181,22 +193,14 @@ class LessonScreen(PaneScreen):
         self.focus_manager.focus_step(is_done=session.state.is_done(step.id))
         if again and step.id in session.task_runner.runs:
             self.call_after_refresh(self.step_view.show_results)
-        arrived, self._runs_on_arrival = self._runs_on_arrival == step.id, ""
-        if arrived and step.kind.stage_work and not (session.state.is_done(step.id) or session.state.read_only):
-            if session.task_runner.busy and session.task_runner.active is None:
-                self._run_when_prepared(step)
-            else:
-                self.action_run_step()
+        run = session.task_runner.runs.get(step.id)
+        if not is_page(step) and run is not None and run.outcome in ("failed", "refused"):
+            # It has failed behind its line of progress.
+            self.hint_controller.diagnose()
 
-    @work(exclusive=True, group="stage work", exit_on_error=False)
-    async def _run_when_prepared(self, step: Step) -> None:
-        """Run stage work after the lab command that is running, unless that fails or the user has moved on."""
-        task_runner = self.console.session.task_runner
-        self.show_notice(f"This step runs as soon as “{task_runner.lab_command}” is done.")
-        await task_runner.wait()
-        _, has_failed = task_runner.lab_outcome()
-        if not has_failed and self.step is step and self.is_active:
-            self._run()
+    def _note_rows_seen(self) -> None:
+        view = self.step_view
+        self._rows_seen = max(self._rows_seen, view.scroll_y + view.scrollable_content_region.height)
 
     def _render_names(self) -> str:
         state = self.console.session.state
@@ -207,6 +211,7 @@ class LessonScreen(PaneScreen):
         if self in self.app.screen_stack:
             self.query_one(PaneColumn).tick()
             self.step_view.tick()
+            self._show_stage_work()
 
     def _show_outline(self) -> None:
         state = self.console.session.state
@@ -240,7 +245,14 @@ class LessonScreen(PaneScreen):
             hides_checks=seeks_fault or session.state.hides_checks(self.step),
         )
         self._show_command()
+        self._show_stage_work()
         self._update_keys()
+
+    @on_session_event(StageWorkChanged)
+    def _show_stage_work(self) -> None:
+        session = self.console.session
+        progress = session.stage_work.get_progress(self.step)
+        self.query_one(StageLine).show(progress, session, held_enter=self._held_enter)
 
     def _show_command(self) -> None:
         """Show the command that the step has run, or would run now: in the lesson, and above a shell that hides it."""
@@ -248,10 +260,21 @@ class LessonScreen(PaneScreen):
         command, task = session.get_command(step), self.query_one("#task", CommandView)
         self.step_view.show_command(command)
         if step.kind.exercise:
-            task.show(None, plain(session.state.text(step.title), "bold"))
+            task.show(None, self._describe_exercise())
         else:
             task.show(command)
         task.set_class(step.kind.exercise or bool(command.text), "-some")
+
+    def _describe_exercise(self) -> Content:
+        """Return the goals of the exercise, or its title if they would name a hidden fault."""
+        state, step = self.console.session.state, self.step
+        is_hidden = self.step_view.concealed and state.repairs_hidden_fault(step)
+        goals = () if is_hidden else list_goals(step, state.statuses[step.id])
+        lines = [
+            plain(f"{'✓' if goal.reached else '○'} {state.text(goal.text)}", OK if goal.reached else "")
+            for goal in goals
+        ]
+        return Content("\n").join(lines) if lines else plain(state.text(step.title), "bold")
 
     def _update_keys(self) -> None:
         """Update the keys at the bottom when a run begins or ends."""
@@ -261,7 +284,9 @@ class LessonScreen(PaneScreen):
             self.refresh_bindings()
 
     def _show_head(self) -> None:
-        self.query_one(LessonHead).show(self.render_headline(), self.console.session.state)
+        session = self.console.session
+        self.query_one(LessonHead).show(self.render_headline(), session.state)
+        self.query_one(MisplacedNotice).show(session.command_tracker.find_misplaced(self._step_id))
 
     @on_session_event(ClusterSeen)
     def _roles_seen(self, message: SessionMessage[ClusterSeen]) -> None:
@@ -306,11 +331,6 @@ class LessonScreen(PaneScreen):
         if message.event.step != self._step_id:
             self.hint_controller.repeat_diagnosis()
             return
-        step = self.step
-        shows_nothing = step.kind.stage_work and not (step.prose or step.after or step.expect)
-        if shows_nothing and message.event.outcome == "done" and self.is_active:
-            self._go_by(1, runs_stage_work=True)
-            return
         self.hint_controller.diagnose()
         self.call_after_refresh(self.step_view.show_results)
 
@@ -338,14 +358,16 @@ class LessonScreen(PaneScreen):
         return True
 
     def shows(self, step_id: str) -> bool:
-        """Return whether this step is visible, even beside a shell."""
-        return self._step_id == step_id and self.step_view.is_on_screen
+        """Return whether this step is visible, even beside a shell or as a line of progress."""
+        stage_work = self.console.session.stage_work
+        return (self._step_id == step_id and self.step_view.is_on_screen) or stage_work.leads_to(self.step, step_id)
 
     @property
     def shows_running_command(self) -> bool:
         """Whether the running step is the one on the screen."""
-        active = self.console.session.task_runner.active
-        return active is not None and active.step == self._step_id
+        session = self.console.session
+        progress = session.stage_work.get_progress(self.step)
+        return session.state.running_step == self._step_id or (progress is not None and progress.state == "running")
 
     def on_resize(self) -> None:
         """Shorten the banner for the new width, so that its key stays visible."""
@@ -365,7 +387,7 @@ class LessonScreen(PaneScreen):
 
     def action_run_step(self) -> None:
         """Run the step, or open the pending question of its last run."""
-        if self.focus_manager.reveal_step():
+        if self.focus_manager.reveal_step() or self.catch_up():
             return
         if self.console.session.describe_ending(self.lesson):
             # The step would be refused while another lesson is unfinished.
@@ -380,6 +402,19 @@ class LessonScreen(PaneScreen):
             self.console.confirm("Show and run the solution? It repairs the lab.", "Run the solution", self._run)
         else:
             self._run()
+
+    def catch_up(self) -> bool:
+        """Start the stage work that the page still needs, and return whether there is any."""
+        stage_work = self.console.session.stage_work
+        if not stage_work.list_due(self.step):
+            return False
+        self._prepare_for_stage_work()
+        stage_work.catch_up(self.step)
+        return True
+
+    def _prepare_for_stage_work(self) -> None:
+        if self.console.session.stage_work.needs_preparation(self.lesson):
+            self.console.prepare_lesson(self.lesson)
 
     @work(exclusive=True, group="repeat", exit_on_error=False)
     async def _offer_repeat(self) -> None:
@@ -441,17 +476,38 @@ class LessonScreen(PaneScreen):
             self.step_view.show_results()
 
     def action_onward(self) -> None:
-        """Run the step, or go to the next one if it is done."""
+        """Run the page's command. If there is none left to run, show the rest of the page, and then the next one."""
         if self.focus_manager.is_shell_focused or self.focus_manager.reveal_step():
             return
-        if self.step.kind.acts and not self.console.session.state.is_done(self._step_id):
-            view = self.step_view
-            if view.is_command_visible:
-                self.action_run_step()
-            else:
-                view.scroll_to_command()
+        session, step, view = self.console.session, self.step, self.step_view
+        progress = session.stage_work.get_progress(step)
+        self._note_rows_seen()
+        if progress is not None and progress.state in ("failed", "stopped"):
+            self.go_to(progress.step.id)
+        elif is_page(step) and step.kind.acts and not session.state.is_done(step.id):
+            self._run_on_enter()
+        elif view.ready and view.step is step and view.virtual_size.height - self._rows_seen > 1:
+            view.scroll_page_down(animate=False)
         else:
-            self.action_next_step(runs_stage_work=True)
+            self._go_on()
+
+    def _run_on_enter(self) -> None:
+        self._held_enter = self.console.session.stage_work.hold_enter()
+        self._show_stage_work()
+        if self._held_enter or self.catch_up():
+            return
+        if self.step_view.is_command_visible:
+            self.action_run_step()
+        else:
+            self.step_view.scroll_to_command()
+
+    def _go_on(self) -> None:
+        """Go to the next page, and run the stage work on the way."""
+        stage_work = self.console.session.stage_work
+        self._mark_read()
+        if stage_work.list_ahead(self.step):
+            self._prepare_for_stage_work()
+        self._show_next(stage_work.go_on(self.step))
 
     @work(exclusive=True, group="edit", exit_on_error=False)
     async def action_edit_step(self) -> None:
@@ -461,6 +517,8 @@ class LessonScreen(PaneScreen):
         card = self.step.kind.card
         if card is None or not card.editable:
             self.show_notice("Only commands can be edited.")
+            return
+        if self.catch_up():
             return
         target = self.console.session.state.get_target(self.step)
         edited = await self.app.push_screen_wait(EditCommand(target.who, target.command))
@@ -505,6 +563,13 @@ class LessonScreen(PaneScreen):
         if not self.step_view.toggle_expected():
             self.show_notice("This step has no expected output.")
 
+    def action_checks(self) -> None:
+        """Show all checks of the step, or only its goals again."""
+        self.focus_manager.reveal_step()
+        if self.step_view.toggle_checks():
+            self.show_notice("Steps now show their checks. Press {lesson.checks} to see the goals again.")
+        self._show_state()
+
     def action_why(self) -> None:
         """Open or fold the answers to common questions about the step."""
         self.focus_manager.reveal_step()
@@ -546,7 +611,7 @@ class LessonScreen(PaneScreen):
         """Skip an optional step."""
         if self.step.optional or self.lesson.optional:
             self.console.session.progress_actions.skip(self._step_id)
-            self._go_by(1)
+            self._show_next(self.console.session.stage_work.find_page(self.step, 1))
         else:
             self.show_notice("Only optional steps can be skipped. Press {lesson.next} to see the next step.")
 
@@ -568,28 +633,30 @@ class LessonScreen(PaneScreen):
 
     # Navigation
 
-    def action_next_step(self, *, runs_stage_work: bool = False) -> None:
-        """Go to the next step, and mark a text that was read as done."""
-        if isinstance(self.step.kind, ReadStep):
-            self.console.session.progress_actions.mark_read(self._step_id)
-        self._go_by(1, runs_stage_work=runs_stage_work)
+    def action_next_step(self) -> None:
+        """Go to the next page without running anything."""
+        self._mark_read()
+        self._show_next(self.console.session.stage_work.find_page(self.step, 1))
 
     def action_previous_step(self) -> None:
-        """Go to the previous step."""
-        self._go_by(-1)
-
-    def _go_by(self, by: int, *, runs_stage_work: bool = False) -> None:
-        """Go to the next or the previous step. After the last one, open the end of the course."""
-        if (step := self.console.session.state.find_neighbour(self.step, by)) is not None:
-            # The first step of a lesson waits, so that the user decides whether to begin it.
-            self._runs_on_arrival = step.id if runs_stage_work and step in self.lesson.steps else ""
-            self.go_to(step.id)
-        elif by > 0:
-            from pghalab.screens.course_end import CourseEndScreen
-
-            self.app.push_screen(CourseEndScreen())
+        """Go to the previous page."""
+        if (page := self.console.session.stage_work.find_page(self.step, -1)) is not None:
+            self.go_to(page.id)
         else:
             self.notify("This is the first step.", markup=False)
+
+    def _mark_read(self) -> None:
+        if isinstance(self.step.kind, ReadStep):
+            self.console.session.progress_actions.mark_read(self._step_id)
+
+    def _show_next(self, page: Step | None) -> None:
+        """Show the next page. After the last one, open the end of the course."""
+        from pghalab.screens.course_end import CourseEndScreen
+
+        if page is not None:
+            self.go_to(page.id)
+        else:
+            self.app.push_screen(CourseEndScreen())
 
     def action_lesson(self, by: int) -> None:
         """Go to the first step of another lesson, in the order of the user's route."""
@@ -674,7 +741,8 @@ class LessonScreen(PaneScreen):
         self.app.push_screen(create_search())
 
     def action_shell(self) -> None:
-        """Focus the shell."""
+        """Focus a shell on the node of the step."""
+        self.catch_up()
         self.query_one(ShellArea).enter()
 
     def action_another_shell(self) -> None:
@@ -683,6 +751,7 @@ class LessonScreen(PaneScreen):
 
     def action_type_here(self) -> None:
         """Insert the step's command at the prompt of a shell."""
+        self.catch_up()
         self.query_one(ShellArea).insert_command()
 
     def action_shell_tab(self, by: int) -> None:

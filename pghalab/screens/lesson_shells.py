@@ -10,12 +10,14 @@ from textual import on
 from textual.app import SuspendNotSupported
 from textual.screen import Screen
 
+from pghalab.course.models import Step
 from pghalab.course.steps import CommandTarget
+from pghalab.course.templating import find_placeholders
 from pghalab.lab.types import LabError, User
 from pghalab.out import clear, say
 from pghalab.screens.base_app import BaseApp
 from pghalab.screens.dialogs import Choose
-from pghalab.session.events import SessionEvent, StatesChanged
+from pghalab.session.events import ClusterSeen, SessionEvent, StatesChanged, StepOpened
 from pghalab.session.live_run import LiveRun
 from pghalab.session.session import Session
 from pghalab.session.shells import Shell
@@ -32,8 +34,10 @@ class ShellArea(ShellPane):
 
     _shown_run: LiveRun | None = None
     """The last typed command that the lesson scrolled to."""
-    _entered_in = ""
-    """The step in which the user last entered a shell."""
+    _entered_for: tuple[str, tuple[str, User] | None] | None = None
+    """The step, and the node and user of its shell, when the user last entered a shell."""
+    _needed: tuple[str, User] | None = None
+    """The node and user of the command that the user is about to type; None if there is none."""
 
     def __init__(self, session: Session, *, id: str | None = None) -> None:  # noqa: A002
         super().__init__(session, id=id)
@@ -72,6 +76,24 @@ class ShellArea(ShellPane):
         super()._handle_event(event)
         if isinstance(event, StatesChanged):
             self.call_later(self._show_typed_run)
+        if isinstance(event, (StatesChanged, StepOpened, ClusterSeen)):
+            self.call_later(self._follow_step)
+
+    def _follow_step(self) -> None:
+        """Note where the step's command belongs now, which changes with the leader."""
+        session, step = self._session, self._lesson.step
+        is_due = _shows_command(step) and not session.state.is_done(step.id)
+        needed = session.get_shell_location(step) if is_due else None
+        if needed != self._needed:
+            self._needed = needed
+            self._update_tabs()
+
+    def _describe_wrong_shell(self, shell: Shell) -> str:
+        if self._needed is None or self._needed == shell.location:
+            return ""
+        node, user = self._needed
+        leave = "{shell.leave} leaves, then " if self.has_focus_within else ""
+        return f"! This step needs {user}@{node} · {leave}{{lesson.shell}} opens that shell"
 
     def _show_typed_run(self) -> None:
         """Scroll once to the output of the command that the user typed, and to its comparison."""
@@ -82,23 +104,39 @@ class ShellArea(ShellPane):
             self.call_after_refresh(screen.step_view.show_results)
 
     def enter(self) -> None:
-        """Focus a shell. In each step, it is at first one on the node of the step's command, and then the current one.
+        """Focus a shell of the step's node and user. Otherwise, a learner would type `kill` on the wrong server.
 
-        Otherwise, a learner would type `kill` on the node of the step before.
+        A step that shows no command suggests its shell only once, and then leaves the choice to the user.
         """
-        step, state = self._lesson.step, self._lesson.console.session.state
-        node = state.get_target(step).node
-        is_first = step.id != self._entered_in and state.backend is not None and node in state.backend.lab.nodes
-        self._entered_in = step.id
-        if self.shell is not None and self.shell.state != "closed" and not (is_first and self.shell.node != node):
+        session, step = self._session, self._lesson.step
+        location = session.get_shell_location(step)
+        is_chosen = self._entered_for == (step.id, location) and not _shows_command(step)
+        self._entered_for = step.id, location
+        if session.stage_work.is_busy and find_placeholders(session.state.get_target(step).node):
+            # The stage work may decide on the node. The keys that follow are kept for its shell.
             self._show_shells()
+            self.open_placeholder()
+            self._start_worker(self._enter_after_stage_work())
+        elif self.shell is not None and self.shell.state != "closed" and (location is None or is_chosen):
+            self._show_shells()
+        elif location is not None and (shell := self.find_shell(*location)) is not None:
+            self._show_shells()
+            self.select_shell(shell.number)
         elif (target := self._find_target()) is not None:
             self._show_shells()
-            if (shell := self.find_shell(*target)) is not None:
-                self.select_shell(shell.number)
-            else:
-                self.open_placeholder()
-                self._start_worker(self._open_shell(*target))
+            self.open_placeholder()
+            self._start_worker(self._open_shell(*target))
+
+    async def _enter_after_stage_work(self) -> None:
+        await self._session.stage_work.wait()
+        location = self._session.get_shell_location(self._lesson.step)
+        if location is None:
+            self.close_placeholder()
+            self.leave()
+        elif (shell := self.find_shell(*location)) is not None:
+            self.close_placeholder(shell)
+        else:
+            await self._open_shell(*location)
 
     def open_another(self) -> None:
         """Ask for a node and a user, and open a shell there."""
@@ -173,6 +211,12 @@ class ShellArea(ShellPane):
     async def _insert_command(self) -> None:
         screen = self._lesson
         session, step = screen.console.session, screen.step
+        await session.stage_work.wait()
+        if session.stage_work.list_due(step):
+            # The stage work has failed, and its line shows that.
+            self.close_placeholder()
+            self.leave()
+            return
         try:
             target = await session.fetch_target(step)
         except LabError as error:
@@ -226,7 +270,8 @@ class ShellArea(ShellPane):
 
     def _find_target(self) -> tuple[str, User] | None:
         """Return node and user for the step's command, as `_find_shell_target` does."""
-        return self._find_shell_target(self._lesson.console.session.state.get_target(self._lesson.step))
+        location = self._session.get_shell_location(self._lesson.step)
+        return self._find_shell_target(CommandTarget(*location or ()))
 
     def _find_shell_target(self, target: CommandTarget) -> tuple[str, User] | None:
         """Return node and user for a command, by default the first node and postgres; None without a lab."""
@@ -274,6 +319,10 @@ class ShellArea(ShellPane):
         self._lesson.focus_manager.minimize_and_show("shell")
         # Set the focus now, so that the shell gets the keys that follow.
         self._lesson.set_focus(self.view)
+
+
+def _shows_command(step: Step) -> bool:
+    return not (step.kind.exercise or step.kind.stage_work)
 
 
 def ask_for_shell(screen: Screen[Any], question: str, then: Callable[[str, User], object]) -> None:

@@ -20,12 +20,20 @@ from pghalab.course.events import CommandEnded, CommandStarted
 from pghalab.course.models import Step
 from pghalab.course.progress.progress import Progress
 from pghalab.course.run import split_command
-from pghalab.course.steps import AS_POSTGRES, EVERY_NODE, CommandTarget
+from pghalab.course.steps import AS_POSTGRES, CommandTarget
 from pghalab.course.templating import find_placeholders
 from pghalab.lab.types import CommandResult
 from pghalab.session.cluster_watcher import ClusterWatcher
-from pghalab.session.events import CommandTyped, RunFinished, RunProgressed, SessionEvent, StatesChanged
+from pghalab.session.events import (
+    CommandTyped,
+    LabCommandFinished,
+    RunFinished,
+    RunProgressed,
+    SessionEvent,
+    StatesChanged,
+)
 from pghalab.session.live_run import LiveRun, describe_typed_command
+from pghalab.session.misplaced_command import describe_misplaced, is_misplaced, may_count_anywhere
 from pghalab.session.shell_commands import ShellCommand, ShellCommandParser, join_commands
 from pghalab.session.state import SessionState
 from pghalab.session.step_watcher import OPEN_STEP_INTERVAL, StepWatcher
@@ -35,6 +43,8 @@ if TYPE_CHECKING:
     from pghalab.course.diagnostics import Diagnosis
     from pghalab.course.journal import Journal
 
+TYPED_ELSEWHERE = "typed-elsewhere"
+"""The name of the diagnosis of a command in the wrong shell."""
 RECENT_COMMANDS = 16
 """Recent commands whose output is kept, for steps of several lines."""
 EFFECT_SECONDS = 5.0
@@ -128,7 +138,7 @@ class CommandTracker:
 
     def _began(self, command: ShellCommand) -> None:
         state, step = self._state, self._state.shown
-        command.step = step
+        command.step, command.cluster = step, state.cluster
         if step and state.backend is not None and state.course is not None:
             where = state.get_target(state.course.step(step))
             target = None if find_placeholders(where.node, where.command) else where
@@ -174,12 +184,24 @@ class CommandTracker:
             journal.append(CommandEnded(step, command.result))
         self._recent.append((step, command))
         self._cluster_watcher.refresh()
+        self._note_wrong_shell(step, command)
         state.bus.publish(CommandTyped(replace(command, step=step)))
         for mistake in _find_mistakes(command) if command.status else ():
             state.bus.notice(f"{mistake.problem} {mistake.todo}", "warning")
         is_unfinished = bool(step) and step == self.unfinished_step
         if state.backend is not None and state.course is not None and not is_unfinished:
             self._background.spawn(self._evaluate(step, command), "checking a typed command")
+
+    def _note_wrong_shell(self, step_id: str, command: ShellCommand) -> None:
+        """Note a command in the wrong shell without waiting for the checks, which a stopped service makes slow."""
+        state, target = self._state, command.step_target
+        if state.course is None or target is None or not step_id or state.is_done(step_id):
+            return
+        step = state.course.step(step_id)
+        if is_misplaced(step, target, command) and not may_count_anywhere(step, command):
+            self.misplaced_commands[step_id] = command
+        elif command.who == target.who and not command.only_looks:
+            self.misplaced_commands.pop(step_id, None)
 
     async def _evaluate(self, step_id: str, command: ShellCommand) -> None:
         """Check the effect of a command; its output may also complete the open step."""
@@ -206,9 +228,9 @@ class CommandTracker:
             await self._judge(step, whole)
         else:
             await self._step_watcher.check_now(step_id)
-        if there or state.is_done(step_id):
+        if state.is_done(step_id):
             self.misplaced_commands.pop(step_id, None)
-        elif _is_misplaced(step, where, command):
+        elif may_count_anywhere(step, command) and is_misplaced(step, where, command):
             self.misplaced_commands[step_id] = command
             state.bus.publish(StatesChanged(frozenset([step_id])))
 
@@ -288,15 +310,15 @@ class CommandTracker:
 
     def find_misplaced(self, step_id: str) -> tuple[Diagnosis, ...]:
         """Report that the step's own command was typed on the wrong node or as the wrong user."""
+        state, command = self._state, self.misplaced_commands.get(step_id)
+        if command is None or state.course is None or state.is_done(step_id):
+            return ()
+        # Imported here because the first screen does not need it.
         from pghalab.course.diagnostics import Diagnosis
 
-        state, command = self._state, self.misplaced_commands.get(step_id)
-        if command is None or state.backend is None or state.course is None:
-            return ()
-        where = state.get_target(state.course.step(step_id))
-        node = "every node" if where.node == EVERY_NODE else where.node
-        message = f"Your command ran as {command.user} on {command.node}; this step needs {where.user} on {node}."
-        return (Diagnosis("typed-elsewhere", message, f"Run it as {where.user} on {node}.", (command.node,)),)
+        target = command.step_target or state.get_target(state.course.step(step_id))
+        problem, todo = describe_misplaced(command, target, state.cluster)
+        return (Diagnosis(TYPED_ELSEWHERE, problem, todo, (command.node,)),)
 
     def find_mistyped(self, step_id: str) -> tuple[Diagnosis, ...]:
         """Return the mistake in the last command that was typed for a step, if its output shows one."""
@@ -306,6 +328,9 @@ class CommandTracker:
     def _on_event(self, event: SessionEvent) -> None:
         if isinstance(event, RunFinished):
             self._candidates.pop(event.step, None)
+        elif isinstance(event, LabCommandFinished):
+            # The lesson may have begun again, with another leader.
+            self.misplaced_commands.clear()
         elif isinstance(event, RunProgressed) and self._task_runner.active is not None:
             # If pghalab runs the step, typed commands did not complete it.
             self._candidates.pop(self._task_runner.active.step, None)
@@ -387,13 +412,6 @@ def _is_step_command(step: Step, target: CommandTarget | None, text: str) -> boo
         split_command(target.command),
         split_command(step.kind.to_shell_command(target.command)),
     ) or step.kind.is_alternative(text)
-
-
-def _is_misplaced(step: Step, target: CommandTarget, command: ShellCommand) -> bool:
-    """Return whether a command is a step's own, or one of its lines, on another node or as another user."""
-    lines = [target.command, step.kind.to_shell_command(target.command), *target.command.splitlines()]
-    elsewhere = command.user != target.user or target.node not in (command.node, EVERY_NODE)
-    return elsewhere and split_command(command.command) in [split_command(line) for line in lines if line.strip()]
 
 
 def _is_part(command: ShellCommand, whole: str) -> bool:

@@ -96,6 +96,10 @@ class RunFinished(SessionEvent):
     outcome: Outcome
 
 
+class StageWorkChanged(SessionEvent):
+    """Stage work on the way to a page was queued, began or ended."""
+
+
 class ConfirmationAsked(SessionEvent):
     """The running step waits until a change of the configuration is confirmed with `TaskRunner.confirm`."""
 

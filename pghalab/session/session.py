@@ -20,7 +20,7 @@ from pghalab.course.reading.loader import load_course, read_titles
 from pghalab.course.steps import CommandTarget
 from pghalab.lab.host.files import disk_full_error
 from pghalab.lab.settings import load_settings
-from pghalab.lab.types import Finding, LabError
+from pghalab.lab.types import Finding, LabError, User
 from pghalab.session.backend import Backend, Connect
 from pghalab.session.backend import connect as connect_lab
 from pghalab.session.cluster_watcher import ClusterWatcher
@@ -31,8 +31,9 @@ from pghalab.session.progress_actions import ProgressActions
 from pghalab.session.repair import find_step_to_continue
 from pghalab.session.shells import Shells
 from pghalab.session.snapshots import AutoSnapshots, SnapshotController
+from pghalab.session.stage_work import StageWork
 from pghalab.session.state import SessionState
-from pghalab.session.step_command import StepCommand, find_command
+from pghalab.session.step_command import StepCommand, find_command, find_shell_location
 from pghalab.session.step_watcher import StepWatcher
 from pghalab.session.task_runner import Background, TaskRunner
 
@@ -69,6 +70,7 @@ class Session:
             self.state, self.task_runner, self.step_watcher, self._background, self.cluster_watcher
         )
         self.progress_actions = ProgressActions(self.state, self.task_runner, self.step_watcher, self.command_tracker)
+        self.stage_work = StageWork(self.state, self.task_runner, self.progress_actions.open_step)
         self.snapshot_controller = SnapshotController(
             self.state, self.task_runner, self.auto_snapshots, self.progress_actions
         )
@@ -357,6 +359,12 @@ class Session:
     def get_command(self, step: Step) -> StepCommand:
         """Return the command that a step has run, or the one that it would run now."""
         return find_command(
+            self.state, step, self.task_runner.runs.get(step.id), self.command_tracker.find_running(step)
+        )
+
+    def get_shell_location(self, step: Step) -> tuple[str, User] | None:
+        """Return the node and user of a step's shell; None if the step has no single node, or if that is unknown."""
+        return find_shell_location(
             self.state, step, self.task_runner.runs.get(step.id), self.command_tracker.find_running(step)
         )
 

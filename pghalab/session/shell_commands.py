@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
+from pghalab.cluster.models import ClusterState
 from pghalab.course.events import CommandEnded
 from pghalab.course.run import Run
 from pghalab.course.steps import CommandTarget
@@ -46,6 +47,8 @@ class ShellCommand(Run):
     """Its output contains nothing else: no other input, and no shell in between."""
     step_target: CommandTarget | None = None
     """The open step's command when this one began. The leader, and so the step's node, may change meanwhile."""
+    cluster: ClusterState = field(default_factory=ClusterState, compare=False, repr=False)
+    """The cluster when this command began."""
     log_file: LogFile | None = None
     printed: HeadTailBuffer = field(default_factory=HeadTailBuffer)
 

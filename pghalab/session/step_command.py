@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from pghalab.course.models import Step
 from pghalab.course.templating import PLACEHOLDERS, fill_placeholders, find_placeholders
+from pghalab.lab.types import User
 from pghalab.session.live_run import LiveRun, describe_typed_command
 from pghalab.session.shell_commands import ShellCommand
 from pghalab.session.state import SessionState
@@ -47,3 +48,18 @@ def find_command(state: SessionState, step: Step, run: LiveRun | None, running: 
     names = {name: f"<{name}>" for name in unknown}
     who, text = (fill_placeholders(part, names) for part in (target.who, step.kind.to_shell_command(target.command)))
     return StepCommand(who, text, "; ".join(map(state.explain_unknown, unknown)))
+
+
+def find_shell_location(
+    state: SessionState, step: Step, run: LiveRun | None, running: ShellCommand | None
+) -> tuple[str, User] | None:
+    """Return the node and user of a step's shell; None if the step has no single node, or if that is unknown.
+
+    Once the command has run, they stay those of its run: a failover that it causes must not move the shell.
+    """
+    has_run = running is not None or state.is_done(step.id) or (run is not None and run.outcome is None)
+    who = find_command(state, step, run, running).who if has_run else state.get_target(step).who
+    user, _, node = who.partition("@")
+    if state.backend is None or node not in state.backend.lab.nodes:
+        return None
+    return node, "root" if user == "root" else "postgres"

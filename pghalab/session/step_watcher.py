@@ -11,6 +11,7 @@ from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import has_begun
 from pghalab.course.steps import WaitStep
 from pghalab.session.events import ClusterSeen, LabCommandFinished, ObstacleChanged, RunFinished, SessionEvent
+from pghalab.session.stage_work import list_stage_work
 from pghalab.session.state import SessionState
 from pghalab.session.task_runner import TaskRunner
 
@@ -85,7 +86,8 @@ class StepWatcher:
         if state.course is None or not state.shown or state.paused or state.read_only or state.lab_error is not None:
             return
         step, lesson = state.course.step(state.shown), state.course.lesson_of(state.shown)
-        can_be_done = _can_recheck(step) or self._is_awaited(step)
+        # Before its stage work, the checks of an exercise pass because nothing is broken yet.
+        can_be_done = (_can_recheck(step) or self._is_awaited(step)) and not list_stage_work(state, lesson, step)
         if can_be_done and not state.is_done(step.id) and self._find_other_lesson(lesson) is None:
             await self.check_now(step.id)
         if lesson.id != self._checked_lesson:

@@ -246,12 +246,18 @@ class ShellPane(Vertical):
                 plain(f"! Commands are not tracked: {shell.untracked_reason}. {self._describe_tracking()} · ", WARN)
                 + link_keys(self, _KEYS, WARN)
             )
+        elif warning := self._describe_wrong_shell(shell):
+            line.update(link_keys(self, warning, WARN))
         elif below:
             line.update(link_keys(self, f"↓ {below} lines below · {{shell.page-down}} scrolls · {_KEYS}", WARN))
         elif self.has_focus_within and self._session.state.steps.get(self._session.state.shown) == "done":
             line.update(plain("✓ this step is done", OK) + link_keys(self, f" · {_KEYS}", QUIET))
         else:
             line.update(link_keys(self, _KEYS, QUIET))
+
+    def _describe_wrong_shell(self, shell: Shell) -> str:
+        """Return a warning if the next command belongs in another shell."""
+        return ""
 
     def _describe_tracking(self) -> str:
         """Describe how the step is still recognized as done."""

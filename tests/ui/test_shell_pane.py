@@ -21,9 +21,10 @@ from pghalab.widgets.live_pane import NodesPane
 from pghalab.widgets.shell_pane import Tab
 from pghalab.widgets.terminal import TerminalView
 from tests.fake_lab.shell import mark
+from tests.fake_lab.shop_lesson import SHOP, write_shop
 from tests.substitution import substitute
 from tests.ui import views
-from tests.ui.console import COURSE, Console, at_step, notified, shown, until
+from tests.ui.console import COURSE, Console, at_step, held_back, notified, shown, until
 
 READY = b"\x1b[?2004h"
 """bash reads its line and accepts bracketed pastes."""
@@ -173,7 +174,7 @@ async def test_first_shell_has_the_environment_of_the_step(folder):
         assert b"etcd" in terminal.typed
 
 
-async def test_shell_follows_the_node_of_each_step_once(folder, tmp_path):
+async def test_shell_is_always_that_of_the_step(folder, tmp_path):
     lessons = tmp_path / "lessons"
     shutil.copytree(COURSE, lessons)
     second = lessons / "02-second.md"
@@ -189,9 +190,40 @@ async def test_shell_follows_the_node_of_each_step_once(folder, tmp_path):
         await until(pilot, lambda: screen.step.id == "second-optional")
         await pilot.press("s")
         await until(pilot, lambda: area(console).shell is not None and area(console).shell.node == "pgha2")
+        second = area(console).shell
         area(console).select_shell(first.number)
-        await pilot.press(LEAVE, "s")
-        assert area(console).shell is first
+        assert line(console).startswith("! This step needs postgres@pgha2")
+        await leave(console, pilot)
+        await pilot.press("s")
+        assert area(console).shell is second and "This step needs" not in line(console)
+
+
+async def test_shell_follows_the_leader_and_a_wrong_kill_is_named(folder, tmp_path):
+    lesson = substitute(SHOP, {'node: "{{victim}}"': 'node: "{{leader}}"', "start haproxy": "pkill -9 patroni"})
+    console = Console(folder, lessons=write_shop(tmp_path / "lessons", lesson), done=("open", "fill"))
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        await at_step(console, pilot, "kill")
+        source, nodes = views.nodes()
+        console.feed((source, nodes))
+        console.feed_leader("pgha3")
+        terminal = await entered(console, pilot)
+        assert area(console).shell.node == "pgha3"
+        console.feed_leader("pgha2")
+        await until(pilot, lambda: line(console).startswith("! This step needs postgres@pgha2"))
+
+        # The checks never answer.
+        _, console.runner.evaluate = held_back(console.runner.evaluate)
+        terminal.ran("sudo killall -9 patroni", "", 0)
+        await until(pilot, lambda: "ran as postgres on pgha3; this step needs postgres on pgha2." in shown(console))
+        assert "stopped on pgha3" not in shown(console)
+        rows = tuple(replace(row, patroni="stopped") if row.name == "pgha3" else row for row in nodes.value)
+        console.feed((source, replace(nodes, value=rows)))
+        await until(pilot, lambda: "Since then, Patroni has stopped on pgha3" in shown(console))
+        assert "sudo systemctl start patroni" in shown(console)
+
+        await leave(console, pilot)
+        await pilot.press("s")
+        await until(pilot, lambda: area(console).shell is not None and area(console).shell.node == "pgha2")
 
 
 async def test_command_that_needs_the_environment_gets_a_new_shell(folder, tmp_path):

@@ -1,0 +1,69 @@
+"""A step's command that was typed on another node or as another user: what it did there, and the way back."""
+
+from __future__ import annotations
+
+from pghalab.cluster.models import ClusterState, NodeHealth
+from pghalab.course.models import Step
+from pghalab.course.run import split_command
+from pghalab.course.steps import EVERY_NODE, CommandTarget
+from pghalab.session.shell_commands import ShellCommand
+from pghalab.text import join_words
+
+_SERVICES = {"patroni": "Patroni", "postgres": "PostgreSQL", "etcd": "etcd"}
+_UNITS = ("etcd", "patroni")
+"""The services that systemctl starts. Patroni starts PostgreSQL."""
+
+
+def describe_misplaced(command: ShellCommand, target: CommandTarget, cluster: ClusterState) -> tuple[str, str]:
+    """Return the problem, with the effect that the cluster shows now, and the way back."""
+    node = "every node" if target.node == EVERY_NODE else target.node
+    problem = f"Your command ran as {command.user} on {command.node}; this step needs {target.user} on {node}."
+    todo = f"Run it as {target.user} on {node}."
+    if stopped := _list_stopped(command, cluster):
+        names = join_words([_SERVICES[service] for service in stopped])
+        problem += f" Since then, {names} {'has' if len(stopped) == 1 else 'have'} stopped on {_name_node(command)}."
+    if units := [unit for unit in _UNITS if unit in stopped]:
+        start = "; ".join(f"sudo systemctl start {unit}" for unit in units)
+        todo = f"First run `{start}` on {command.node}. Then run the step's command on {node}."
+    return problem, todo
+
+
+def _list_stopped(command: ShellCommand, cluster: ClusterState) -> list[str]:
+    """Return the services of a command's node that ran before it, and do not run now."""
+    before, now = _find_health(command.cluster, command.node), _find_health(cluster, command.node)
+    if before is None or now is None:
+        return []
+    return [name for name in _SERVICES if (getattr(before, name), getattr(now, name)) == ("running", "stopped")]
+
+
+def _name_node(command: ShellCommand) -> str:
+    """Return a command's node with the role that it had before."""
+    node, view = command.node, command.cluster.patroni.value
+    if view is None or all(member.name != node for member in view.members):
+        return node
+    return f"{node}, which was {'the leader' if view.leader == node else 'a replica'}"
+
+
+def _find_health(cluster: ClusterState, node: str) -> NodeHealth | None:
+    rows = cluster.nodes.value if cluster.nodes.error is None else None
+    return next((row for row in rows or () if row.name == node), None)
+
+
+def is_misplaced(step: Step, target: CommandTarget, command: ShellCommand) -> bool:
+    """Return whether a command is a step's own, or one of its lines, on another node or as another user.
+
+    Options and the order of the words do not matter: `killall postgres patroni` on the wrong node does harm too.
+    """
+    lines = [target.command, step.kind.to_shell_command(target.command), *target.command.splitlines()]
+    elsewhere = command.user != target.user or target.node not in (command.node, EVERY_NODE)
+    return elsewhere and _list_words(command.command) in [words for line in lines if (words := _list_words(line))]
+
+
+def may_count_anywhere(step: Step, command: ShellCommand) -> bool:
+    """Return whether a command may complete its step from another node, so that the checks have to decide first."""
+    return step.reads_output or step.kind.exercise or command.is_dialogue
+
+
+def _list_words(command: str) -> set[str]:
+    words = {word for word in split_command(command) if word != "sudo" and not word.startswith("-")}
+    return {"pkill" if word == "killall" else word for word in words}

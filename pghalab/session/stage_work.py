@@ -1,0 +1,216 @@
+"""Run the stage work on the way to a page.
+
+The page opens at once, and its stage work runs meanwhile. So no page changes by itself, not even after a failure.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Literal
+
+from pghalab.course.models import Lesson, Step
+from pghalab.course.progress.lesson_progress import has_begun
+from pghalab.course.steps import is_page
+from pghalab.session.events import LabCommandFinished, RunFinished, SessionEvent, StageWorkChanged
+from pghalab.session.repair import find_obstacle
+from pghalab.session.state import SessionState
+from pghalab.session.task_runner import TaskRunner
+
+ENTER_PAUSE = 1.5
+"""Seconds without Enter after stage work, before Enter runs a command again."""
+
+
+@dataclass(frozen=True, slots=True)
+class StageProgress:
+    """The state of the stage work that leads to a page."""
+
+    step: Step
+    """The first step that is not done, or else the last one."""
+    state: Literal["due", "queued", "running", "done", "failed", "stopped"]
+
+
+def list_stage_work(state: SessionState, lesson: Lesson, before: Step | None) -> list[Step]:
+    """Return the stage work that is due before a step of a lesson, or for None before its end.
+
+    That is all since the last command. Stage work after a command is due only in a lesson that has begun: a user who
+    only reads a lesson has nothing to clean up.
+    """
+    if state.backend is None or (before is not None and before.kind.acts and state.is_done(before.id)):
+        return []
+    progress = state.backend.runner.progress
+    due: list[Step] = []
+    earlier = lesson.steps if before is None else lesson.steps[: lesson.steps.index(before)]
+    for step in reversed([step for step in earlier if step.kind.acts]):
+        if is_page(step) or state.is_done(step.id):
+            return due[::-1] if has_begun(progress, lesson) else []
+        if not progress.record(step.id).skipped:
+            due.append(step)
+    return due[::-1]
+
+
+class StageWork:
+    """Finds the pages of a course, and runs the steps between them."""
+
+    def __init__(
+        self,
+        state: SessionState,
+        task_runner: TaskRunner,
+        open_step: Callable[[str], object],
+        clock: Callable[[], float] = time.monotonic,
+    ) -> None:
+        self._state, self._task_runner, self._open_step, self._clock = state, task_runner, open_step, clock
+        self._page = ""
+        """The page for which stage work was last started,"""
+        self._steps: list[str] = []
+        """and the ids of its steps."""
+        self._queue: list[str] = []
+        """The ids of the steps that are still to run, including the running one."""
+        self._idle = asyncio.Event()
+        self._idle.set()
+        self._enter_held_until = 0.0
+        state.bus.listen(self._on_event)
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether stage work is running or queued."""
+        return bool(self._queue)
+
+    def find_page(self, step: Step, by: int) -> Step | None:
+        """Return the page after or before a step on the user's route; None at its ends.
+
+        Stage work counts as a page if it has failed, and at the start of a lesson, where it shows the introduction.
+        """
+        page = self._state.find_neighbour(step, by)
+        while page is not None and not is_page(page):
+            if page is self._get_lesson(page).steps[0] or self._find_failure(page):
+                break
+            page = self._state.find_neighbour(page, by)
+        return page
+
+    def list_due(self, page: Step) -> list[Step]:
+        """Return the stage work that has to run before the command of a page; none if this console cannot run it."""
+        return self._list_before(self._get_lesson(page), page) if page.kind.acts and is_page(page) else []
+
+    def list_ahead(self, step: Step) -> list[Step]:
+        """Return the stage work on the way from a step to the next page, or to the end of its lesson."""
+        lesson = self._get_lesson(step)
+        later = lesson.steps[lesson.steps.index(step) + 1 :]
+        return self._list_before(lesson, next(filter(is_page, later), None))
+
+    def go_on(self, step: Step) -> Step | None:
+        """Open the next page, start the stage work on the way, and return the page; None at the end of the route."""
+        ahead = [] if self.needs_preparation(self._get_lesson(step)) else self.list_ahead(step)
+        page = self.find_page(step, 1)
+        while page is not None and page in ahead:
+            page = self.find_page(page, 1)
+        if page is not None:
+            self._open_step(page.id)
+        # A replay passes the stage work when the page opens.
+        self._start(page or step, [work for work in ahead if not self._state.is_done(work.id)])
+        return page
+
+    def catch_up(self, page: Step) -> None:
+        """Start the stage work that is due on a page to which the user has browsed."""
+        if not self.needs_preparation(self._get_lesson(page)):
+            self._start(page, self.list_due(page))
+
+    def needs_preparation(self, lesson: Lesson) -> bool:
+        """Return whether the open lesson cannot begin yet, and nothing is running that could change that."""
+        backend = self._state.backend
+        unfinished = backend.runner.find_unfinished_lesson() if backend is not None else None
+        is_blocked = bool(find_obstacle(self._state)) or (unfinished is not None and unfinished.id != lesson.id)
+        return is_blocked and not self._task_runner.busy
+
+    def get_progress(self, page: Step) -> StageProgress | None:
+        """Return the state of the stage work to show on a page; None if there is none."""
+        course = self._state.course
+        assert course is not None
+        if self._queue and self._queue[0] != page.id:
+            is_running = self._state.running_step == self._queue[0]
+            return StageProgress(course.step(self._queue[0]), "running" if is_running else "queued")
+        started = [course.step(step) for step in self._steps] if page.id == self._page else []
+        due = self.list_due(page)
+        for step in (*started, *due):
+            if outcome := self._find_failure(step):
+                return StageProgress(step, outcome)
+        if due:
+            return StageProgress(due[0], "due")
+        is_done = bool(started) and all(self._state.is_done(step.id) for step in started)
+        return StageProgress(started[-1], "done") if is_done else None
+
+    def leads_to(self, page: Step, step_id: str) -> bool:
+        """Return whether a step was started as stage work on the way to a page."""
+        return page.id == self._page and step_id in self._steps
+
+    def hold_enter(self) -> bool:
+        """Note an Enter that would run a command, and return whether to ignore it.
+
+        A user who waits for stage work tends to press Enter again, and the next command may kill the leader.
+        """
+        is_held = self.is_busy or self._clock() < self._enter_held_until
+        if is_held:
+            self._enter_held_until = self._clock() + ENTER_PAUSE
+        return is_held
+
+    async def wait(self) -> None:
+        """Wait until no stage work is running or queued."""
+        await self._idle.wait()
+
+    def _get_lesson(self, step: Step) -> Lesson:
+        assert self._state.course is not None
+        return self._state.course.lesson_of(step.id)
+
+    def _list_before(self, lesson: Lesson, page: Step | None) -> list[Step]:
+        state = self._state
+        return [] if state.read_only or state.lab_error is not None else list_stage_work(state, lesson, page)
+
+    def _find_failure(self, step: Step) -> Literal["", "failed", "stopped"]:
+        """Return how the last run of a step has ended, if the step is still not done."""
+        run = self._task_runner.runs.get(step.id)
+        if run is None or run.outcome is None or self._state.is_done(step.id):
+            return ""
+        return "stopped" if run.outcome == "stopped" else "failed" if run.outcome in ("failed", "refused") else ""
+
+    def _start(self, page: Step, steps: Sequence[Step]) -> None:
+        if not steps:
+            return
+        self._page, self._steps = page.id, [step.id for step in steps]
+        self._queue += [step for step in self._steps if step not in self._queue]
+        self._idle.clear()
+        self._run_next()
+
+    def _on_event(self, event: SessionEvent) -> None:
+        if not self._queue or not isinstance(event, (RunFinished, LabCommandFinished)):
+            return
+        if isinstance(event, RunFinished):
+            has_failed = event.outcome not in ("done", "already")
+            self._queue = [step for step in self._queue if step != event.step]
+        else:
+            _, has_failed = self._task_runner.lab_outcome()
+        if has_failed or self._task_runner.stopping or self._has_left_lesson():
+            self._queue = []
+        if self._queue:
+            # The task runner is busy until this event is handled.
+            asyncio.get_running_loop().call_soon(self._run_next)
+        else:
+            self._finish()
+
+    def _has_left_lesson(self) -> bool:
+        course, current = self._state.course, self._state.current_step
+        assert course is not None
+        return bool(current) and course.lesson_of(current) is not course.lesson_of(self._page)
+
+    def _run_next(self) -> None:
+        if self._queue and (self._task_runner.busy or self._task_runner.run_step(self._queue[0])):
+            self._state.bus.publish(StageWorkChanged())
+        else:
+            self._finish()
+
+    def _finish(self) -> None:
+        self._queue = []
+        self._enter_held_until = self._clock() + ENTER_PAUSE
+        self._idle.set()
+        self._state.bus.publish(StageWorkChanged())
