@@ -47,7 +47,6 @@ class CourseEndScreen(ConsoleScreen):
     CourseEndScreen .part { margin: 1 0 0 0; }
     CourseEndScreen #predicted { padding: 0 1 0 3; }
     """
-    HELP = "# The end of the course\nWhat you can answer now, what pghalab measured, and next steps."
     BINDINGS: ClassVar[list[BindingType]] = bindings("end")
 
     def compose(self) -> ComposeResult:

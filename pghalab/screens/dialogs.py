@@ -11,9 +11,8 @@ from textual.app import ComposeResult
 from textual.binding import BindingType
 from textual.containers import Horizontal, Vertical, VerticalScroll
 from textual.content import Content
-from textual.dom import DOMNode
 from textual.screen import ModalScreen, Screen
-from textual.widgets import Button, Checkbox, Input, Label, Markdown, OptionList, Static, TextArea
+from textual.widgets import Button, Checkbox, Input, Label, OptionList, Static, TextArea
 from textual.widgets.option_list import Option
 
 from pghalab import __version__
@@ -24,7 +23,8 @@ from pghalab.text import clean
 from pghalab.theme import ACCENT, BAD, OK, QUIET
 from pghalab.widgets.common import KeyScroll
 from pghalab.widgets.key_links import link_keys
-from pghalab.widgets.keys import bindings, find_named_actions, format_keys, label
+from pghalab.widgets.key_table import KeyTable
+from pghalab.widgets.keys import bindings, label
 from pghalab.widgets.outline import Choices
 from pghalab.widgets.text import plain
 
@@ -294,55 +294,41 @@ class SettingsDialog(FormDialog[LabSettings]):
 
 
 class HelpScreen(ModalScreen[None]):
-    """Shows the help text and the keys of the screen below."""
+    """Shows the keys of the screen below."""
 
     DEFAULT_CSS = """
     HelpScreen { align: center middle; }
-    HelpScreen .box { width: 90%; max-width: 90; height: auto; max-height: 92%; background: $surface;
-        border: round $primary; padding: 0 2 1 2; }
-    HelpScreen KeyScroll { height: auto; max-height: 100%; }
-    HelpScreen Markdown { height: auto; margin: 0; padding: 0; background: transparent; }
+    HelpScreen .box { width: 100%; max-width: 104; height: auto; max-height: 100%; background: $surface;
+        border: round $primary; border-title-style: bold; padding: 1 1 0 2; }
+    HelpScreen KeyScroll { height: auto; max-height: 100%; scrollbar-size-vertical: 1; scrollbar-gutter: stable; }
     HelpScreen Static { height: auto; }
     """
     BINDINGS: ClassVar[list[BindingType]] = bindings("help")
+    _FRAME = 6
+    """The columns of the box's border, padding and scrollbar."""
+    _WIDTH = 104
 
     def __init__(self, about: Screen[Any], policy: ConsolePolicy = UNRESTRICTED) -> None:
         super().__init__()
-        # A line about an action that this console may not run is left out.
-        lines = [line for line in (about.HELP or "").splitlines() if all(map(policy.allows, find_named_actions(line)))]
-        self._text = format_keys(about, "\n".join(lines))
-        self._keys = _keys(about)
+        self._table = KeyTable(about, policy)
         palette = "Ctrl+P finds every command by name. " if about.app.ENABLE_COMMAND_PALETTE else ""
         self._how = link_keys(about, f"\n{palette}{{help.close}} closes this.", QUIET)
 
     def compose(self) -> ComposeResult:
-        """Create the text and the list of keys."""
-        with Vertical(classes="box"), KeyScroll():
+        """Create the table of keys."""
+        with Vertical(classes="box") as box, KeyScroll():
+            box.border_title = f"Keys · {self._table.title}"
             yield from self.compose_first()
-            if self._text:
-                yield Markdown(self._text)
-            yield Static(self._keys)
+            yield Static(self._render_table(), id="keys")
             yield Static(self._how)
 
     def compose_first(self) -> ComposeResult:
-        """Create what stands above the text."""
+        """Create what stands above the table."""
         yield from ()
 
+    def on_resize(self) -> None:
+        """Fit the table's columns to the new width."""
+        self.query_one("#keys", Static).update(self._render_table())
 
-def _keys(screen: Screen[Any]) -> Content:
-    by_action: dict[tuple[DOMNode, str], tuple[list[str], str]] = {}
-    # The screen's own keys come first, then the focused widget's keys, then the global keys. Textual's own bindings
-    # have no id and come last.
-    order = {screen: 0, screen.app: 2}
-    for active in sorted(
-        screen.active_bindings.values(), key=lambda active: order.get(active.node, 1) if active.binding.id else 3
-    ):
-        binding = active.binding
-        if binding.description and not binding.system:
-            keys, _ = by_action.setdefault((active.node, binding.action), ([], binding.description))
-            keys.append(screen.app.get_key_display(binding))
-    lines = [
-        Content.assemble((f"{' '.join(keys):<16}", f"bold {ACCENT}"), description)
-        for keys, description in by_action.values()
-    ]
-    return Content("\n").join(lines)
+    def _render_table(self) -> Content:
+        return self._table.render(min(self.app.size.width, self._WIDTH) - self._FRAME)

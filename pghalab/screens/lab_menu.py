@@ -43,7 +43,6 @@ class LabMenuScreen(ConsoleScreen):
     LabMenuScreen #status { height: 1; width: 1fr; padding: 0 1; }
     LabMenuScreen OutputView { height: 1fr; max-height: 100%; }
     """
-    HELP = "# The lab\n**Enter** runs the selected command. Commands that remove something ask first."
     BINDINGS: ClassVar[list[BindingType]] = bindings("lab")
 
     def __init__(self) -> None:

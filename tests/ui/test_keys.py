@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import re
+
 from textual.binding import Binding
 from textual.command import CommandList
 from textual.events import AppBlur, AppFocus
 
+from pghalab.actions import ACTIONS, PLACES
+from pghalab.actions.purposes import PURPOSES
 from pghalab.app import PghalabApp
+from pghalab.keymap import format_key
 from pghalab.lab.host.paths import user_settings_file
 from pghalab.screens.dialogs import About, Choose, Confirm, HelpScreen
 from pghalab.screens.doctor import DoctorScreen
@@ -43,7 +48,7 @@ async def test_keys_of_the_settings_work_and_are_named_everywhere(folder):
         assert not console.app.session.task_runner.busy and screen.step_view.hints_shown == 0
         await pilot.press("n", "question_mark")
         await until(
-            pilot, lambda: isinstance(console.app.screen, HelpScreen) and "f10 K           Next" in shown(console)
+            pilot, lambda: isinstance(console.app.screen, HelpScreen) and re.search("F10 K +Next step", shown(console))
         )
         assert screen.step_view.hints_shown == 1
         await pilot.press("escape", "s")
@@ -102,9 +107,29 @@ async def test_line_of_keys_is_complete_and_can_be_clicked(folder):
         assert console.app.screen is screen, "between two keys there is none"
         await pilot.click(KeyLine, offset=(places["Help"], 0))
         await until(pilot, lambda: isinstance(console.app.screen, HelpScreen))
-        text = shown(console).partition("⏎")[2]
-        places = [text.index(words) for words in ("Continue", "Run", "Presenter's notes", "Page down", "Doctor")]
-        assert places == sorted(places), "the screen's own keys come first"
+        text = shown(console)
+        places = [text.index(words) for words in ("Do the step", "Other keys", "Presenter's notes", "Doctor")]
+        assert places == sorted(places), "the important keys come first, then the screen's own"
+        assert "Leave the shell, to the cluster" in text
+
+
+def test_help_names_real_actions_and_few_of_them():
+    for place, purposes in PURPOSES.items():
+        names = [name for purpose, labels in purposes.items() if purpose != "Symbols" for name in labels]
+        assert place in PLACES and len(names) <= 11
+        for name in set(names) - {"Enter"}:
+            assert name in ACTIONS and name.partition(".")[0] in (place, "app", "panes", "shell"), name
+
+
+async def test_help_lists_every_key_of_the_screen(folder):
+    console = Console(folder)
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        screen = await at_step(console, pilot, "second-start")
+        keys = {format_key(key) for key, active in screen.active_bindings.items() if active.binding.id in ACTIONS}
+        await pilot.press("question_mark")
+        await until(pilot, lambda: isinstance(console.app.screen, HelpScreen) and "Other keys" in shown(console))
+        assert keys <= set(shown(console).split())
+        assert max(map(len, shown(console).splitlines())) <= console.app.screen.query_one("#keys").size.width
 
 
 async def test_palette_has_the_keys_of_the_screen_and_the_lab_menu(folder):

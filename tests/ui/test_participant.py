@@ -73,7 +73,8 @@ async def test_own_console_has_no_instructor(folder):
         await opened(console, pilot)
         await pilot.press("question_mark", "a")
         await pilot.pause()
-        assert "Ask" not in shown(console)
+        assert "Other keys" in shown(console) and "instructor" not in shown(console)
+        assert not console.app.screen.query(Button)
 
 
 async def test_right_answer_is_hidden_while_the_instructor_asks(folder):

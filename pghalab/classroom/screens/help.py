@@ -22,7 +22,7 @@ class ParticipantHelpScreen(HelpScreen):
     """Puts the participant on the instructor's list, or takes them off it."""
 
     DEFAULT_CSS = """
-    ParticipantHelpScreen .ask { height: auto; margin: 1 0 0 0; }
+    ParticipantHelpScreen .ask { height: auto; margin: 0 0 1 0; }
     ParticipantHelpScreen .ask Button { margin: 0 2 0 0; }
     """
 

@@ -1,0 +1,24 @@
+"""Lay out short lines side by side."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from textual.content import Content
+
+GAP = 3
+
+
+def arrange_in_columns(lines: Sequence[Content], width: int, *, height: int = 1) -> list[Content]:
+    """Return the lines in two columns if these fit `width` and one column is higher than `height`, else unchanged."""
+    half = (len(lines) + 1) // 2
+    left, right = lines[:half], lines[half:]
+    if len(lines) <= max(height, 1):
+        return list(lines)
+    left_width, right_width = (max(line.cell_length for line in column) for column in (left, right))
+    if left_width + GAP + right_width > width:
+        return list(lines)
+    return [
+        line.truncate(left_width + GAP, pad=True) + other
+        for line, other in zip(left, [*right, Content()], strict=False)
+    ]

@@ -1,0 +1,90 @@
+"""The table of the help: a screen's most important keys by purpose, and then all others."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterable, Sequence
+from typing import Any, NamedTuple
+
+from textual.binding import Binding
+from textual.content import Content
+from textual.screen import Screen
+
+from pghalab.actions import ACTIONS, PLACES
+from pghalab.actions.purposes import PLACES_WITH_SHELL, PURPOSES
+from pghalab.keymap import format_key
+from pghalab.policy import ConsolePolicy
+from pghalab.theme import ACCENT, QUIET
+from pghalab.widgets.columns import arrange_in_columns
+from pghalab.widgets.keys import keys
+
+GAP = 2
+
+
+class KeyRow(NamedTuple):
+    """The keys of an action as the user reads them, and what they do."""
+
+    keys: Sequence[str]
+    label: str
+
+    def render_keys(self) -> Content:
+        """Return the first key highlighted, and the others quietly."""
+        first, *others = self.keys
+        return Content.assemble((first, f"bold {ACCENT}"), *((f" {key}", QUIET) for key in others))
+
+
+class KeyTable:
+    """The keys of a screen, as they are when its help opens."""
+
+    def __init__(self, screen: Screen[Any], policy: ConsolePolicy) -> None:
+        self._screen, self._policy = screen, policy
+        ids = (binding.id for binding in screen.BINDINGS if isinstance(binding, Binding) and binding.id)
+        place = next(ids, "app").partition(".")[0]
+        purposes = PURPOSES.get(place, {})
+        listed = {name for labels in purposes.values() for name in labels}
+        self.title = PLACES[place].title
+        self._main = {purpose: self._list_rows(labels.items()) for purpose, labels in purposes.items()}
+        self._others = {"Other keys": self._list_active_keys(listed)}
+        if place in PLACES_WITH_SHELL:
+            names = [name for name in ACTIONS if name.startswith("shell.") and name not in listed]
+            self._others["In a shell"] = self._list_rows((name, ACTIONS[name].label) for name in names)
+
+    def _list_rows(self, labels: Iterable[tuple[str, str]]) -> list[KeyRow]:
+        return [
+            KeyRow([format_key(key) for key in keys(self._screen, name)] if name in ACTIONS else [name], label)
+            for name, label in labels
+            if name not in ACTIONS or self._policy.allows(name)
+        ]
+
+    def _list_active_keys(self, listed: Container[str]) -> list[KeyRow]:
+        """Return the keys that are not listed yet: the screen's, then the focused widget's, then the global ones."""
+        order = {self._screen: 0, self._screen.app: 2}
+        by_label: dict[str, list[str]] = {}
+        for _, binding, *_ in sorted(self._screen.active_bindings.values(), key=lambda key: order.get(key.node, 1)):
+            if binding.id in ACTIONS and binding.id not in listed and binding.description:
+                by_label.setdefault(binding.description, []).append(format_key(binding.key))
+        return [KeyRow(names, label) for label, names in by_label.items()]
+
+    def render(self, width: int) -> Content:
+        """Return the table. The other keys stand in as many columns as fit."""
+        main = {purpose: rows for purpose, rows in self._main.items() if rows}
+        purpose_width = max(map(len, main), default=0) + GAP
+        lines = iter(_align([row for rows in main.values() for row in rows]))
+        blocks = [
+            [
+                Content.styled(("" if at else purpose).ljust(purpose_width), "bold") + next(lines)
+                for at in range(len(rows))
+            ]
+            for purpose, rows in main.items()
+        ]
+        blocks += [
+            [Content.styled(title, "bold"), *arrange_in_columns(_align(rows), width)]
+            for title, rows in self._others.items()
+            if rows
+        ]
+        return Content("\n\n").join(Content("\n").join(block) for block in blocks)
+
+
+def _align(rows: Sequence[KeyRow]) -> list[Content]:
+    names = [row.render_keys() for row in rows]
+    width = max((name.cell_length for name in names), default=0) + GAP
+    return [name.truncate(width, pad=True) + row.label for name, row in zip(names, rows, strict=True)]
