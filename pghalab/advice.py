@@ -67,6 +67,13 @@ def complete_commands(text: str) -> str:
     return _rewrite(text, _program)
 
 
+def get_console_command(*arguments: str) -> str:
+    """Return the command that opens this console again, ready to paste. With `arguments`, it has no lab and course."""
+    lab = () if _lab == DEFAULT_LAB else ("--lab", _lab)
+    course = ("--course", _course) if _course else ()
+    return shlex.join((_program, *(arguments or (*lab, *course))))
+
+
 def find_program() -> str:
     """Return the command that starts pghalab in the user's shell: its name if it is in `PATH`, else its path."""
     import shutil

@@ -14,6 +14,7 @@ from pghalab.lab.types import LabError
 
 if TYPE_CHECKING:
     from pghalab.app import PghalabApp
+    from pghalab.cluster.models import ClusterState
     from pghalab.session.backend import Connect, RecordingInfo
 
 
@@ -46,14 +47,29 @@ def console(
     find_chosen_course()
     app = PghalabApp(lab, on_open=on_open, connect=connect, recorded=recorded, notice=notice)
     app.run()
-    if app.next_console == "replay":
-        return open_recording()
     if app.next_night:
         return _play_night(lab, app.next_night)
     if app.next_course:
         with use_course(app.next_course), advice.use_lab(lab, advice.find_program(), app.next_course):
             return console(lab)
-    return app.return_code or 0
+    status = open_recording() if app.next_console == "replay" else app.return_code or 0
+    if status == 0 and connect is None and not app.is_web:
+        out.say(describe_leaving(app.session.state.cluster))
+    return status
+
+
+def describe_leaving(cluster: ClusterState) -> str:
+    """Return how to come back, and how to stop the nodes if they were last seen running."""
+    lines = [f"To continue where you left off: {advice.get_console_command()}"]
+    nodes = cluster.nodes.value or () if cluster.nodes.error is None else ()
+    if running := sum(node.container == "running" for node in nodes):
+        count, them = ("1 node is", "it") if running == 1 else (f"{running} nodes are", "them")
+        lines += [
+            f"{count} still running.",
+            advice.complete_commands(f"  Stop {them}:   pghalab stop"),
+            advice.complete_commands(f"  Remove {them}: pghalab down   (add -f to delete the data too)"),
+        ]
+    return "\n".join(lines)
 
 
 def _play_night(lab: str, name: str) -> int:
@@ -95,7 +111,11 @@ def forget_exported_size() -> None:
 
 def replay(arguments: argparse.Namespace) -> int:
     """Open the recording; raises LabError."""
-    return open_recording(Path(arguments.file) if arguments.file else None)
+    files = [arguments.file] if arguments.file else []
+    status = open_recording(*map(Path, files))
+    if status == 0:
+        out.say(f"To open the recording again: {advice.get_console_command('replay', *files)}")
+    return status
 
 
 def open_recording(path: Path | None = None) -> int:

@@ -1,0 +1,27 @@
+from __future__ import annotations
+
+import pytest
+
+from pghalab import advice
+from pghalab.cluster.models import ClusterState, NodeHealth, Reading
+from pghalab.commands.console import describe_leaving
+
+
+def cluster_with(*containers, error=None):
+    nodes = tuple(NodeHealth("pgha1", state, "", "up", "running", "running", "running") for state in containers)
+    return ClusterState(nodes=Reading(nodes, error, 1.0))
+
+
+@pytest.mark.parametrize(
+    "cluster", [ClusterState(), cluster_with("absent"), cluster_with("running", error="The engine does not answer.")]
+)
+def test_nodes_are_not_mentioned_unless_they_run(cluster):
+    assert describe_leaving(cluster) == "To continue where you left off: pghalab"
+
+
+def test_commands_name_the_program_the_lab_and_the_course():
+    with advice.use_lab("mine", ".venv/bin/pghalab", "my course"):
+        lines = describe_leaving(cluster_with("running", "absent", "running")).splitlines()
+    assert lines[0].endswith(": .venv/bin/pghalab --lab mine --course 'my course'")
+    assert lines[1] == "2 nodes are still running."
+    assert lines[2].endswith(" .venv/bin/pghalab --lab mine stop") and ".venv/bin/pghalab --lab mine down" in lines[3]
