@@ -90,6 +90,9 @@ class PghalabApp(PresentingApp):
             self.animation_level = "none"  # a scroll that glides shows its key half a second late
         theme_name = os.environ.get("TEXTUAL_THEME", "")
         self.theme = theme_name if theme_name in self.available_themes else DARK.name
+        # Textual has taken the name from the environment before our themes existed, and so sees no change.
+        if self.theme == theme_name:
+            self.mutate_reactive(App.theme)
 
     def get_default_screen(self) -> Screen[None]:
         """Return the home screen, which is always the lowest one."""

@@ -47,6 +47,8 @@ class Route:
     title: str
     lessons: tuple[str, ...]
     """Their ids or numbers, in order."""
+    summary: str = ""
+    """What it teaches, in a few words."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -238,11 +240,15 @@ def _read_routes(block: LocatedMapping, key: str) -> Mapping[str, Route]:
     if not isinstance(routes, dict):
         raise LessonError(block.line(key), f"`{key}` must have a name for each route")
     for index, (name, route) in enumerate(routes.items()):
-        fits = isinstance(route, dict) and set(route) == {"title", "lessons"} and isinstance(route["title"], str)
+        fits = isinstance(route, dict) and set(route) - {"summary"} == {"title", "lessons"}
+        fits = fits and isinstance(route["title"], str)
         if not fits or not isinstance(route["lessons"], list) or not route["lessons"]:
             raise LessonError(block.entry(key, index), f"the route `{name}` needs `title` and a list `lessons`")
+        if not isinstance(route.get("summary", ""), str):
+            raise LessonError(block.entry(key, index), f"the route `{name}`: `summary` must be text")
     return {
-        str(name): Route(route["title"].strip(), tuple(map(str, route["lessons"]))) for name, route in routes.items()
+        str(name): Route(route["title"].strip(), tuple(map(str, route["lessons"])), route.get("summary", "").strip())
+        for name, route in routes.items()
     }
 
 

@@ -10,12 +10,15 @@ parts:
 routes:
   evening:
     title: One evening
+    summary: The lessons that matter most
     lessons: [first-failure, switchover, failover, lost-rows, two-servers, backup, maintenance]
   inherit:
     title: I inherit a cluster
+    summary: What to check, and what to do at night
     lessons: [first-failure, failover, inherited-cluster, why-it-failed-over, etcd-loss, backup, maintenance, short-answers]
   teach:
     title: I teach on Monday
+    summary: The failures that an audience remembers
     lessons: [welcome, quorum, switchover, failover, lost-rows, two-servers, backup]
 questions:
   How do I run two data centres, and come back?: data-centres

@@ -18,7 +18,7 @@ from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN
 from pghalab.widgets.common import KeyScroll
 from pghalab.widgets.keys import KeyLine, bindings
 from pghalab.widgets.outline import Choices
-from pghalab.widgets.text import plain
+from pghalab.widgets.text import paragraph, plain
 
 
 class DoctorScreen(ConsoleScreen):
@@ -31,9 +31,6 @@ class DoctorScreen(ConsoleScreen):
     DoctorScreen #rest:focus { background-tint: $foreground 4%; }
     DoctorScreen #rest Static { height: auto; }
     """
-    HELP = (
-        "# The doctor\nProblems of this machine and the lab. **Enter** copies the command that fixes the selected one."
-    )
     BINDINGS: ClassVar[list[BindingType]] = bindings("doctor")
 
     def __init__(self) -> None:
@@ -68,7 +65,7 @@ class DoctorScreen(ConsoleScreen):
         except LabError as error:
             self._findings, self._has_failed = [], True
             options.clear_options()
-            options.add_option(Option(plain(f"✗ {error}", BAD)))
+            options.add_option(Option(_render_text(f"✗ {error}", BAD)))
             self._show_title()
             return
         self._is_checking = self._has_failed = False
@@ -101,10 +98,10 @@ class DoctorScreen(ConsoleScreen):
 
     def _list_lab_problems(self) -> list[Content]:
         state = self.console.session.state
-        lines = [plain(f"✗ {state.lab_error}", BAD)] if state.lab_error is not None else []
+        lines = [_render_text(f"✗ {state.lab_error}", BAD)] if state.lab_error is not None else []
         problems = () if state.in_exercise else state.critical_problems()
-        lines += [plain(f"✗ {line}", f"bold {BAD}") for line in problems if line not in self._examined]
-        return lines + [plain(f"! {line}", WARN) for line in state.notices]
+        lines += [_render_text(f"✗ {line}", f"bold {BAD}") for line in problems if line not in self._examined]
+        return lines + [_render_text(f"! {line}", WARN) for line in state.notices]
 
     @on_session_event(NoticesChanged, StatesChanged, LabErrorChanged, ClusterSeen)
     def _show_notices(self) -> None:
@@ -133,11 +130,17 @@ class DoctorScreen(ConsoleScreen):
         self.console.copy("\n".join(lines), "the report")
 
 
+def _render_text(text: str, style: str = "") -> Content:
+    """Return a message with its lines, and with code highlighted instead of between backticks."""
+    content = Content("\n").join(map(paragraph, text.splitlines()))
+    return content.stylize_before(style) if style else content
+
+
 def _describe_finding(finding: Finding) -> Content:
     sign = ("✓ ok  ", OK) if finding.ok else ("✗ no  ", BAD)
-    parts = [Content.assemble(sign, plain(f"{finding.check:<14}", "bold"), plain(finding.found))]
+    parts = [Content.assemble(sign, plain(f"{finding.check:<14}", "bold"), _render_text(finding.found))]
     if finding.todo:
-        parts.append(Content.assemble("      ", plain(finding.todo, WARN)))
+        parts.append(Content.assemble("      ", _render_text(finding.todo)))
     if finding.command:
         parts.append(
             Content.assemble("      $ ", plain(finding.command, f"bold {ACCENT}"), ("   Enter copies it", QUIET))

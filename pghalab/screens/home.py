@@ -1,4 +1,4 @@
-"""The home screen: the lessons, the lab's condition, and the next step."""
+"""The home screen: the lab's condition, where to start or continue, and the lessons."""
 
 from __future__ import annotations
 
@@ -9,13 +9,15 @@ from typing import TYPE_CHECKING, ClassVar
 from textual import on, work
 from textual.app import ComposeResult
 from textual.binding import BindingType
-from textual.containers import Horizontal, Vertical
+from textual.containers import Vertical
 from textual.content import Content
-from textual.widgets import Button, OptionList, Static
+from textual.widgets import OptionList, Static
 
-from pghalab.course.definition import BUILTIN, CourseDefinition
+from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Course, Step
+from pghalab.course.progress.course_progress import has_begun
 from pghalab.course.reading.selection import list_other_courses
+from pghalab.lab.host.paths import lab_folder
 from pghalab.screens.base import FREQUENT, ActivityLine, ConsoleScreen, SessionMessage, on_session_event
 from pghalab.session.events import (
     ClusterSeen,
@@ -29,36 +31,40 @@ from pghalab.session.events import (
     SessionEvent,
     StatesChanged,
 )
+from pghalab.session.home_menu import START, HomeMenu, begins_with_failure, format_count, format_time
 from pghalab.session.repair import Repair, find_repair
 from pghalab.theme import ACCENT, QUIET, WARN
 from pghalab.widgets.banner import describe_problem
 from pghalab.widgets.common import StableStatic
+from pghalab.widgets.home_list import HomeList, Preview
 from pghalab.widgets.key_links import link_keys
-from pghalab.widgets.keys import KeyLine, bindings, format_keys, label
-from pghalab.widgets.outline import Outline
+from pghalab.widgets.keys import KeyLine, bindings
 from pghalab.widgets.text import plain
 
 if TYPE_CHECKING:
     from pghalab.session.night_list import ListedNight
 
 NOTICES_SHOWN = 3
+TAGLINE = "PostgreSQL high availability, on a real cluster"
+CREDIT = "Follows the training by Jorge Torralba, postgressolutions.com"
+_LOGO = (
+    ("      ", "╷     ", "╷    ╷  "),
+    ("╭─╮╭─╮", "├─╮╭─╮", "│ ╭─╮├─╮"),
+    ("├─╯╰─┤", "╵ ╵╰─┴", "╰ ╰─┴╰─╯"),
+    ("╵  ╰─╯", "      ", "        "),
+)
+"""The rows of `pg`, `ha` and `lab`."""
 
 
 class HomeScreen(ConsoleScreen):
     """The first screen of the console."""
 
-    HORIZONTAL_BREAKPOINTS: list[tuple[int, str]] | None = [(0, "-small"), (100, "-wide")]  # noqa: RUF012
-    VERTICAL_BREAKPOINTS: list[tuple[int, str]] | None = [(0, "-low"), (14, "-high")]  # noqa: RUF012
-    HELP = """\
-# Home
-**Enter** on *Continue* opens the next step; **Enter** on a lesson opens that lesson.
-
-Lessons are marked ✓ done, ◐ begun or ○ to do.
-**{home.route}** chooses a route, such as one evening. *Continue* follows it, and the list begins with its lessons.
-**{home.find}** searches the lessons and the questions that they answer.
-**{home.first-failure}** builds a cluster at once, so that you can kill its leader.
-**{app.repair}** starts what has stopped: nodes, etcd and Patroni. It deletes nothing.
-"""
+    VERTICAL_BREAKPOINTS: list[tuple[int, str]] | None = [  # noqa: RUF012
+        (0, "-low"),
+        (18, "-high"),
+        (32, "-tall"),
+        (46, "-huge"),
+    ]
     BINDINGS: ClassVar[list[BindingType]] = bindings("home")
     SKIPPED_WHEN_COVERED = (*FREQUENT, StatesChanged, NoticesChanged, RunFinished, LabCommandFinished)
 
@@ -66,45 +72,37 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
         super().__init__()
         self._postponed: Callable[[], object] | None = None
         """The last action that the user chose while the console was starting, if it had to wait."""
-        self._titles: Course | None = None
+        self._titles = Course((), ())
         self._repair: Repair | None = None
         """The problem of the lab that was shown last."""
         self._without_engine = False
         self._other_courses: dict[str, str] = {}
         """The titles of the courses that the user can open instead, by name."""
         self._nights: Sequence[ListedNight] = ()
+        self._has_chosen = False
+        """Whether the user has chosen a route here. The whole course is the empty route, so the state does not tell."""
+        self._left_line = 0
+        """The line that the cursor left for the first one."""
 
     def compose(self) -> ComposeResult:
-        """The head, the buttons, the outline and the keys."""
-        with Vertical(id="head"):
-            yield Static(
-                Content.assemble((" pghalab ", "bold reverse"), "  PostgreSQL high availability, live"), id="name"
-            )
-            yield StableStatic(Content.styled("looking…", QUIET), id="condition")
-            yield ActivityLine()
-            yield Static("", id="notices")
-        with Horizontal(id="ways"):
-            yield Button("Continue", id="continue", variant="primary", compact=True, action="screen.go_on")
-            yield Button(label(self, "Lab", "home.lab"), compact=True, action="app.lab_menu")
-            yield Button(label(self, "Doctor", "home.doctor"), compact=True, action="app.doctor")
-            yield Button(label(self, "About", "home.about"), compact=True, action="app.about")
-            yield Button(
-                label(self, "Recorded course", "home.recorded"),
-                id="recorded",
-                classes="-away",
-                compact=True,
-                action="app.replay",
-            )
-        yield Outline(id="outline", wide=True)
-        yield Static(
-            Content.styled("Follows the training by Jorge Torralba, postgressolutions.com", QUIET), id="credit"
-        )
+        """Create the head, the list with its preview, and the keys."""
+        with Vertical(id="page"):
+            with Vertical(id="head"):
+                yield StableStatic(_render_logo(TAGLINE), id="logo")
+                yield StableStatic(_render_name(TAGLINE), id="name")
+                yield StableStatic(Content.styled("looking…", QUIET), id="condition")
+                yield ActivityLine()
+                yield Static("", id="notices")
+            with Vertical(id="menu"):
+                yield HomeList()
+                yield Preview()
+            yield StableStatic(plain(CREDIT, QUIET), id="credit")
         yield KeyLine()
 
     def on_mount(self) -> None:
-        """Focus Continue, and list the lessons by title until they are loaded."""
+        """List the lessons by title until they are loaded."""
         self._titles = self.console.session.read_titles()
-        self.query_one("#continue", Button).focus()
+        self.query_one(HomeList).focus()
         self._show()
 
     @on_session_event(LabOpened)
@@ -145,33 +143,34 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
         self._show()
 
     def _show(self) -> None:
-        session = self.console.session
+        state = self.console.session.state
+        course = state.course or self._titles
+        self._repair, self._without_engine = find_repair(state), state.without_engine
         self._show_condition()
-        self._repair = find_repair(session.state)
-        course = session.state.course or self._titles
-        if course is not None:
-            state = session.state
-            self.query_one(Outline).show(
-                course,
-                state.steps,
-                skipped=state.skipped,
-                text=state.text,
-                nights=self._nights,
-                others=self._other_courses,
-                route=state.route,
-            )
-            if course.definition.id != BUILTIN:
-                self._show_title(course.definition)
+        self._show_notices()
+        if course.definition.id != BUILTIN:
+            self.query_one("#logo", StableStatic).set_text(_render_logo(course.definition.title))
+            self.query_one("#name", StableStatic).set_text(_render_name(course.definition.title))
+            self.query_one("#credit", StableStatic).set_text(plain(course.definition.credit, QUIET))
+        sections = HomeMenu(course, state).list_sections(
+            is_new=self._is_new,
+            has_routes=self.console.policy.allows("home.route"),
+            nights=self._nights,
+            other_courses=self._other_courses,
+        )
+        self.query_one(HomeList).show(sections)
+        self._show_preview()
+
+    @on(OptionList.OptionHighlighted)
+    def _show_preview(self) -> None:
+        self.query_one(Preview).show(self.query_one(HomeList).selected)
+
+    def _show_notices(self) -> None:
+        session = self.console.session
         problem = describe_problem(self, session.state)
         lines = [problem] if problem else []
         lines += [plain(f"! {line}", WARN) for line in session.state.notices]
-        if self._is_new and session.state.backend is not None and not session.state.read_only:
-            offer = "New here? Press {home.first-failure}: in five minutes, you kill the leader of a real cluster."
-            lines.append(link_keys(self, offer, ACCENT))
-        self._without_engine = session.state.without_engine
-        without = self._without_engine and self.console.policy.allows("home.recorded")
-        self.query_one("#recorded", Button).set_class(not without, "-away")
-        if without:
+        if self._without_engine and self.console.policy.allows("home.recorded"):
             lines.insert(
                 0, link_keys(self, "No container engine. Press {home.recorded} for the recorded course.", WARN)
             )
@@ -183,18 +182,6 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
         notices = self.query_one("#notices", Static)
         notices.display = bool(lines)
         notices.update(Content("\n").join(lines))
-        button = self.query_one("#continue", Button)
-        text = self._continue_label()
-        if str(button.label) != str(text):
-            button.label = text
-            # A new label alone does not change the button's width.
-            button.refresh(layout=True)
-
-    def _show_title(self, definition: CourseDefinition) -> None:
-        """Show the title and the credit of a course that is not the built-in one."""
-        name = Content.assemble((" pghalab ", "bold reverse"), "  ", plain(definition.title))
-        self.query_one("#name", Static).update(name)
-        self.query_one("#credit", Static).update(plain(definition.credit, QUIET))
 
     @work(group="courses", thread=True, exit_on_error=False)
     def _find_other_courses(self) -> None:
@@ -211,28 +198,6 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
         if (course := self.console.session.state.course) is not None:
             self._nights = list_playable_nights(course)
             self.app.call_from_thread(self._show)
-
-    def _continue_label(self) -> Content:
-        session = self.console.session
-        if session.state.course is None:
-            return Content("Reading the lessons…")
-        if not session.state.course.lessons:
-            return plain(format_keys(self, "No lesson could be read. Press {home.doctor} for details."))
-        if session.state.opening:
-            return Content("Finding where you left off…")
-        next_step = session.state.next_step()
-        route = session.state.course.definition.routes.get(session.state.route)
-        if next_step is None and route is not None:
-            return label(self, f"“{route.title}” is done: choose another route", "home.continue")
-        if next_step is None:
-            return label(self, "All lessons are done: review", "home.continue")
-        lesson, step = next_step
-        begun = any(state != "todo" for state in session.state.steps.values())
-        title = session.state.text(f"{lesson.title} › {step.title}")
-        verb = "Continue" if begun else "Start"
-        if route is not None and lesson in session.state.course.find_route(session.state.route):
-            verb = route.title
-        return plain(f"{verb}: {lesson.number} {title}")
 
     def _show_condition(self) -> None:
         self.query_one("#condition", StableStatic).set_text(self.render_headline())
@@ -255,6 +220,8 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
     def _open_step(self, step: Step) -> None:
         """Open a step. The first failure builds its cluster while the user reads its first step."""
         state = self.console.session.state
+        # Back on this screen, Enter continues.
+        self.query_one(HomeList).action_first()
         self.console.open_step(step.id)
         first = state.course.first_failure if state.course is not None else None
         if first is None or step is not first.steps[0] or state.is_done(first.steps[-1].id):
@@ -264,14 +231,24 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
 
     @property
     def _is_new(self) -> bool:
-        """Whether nothing is done yet in a course that begins with a failure."""
+        """Whether the user has not chosen a way into the course yet."""
         state = self.console.session.state
-        return (
-            self.console.policy.allows("home.first-failure")
-            and state.course is not None
-            and state.course.first_failure is not None
-            and not any(step == "done" for step in state.steps.values())
-        )
+        if self._has_chosen or state.route in (state.course or self._titles).definition.routes:
+            return False
+        if state.opening:
+            # A guess, so that the first screen seldom changes when the progress is read.
+            return not state.route and not (lab_folder(state.lab_name) / "progress.json").exists()
+        return not state.current_step and not has_begun(state.steps)
+
+    def _start(self) -> None:
+        """Do what the first line offers, once the progress is known."""
+        state = self.console.session.state
+        if state.course is None or (state.opening and state.course.lessons):
+            self._postponed = self._start
+        elif self._is_new and self.console.policy.allows("home.route") and begins_with_failure(state.course):
+            self.action_first_failure()
+        else:
+            self.action_go_on()
 
     def action_first_failure(self) -> None:
         """Open the lesson in which the user kills a leader, and build its cluster meanwhile."""
@@ -294,18 +271,32 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
         if state.course is None:
             self._postponed = self.action_route
             return
-        routes = state.course.definition.routes
-        choices = [("", f"Everything: {len(state.course.lessons)} lessons")]
-        for name, route in routes.items():
-            lessons = state.course.find_route(name)
-            minutes = sum(lesson.minutes for lesson in lessons)
-            choices.append((name, f"{route.title}: {len(lessons)} lessons, {minutes} min"))
+        course = state.course
+        routes = {"": ("Everything", course.lessons)} | {
+            name: (route.title, course.find_route(name)) for name, route in course.definition.routes.items()
+        }
+        choices = [
+            (name, f"{title}: {format_count(len(lessons), 'lesson')}, {format_time(lessons)}")
+            for name, (title, lessons) in routes.items()
+        ]
         choice = await self.app.push_screen_wait(Choose("Choose your route through the course", choices))
         if choice is not None:
-            self.console.session.progress_actions.follow_route(choice)
-            self.console.pane_layout.choose_route(choice)
-            self._show()
-            self.query_one(Outline).action_first()
+            self._follow_route(choice)
+
+    def _follow_route(self, name: str) -> None:
+        self.console.session.progress_actions.follow_route(name)
+        self.console.pane_layout.choose_route(name)
+        self._has_chosen = True
+        self._show()
+        self.query_one(HomeList).action_first()
+
+    def _take_route(self, name: str) -> None:
+        """Follow a route, and open its next step."""
+        if self.console.session.state.opening:
+            self._postponed = partial(self._take_route, name)
+            return
+        self._follow_route(name)
+        self.action_go_on()
 
     def action_find(self) -> None:
         """Search the questions, the lessons and their text."""
@@ -317,23 +308,38 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
         self.app.push_screen(create_search())
 
     def action_choose(self) -> None:
-        """Switch between the Continue button and the outline."""
-        outline = self.query_one(Outline)
-        (self.query_one("#continue", Button) if self.focused is outline else outline).focus()
+        """Switch between the first line and the others."""
+        lines = self.query_one(HomeList)
+        if lines.highlighted:
+            self._left_line = lines.highlighted
+            lines.action_first()
+        elif 0 < self._left_line < lines.option_count and not lines.options[self._left_line].disabled:
+            lines.highlighted = self._left_line
+        else:
+            lines.action_cursor_down()
 
     def action_choose_from(self, index: int | None = None) -> None:
-        """Focus the outline, where the user left it or at the first (0) or last (-1) lesson."""
-        outline = self.query_one(Outline)
-        outline.focus()
-        if index == -1:
-            outline.action_last()
-        elif index == 0 or outline.highlighted is None:
-            outline.action_first()
+        """Move the cursor down, or to the first (0) or last (-1) line."""
+        lines = self.query_one(HomeList)
+        {None: lines.action_cursor_down, 0: lines.action_first, -1: lines.action_last}[index]()
 
     @on(OptionList.OptionSelected)
     def _opened(self, event: OptionList.OptionSelected) -> None:
-        kind, _, key = (event.option.id or "").partition(":")
-        if kind == "lesson":
+        lines = self.query_one(HomeList)
+        if (entry := lines.get_entry(event.option)) is None:
+            return
+        kind, _, key = entry.key.partition(":")
+        if entry.key == START:
+            self._start()
+        elif entry.is_group:
+            lines.toggle_group(entry.key)
+        elif kind == "failure":
+            self.action_first_failure()
+        elif kind == "search":
+            self.action_find()
+        elif kind == "route":
+            self._take_route(key)
+        elif kind == "lesson":
             self._open_lesson(key)
         elif kind == "night":
             self.call_later(self.run_action, f"app.play_night({key!r})")
@@ -349,3 +355,15 @@ Lessons are marked ✓ done, ◐ begun or ○ to do.
         if lesson is not None:
             todo = [step for step in lesson.steps if not state.is_done(step.id)]
             self._open_step((todo or lesson.steps)[0])
+
+
+def _render_name(title: str) -> Content:
+    return Content.assemble(
+        ("pg", "bold $text-primary"), ("ha", f"bold {ACCENT}"), ("lab  ", "bold $text-primary"), plain(title)
+    )
+
+
+def _render_logo(title: str) -> Content:
+    rows = [Content.assemble((pg, "$text-primary"), (ha, ACCENT), (lab, "$text-primary")) for pg, ha, lab in _LOGO]
+    rows[2] += plain(f"   {title}", "bold")
+    return Content("\n").join(rows)

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Mapping, Sequence
-from typing import TYPE_CHECKING, ClassVar, Literal
+from collections.abc import Callable, Container
+from typing import ClassVar, Literal
 
 from textual.binding import BindingType
 from textual.content import Content
@@ -14,17 +14,18 @@ from textual.widgets.option_list import Option
 from pghalab.course.events import StepState
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.course_progress import States, lesson_state, list_lessons
-from pghalab.theme import OK, QUIET, state_symbol
+from pghalab.theme import QUIET, state_symbol
 from pghalab.widgets.keys import bindings
 from pghalab.widgets.text import plain
-
-if TYPE_CHECKING:
-    from pghalab.session.night_list import ListedNight
 
 
 class Choices(OptionList):
     """An OptionList with the keys j, k, g and G."""
 
+    # Textual's solid cursor leaves coloured text in the selected row unreadable.
+    DEFAULT_CSS = """
+    Choices:focus > .option-list--option-highlighted { color: $foreground; background: $primary 25%; text-style: bold; }
+    """
     BINDINGS: ClassVar[list[BindingType]] = bindings("list")
 
 
@@ -37,9 +38,8 @@ class Outline(Choices):
     Outline > .option-list--option-disabled { color: $foreground; text-style: bold; }
     """
 
-    def __init__(self, *, id: str | None = None, wide: bool = False) -> None:  # noqa: A002
+    def __init__(self, *, id: str | None = None) -> None:  # noqa: A002
         super().__init__(id=id, markup=False)
-        self._wide = wide
         self._shown: dict[str, Content] = {}
 
     def show(
@@ -50,14 +50,11 @@ class Outline(Choices):
         *,
         skipped: Container[str] = (),
         text: Callable[[str], str] = str,
-        nights: Sequence[ListedNight] = (),
-        others: Mapping[str, str] | None = None,
         route: str = "",
     ) -> None:
         """Show the course with the steps of `step`'s lesson; `text` inserts the lab's names into titles.
 
-        `nights` follow the lessons, and so do `others`, the titles of other courses by name. The lessons of a `route`
-        come first, in its order, and the others are grey.
+        The lessons of a `route` come first, in its order, and the others are grey.
         """
         prompts: dict[str, Content] = {}
         listed = list_lessons(course, states, route)
@@ -66,7 +63,7 @@ class Outline(Choices):
             return lesson in listed or (step is not None and step in lesson.steps)
 
         on_route = course.find_route(route) if route in course.definition.routes else ()
-        parts = course.parts if self._wide else [("", course.teaching_order)]
+        parts = [("", course.teaching_order)]
         if on_route:
             beside = tuple(lesson for lesson in course.teaching_order if lesson not in on_route)
             parts = [(f"Your route: {course.definition.routes[route].title}", on_route), ("Other lessons", beside)]
@@ -83,18 +80,15 @@ class Outline(Choices):
         ]
         # A part can be optional as a whole. Its lessons may still be what a user came for, so they have no label.
         mixed = {lesson.part for lesson in course.lessons if not lesson.optional}
-        # On a wide screen, align titles and states in columns.
-        title_width = max((len(title) for _, _, title, _, _ in rows), default=0) if self._wide else 0
-        label_width = max((len(label) for _, _, _, _, label in rows), default=0)
         recommended = (course.first_failure, *on_route)
         for heading, lesson, title, word, label in rows:
             if heading:
                 prompts[f"part:{lesson.id}"] = plain(heading)
             prompts[f"lesson:{lesson.id}"] = self._lesson(
                 lesson,
-                title.ljust(title_width),
+                title,
                 word,
-                label.ljust(label_width) if self._wide else label,
+                label,
                 optional=lesson.optional and lesson.part in mixed and lesson not in recommended,
                 beside=bool(on_route) and lesson not in on_route,
             )
@@ -103,13 +97,6 @@ class Outline(Choices):
                     prompts[f"step:{lesson_step.id}"] = _step(
                         lesson_step, states.get(lesson_step.id, "unseen"), lesson_step.id == step.id, text
                     )
-        if nights:
-            prompts["part:nights"] = Content("Nights on call")
-            width = max(len(night.title) for night in nights)
-            prompts |= {f"night:{night.name}": _night(night, width) for night in nights}
-        if others:
-            prompts["part:other-courses"] = Content("Other courses")
-            prompts |= {f"course:{name}": plain(f"  {title}") for name, title in others.items()}
         if list(prompts) == list(self._shown):
             for key, prompt in prompts.items():
                 if not prompt.is_same(self._shown[key]):
@@ -137,24 +124,15 @@ class Outline(Choices):
 
     def _lesson(self, lesson: Lesson, title: str, word: str, label: str, *, optional: bool, beside: bool) -> Content:
         sign, style = state_symbol(word)
-        # The narrow outline beside a lesson shows only a symbol for most states.
         tail = f" · {label}" if word == "begun" else ""
-        if self._wide:
-            tail = f"   {label}  {lesson.minutes:>3} min"
         if optional:
-            tail += "   optional" if self._wide else " · optional"
+            tail += " · optional"
         return Content.assemble(
             (f"{sign} ", style),
-            f"{lesson.number:>2}  ",
+            (f"{lesson.number:>2}  ", QUIET),
             plain(title, QUIET if beside else ""),
             (tail, style if word == "begun" else QUIET),
         )
-
-
-def _night(night: ListedNight, width: int) -> Content:
-    sign, style = state_symbol("done" if night.best else "todo")
-    tail = (f"  {night.minutes:>3} min   ", QUIET)
-    return Content.assemble((f"{sign} ", style), plain(f"    {night.title.ljust(width)}"), tail, plain(night.best, OK))
 
 
 def _step(step: Step, state: StepState | Literal["unseen"], here: bool, text: Callable[[str], str]) -> Content:

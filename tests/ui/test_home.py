@@ -5,9 +5,12 @@ import shutil
 import time
 
 import pytest
+from textual.app import App
+from textual.color import Color
 from textual.command import CommandPalette
 from textual.widgets import Button, OptionList
 
+from pghalab.classroom.screens.participant import ParticipantApp
 from pghalab.cluster.models import NodeHealth, Reading
 from pghalab.course.models import FIRST_FAILURE
 from pghalab.course.reading.loader import LESSONS_FOLDER
@@ -21,6 +24,8 @@ from pghalab.session import session as session_module
 from pghalab.session.events import LabErrorChanged, StatesChanged
 from pghalab.session.first_failure import find_building_lessons
 from pghalab.session.session import Session
+from pghalab.theme import LIGHT
+from pghalab.widgets.home_list import HomeList, Preview
 from pghalab.widgets.outline import Outline
 from tests.fake_lab.lab import FakeLab
 from tests.shipped import shipped_course
@@ -37,8 +42,29 @@ def two_writers():
     return "nodes", Reading(rows, None, time.monotonic())
 
 
+def list_lines(console):
+    """Return the lines of the home screen, without the cursor, the empty ones and the padding."""
+    options = console.app.screen.query_one(HomeList).options
+    return [" ".join(str(option.prompt)[3:].split()) for option in options if not option.disabled]
+
+
 def continue_label(console):
-    return str(console.app.screen.query_one("#continue", Button).label)
+    return list_lines(console)[0]
+
+
+def preview(console):
+    return str(console.app.screen.query_one(Preview).render())
+
+
+async def select(console, pilot, title):
+    """Move the cursor to the first line with this text."""
+    await until(pilot, lambda: any(title in line for line in list_lines(console)))
+    at = next(index for index, line in enumerate(list_lines(console)) if title in line)
+    await pilot.press("g", *["j"] * at)
+
+
+def list_step_ids(*lessons):
+    return [step.id for lesson in shipped_course().lessons if lesson.id in lessons for step in lesson.steps]
 
 
 async def test_continue_waits_until_the_lab_is_open(folder):
@@ -53,7 +79,7 @@ async def test_continue_waits_until_the_lab_is_open(folder):
         await until(pilot, lambda: continue_label(console) == "Finding where you left off…")
         # Other keys are answered meanwhile.
         await pilot.press("tab")
-        assert isinstance(console.app.focused, OptionList) and isinstance(console.app.screen, HomeScreen)
+        assert console.app.focused.selected.key == "lesson:first" and isinstance(console.app.screen, HomeScreen)
         connected.set()
         await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
         assert console.app.screen.step.id == "second-start"
@@ -63,8 +89,7 @@ async def test_lesson_can_be_selected_before_the_course_is_read(folder):
     console = Console(folder)
     read, console.app.session.read_course = held_back(console.app.session.read_course)
     async with console.app.run_test(size=(100, 30)) as pilot:
-        outline = console.app.screen.query_one("#outline", OptionList)
-        assert len(outline.options) == 2 and all("…" in str(option.prompt) for option in outline.options)
+        assert len(list_lines(console)) == 4 and "First things" in list_lines(console)[1]
         await pilot.press("down", "j", "enter")
         assert isinstance(console.app.screen, HomeScreen)
         read.set()
@@ -72,7 +97,9 @@ async def test_lesson_can_be_selected_before_the_course_is_read(folder):
         assert console.app.session.state.shown.startswith("second-")
 
 
-@pytest.mark.parametrize(("key", "screen"), [("b", LessonScreen), ("r", Choose), ("slash", CommandPalette)])
+@pytest.mark.parametrize(
+    ("key", "screen"), [("b", LessonScreen), ("enter", LessonScreen), ("r", Choose), ("slash", CommandPalette)]
+)
 async def test_key_pressed_before_the_course_is_read_works_then(folder, key, screen):
     console = Console(folder, lessons=LESSONS_FOLDER)
     session = console.app.session
@@ -87,7 +114,7 @@ async def test_key_pressed_before_the_course_is_read_works_then(folder, key, scr
         connected.set()
         await until(pilot, lambda: isinstance(console.app.screen, screen))
         assert not notified(console)
-        assert session.task_runner.lab_command == ("Prepare lesson 36" if key == "b" else "")
+        assert session.task_runner.lab_command == ("Prepare lesson 36" if screen is LessonScreen else "")
 
 
 async def test_lessons_are_listed_by_part(folder, tmp_path):
@@ -98,17 +125,17 @@ async def test_lessons_are_listed_by_part(folder, tmp_path):
     console = Console(folder, lessons=lessons)
     async with console.app.run_test(size=(80, 24)) as pilot:
         await opened(console, pilot)
-        outline = console.app.screen.query_one(Outline)
-        rows = [option.id for option in outline.options]
-        assert rows == ["part:first", "lesson:first", "part:second", "lesson:second"]
-        assert [str(outline.options[at].prompt) for at in (0, 2)] == ["Build it · 3 min", "Break it · 5 min"]
-        for keys, at in ((["G"], 3), (["k"], 1), (["k"], 3), (["j"], 1), (["j"], 3), (["g"], 1), (["end"], 3)):
-            await pilot.press(*keys)
-            await until(pilot, lambda at=at: outline.highlighted == at)
-        # A heading cannot be clicked; the lesson below it can.
-        await pilot.click(outline, offset=(5, 3))
-        assert isinstance(console.app.screen, HomeScreen)
-        await pilot.click(outline, offset=(5, 4))
+        assert list_lines(console)[1:3] == ["Build it › 3 min 1 lesson", "Break it › 5 min 1 lesson"]
+        lines = console.app.screen.query_one(HomeList)
+        for key, title in (("G", "Ask a question"), ("k", "Break it"), ("tab", "Start"), ("o", "Break it")):
+            await pilot.press(key)
+            await until(pilot, lambda title=title: lines.selected.title == title)
+            assert [str(option.prompt).startswith(" ▸") for option in lines.options].count(True) == 1
+            assert str(lines.highlighted_option.prompt).startswith(" ▸")
+        for count in (5, 4, 5):
+            await pilot.press("enter")
+            await until(pilot, lambda count=count: len(list_lines(console)) == count)
+        await pilot.click(lines, offset=(8, 4))
         await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
         assert console.app.screen.step.id.startswith("second-")
 
@@ -123,7 +150,7 @@ async def test_errors_are_shown_and_logged(folder, monkeypatch, caplog):
 
     async with console.app.run_test(size=(100, 30), notifications=True) as pilot:
         await until(pilot, lambda: "✗ The disk is full [here]." in shown(console))
-        assert not console.app.screen.query_one("#recorded", Button).display, "a recording is no help"
+        assert "recorded course" not in shown(console), "a recording is no help"
         lab.trouble = None
         await until(pilot, lambda: "The disk is full" not in shown(console))
         lab.notices = ("The progress cannot be saved.",)
@@ -163,7 +190,7 @@ async def test_second_console_is_read_only_until_the_first_one_closes(folder, mo
 
 
 async def test_doctor_lists_problems_of_the_machine_and_the_lab(folder, monkeypatch):
-    engine = Finding("engine", False, "no answer on [the socket]", "Install it.", "apt install docker.io")
+    engine = Finding("engine", False, "no answer on [the socket]", "Install `it`.", "apt install docker.io")
     findings = [Finding("memory", True, "7.7 GiB"), engine]
 
     async def examine(self, *, with_machine):
@@ -177,10 +204,15 @@ async def test_doctor_lists_problems_of_the_machine_and_the_lab(folder, monkeypa
         await opened(console, pilot)
         await pilot.press("d")
         await until(pilot, lambda: "1 of 2 need attention" in shown(console))
+        options = console.app.screen.query_one(OptionList)
+        assert "Install it." in str(options.highlighted_option.prompt)
+        for segment in options.render_line(1):
+            colours = [Color.from_rich_color(colour) for colour in (segment.style.color, segment.style.bgcolor)]
+            assert abs(colours[0].brightness - colours[1].brightness) > 0.3, segment
         await pilot.press("enter")
         await until(pilot, lambda: console.app.clipboard == "apt install docker.io")
         await pilot.press("y")
-        await until(pilot, lambda: "NO  engine: no answer on [the socket] Install it." in console.app.clipboard)
+        await until(pilot, lambda: "NO  engine: no answer on [the socket] Install `it`." in console.app.clipboard)
         findings.remove(engine)
         await pilot.press("u")
         await until(pilot, lambda: "this machine is ready; the lab was not checked" in shown(console))
@@ -204,7 +236,7 @@ async def test_course_without_lessons_leads_to_the_doctor(folder, tmp_path):
     (lessons / "01-broken.md").write_text("---\nid: [\n")
     console = Console(folder, lessons=lessons)
     async with console.app.run_test() as pilot:
-        await until(pilot, lambda: "No lesson could be read. Press d for details." in continue_label(console))
+        await until(pilot, lambda: "No lesson could be read Press Enter for details" in continue_label(console))
         await pilot.press("enter")
         await until(pilot, lambda: isinstance(console.app.screen, DoctorScreen) and "01-broken.md" in shown(console))
 
@@ -218,8 +250,7 @@ async def test_installed_course_can_be_opened(folder, tmp_path, monkeypatch):
     async with console.app.run_test(size=(100, 30)) as pilot:
         await opened(console, pilot)
         await until(pilot, lambda: "Rules of Acme" in shown(console) and "Written by Acme" in shown(console))
-        outline = console.app.screen.query_one("#outline", OptionList)
-        await until(pilot, lambda: outline.options[-1].id == "course:other")
+        await until(pilot, lambda: list_lines(console)[-1] == "Other rules Another course")
         await pilot.press("tab", "G", "enter")
         await until(pilot, lambda: isinstance(console.app.screen, Confirm))
         assert "Open the course “Other rules”?" in shown(console)
@@ -244,12 +275,80 @@ async def test_covered_home_screen_causes_no_repaint(folder, monkeypatch):
         await until(pilot, lambda: console.app.screen is home and not home.is_covered)
 
 
-async def test_new_user_begins_with_a_failure(folder):
+async def test_new_user_sees_the_ways_into_the_course(folder):
+    console = Console(folder, lessons=LESSONS_FOLDER)
+    evening = shipped_course().find_route("evening")
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        await opened(console, pilot)
+        await select(console, pilot, "A night on call")
+        titles = ["See a failover", "Build it yourself", "One evening", "I inherit", "I teach", "A night", "All", "Ask"]
+        assert all(line.startswith(title) for line, title in zip(list_lines(console), titles, strict=True))
+        assert f"{sum(lesson.minutes for lesson in evening)} min The lessons that matter most" in list_lines(console)[2]
+        lines = console.app.screen.query_one(HomeList)
+        assert not lines.max_scroll_y and all(option.prompt.cell_length <= lines.size.width for option in lines.options)
+        await select(console, pilot, "One evening")
+        await until(pilot, lambda: all(lesson.title in preview(console) for lesson in evening))
+        await pilot.press("enter")
+        await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
+        assert (console.app.session.state.route, console.app.screen.lesson) == ("evening", evening[0])
+
+
+async def test_user_who_builds_the_cluster_begins_with_the_first_lesson(folder):
+    console = Console(folder, lessons=LESSONS_FOLDER)
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        await opened(console, pilot)
+        await select(console, pilot, "Build it yourself")
+        await pilot.press("enter")
+        await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
+        assert console.app.screen.lesson.id == "welcome" and not console.app.session.task_runner.lab_command
+        await pilot.press("escape")
+        await until(pilot, lambda: continue_label(console).startswith("Continue Welcome"))
+        await pilot.press("enter")
+        await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
+
+
+async def test_returning_user_sees_one_continue_and_folded_parts(folder):
+    console = Console(folder, lessons=LESSONS_FOLDER, done=list_step_ids("welcome", "quorum"))
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        await opened(console, pilot)
+        await until(pilot, lambda: continue_label(console).startswith("Continue Building the image ›"))
+        assert list_lines(console)[1].startswith("Build it ›") and list_lines(console)[1].endswith("2 of 17 done")
+        assert not any("#" in line for line in list_lines(console))
+        await pilot.press("j", "enter", "j", "j")
+        quorum = shipped_course().lesson_of(list_step_ids("quorum")[0])
+        await until(pilot, lambda: all(f"✓ {step.title}" in preview(console) for step in quorum.steps))
+        assert list_lines(console)[3] == f"✓ {quorum.title} {quorum.minutes} min #2"
+
+
+async def test_participant_is_offered_no_route(folder):
+    console = Console(folder, lessons=LESSONS_FOLDER, kind=ParticipantApp)
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
+        console.app.go_home()
+        await until(pilot, lambda: continue_label(console).startswith("Continue Welcome"))
+        assert not any(words in line for line in list_lines(console) for words in ("Routes", "evening", "night"))
+
+
+async def test_own_course_lists_its_routes(folder, tmp_path):
+    course = tmp_path / "course"
+    shutil.copytree(COURSE, course)
+    (course / "course.yaml").write_text(
+        "id: acme\ntitle: Acme\nwidgets: [quorum-table]\nroutes:\n"
+        "  short: {title: Short, lessons: [second], summary: 'Only [one]'}\n  all: {title: All, lessons: [1, 2]}\n"
+    )
+    console = Console(folder, lessons=course)
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        await opened(console, pilot)
+        await until(pilot, lambda: continue_label(console).startswith("Start First things"))
+        assert {"Short 5 min Only [one]", "All 8 min 2 lessons"} <= set(list_lines(console))
+
+
+@pytest.mark.parametrize("key", ["b", "enter"])
+async def test_new_user_begins_with_a_failure(folder, key):
     console = Console(folder, lessons=LESSONS_FOLDER)
     async with console.app.run_test(size=(100, 30)) as pilot:
         await opened(console, pilot)
-        await until(pilot, lambda: "New here? Press b" in shown(console))
-        await pilot.press("b")
+        await pilot.press(key)
         await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
         assert console.app.screen.lesson.id == FIRST_FAILURE
         assert console.app.session.task_runner.lab_command == "Prepare lesson 36"
@@ -278,14 +377,14 @@ async def test_route_is_followed_and_saved(folder):
         await pilot.press("r")
         await until(pilot, lambda: isinstance(console.app.screen, Choose))
         await pilot.press("down", "enter")
-        await until(pilot, lambda: continue_label(console).startswith("One evening: 36 Your first failure"))
+        await until(pilot, lambda: continue_label(console).startswith("Continue Your first failure"))
         await pilot.press("enter")
         await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
         assert console.app.session.task_runner.lab_command == "Prepare lesson 36"
     again = Console(folder, lessons=LESSONS_FOLDER)
     async with again.app.run_test(size=(100, 30)) as pilot:
         await opened(again, pilot)
-        await until(pilot, lambda: continue_label(again).startswith("One evening"))
+        await until(pilot, lambda: list_lines(again)[1].startswith("One evening ▾"))
 
 
 async def test_route_is_listed_in_its_order(folder):
@@ -300,9 +399,9 @@ async def test_route_is_listed_in_its_order(folder):
         await pilot.press("escape", "r")
         await until(pilot, lambda: isinstance(console.app.screen, Choose))
         await pilot.press("down", "down", "enter")
-        await until(pilot, lambda: continue_label(console).startswith("I inherit a cluster: 36"))
-        assert list_rows()[1 : len(route) + 3] == [*route, "part:welcome", "lesson:welcome"]
-        assert str(console.app.screen.query_one(Outline).options[0].prompt).startswith("Your route: I inherit")
+        await until(pilot, lambda: continue_label(console).startswith("Continue Your first failure"))
+        keys = [option.id for option in console.app.screen.query_one(HomeList).options]
+        assert keys[2 : len(route) + 3] == ["group:route", *(f"group:route {key}" for key in route)]
         screen = await at_step(console, pilot, "failover-question")
         assert list_rows()[1 : len(route) + 1] == route
         screen.action_lesson(1)
@@ -311,7 +410,7 @@ async def test_route_is_listed_in_its_order(folder):
         screen.go_to("welcome-plan")
         await until(pilot, lambda: console.app.session.state.shown == "welcome-plan")
         await pilot.press("escape")
-        await until(pilot, lambda: continue_label(console).startswith("Start: 1 Welcome"))
+        await until(pilot, lambda: continue_label(console).startswith("Continue Welcome"))
 
 
 async def test_finished_route_leads_to_the_next_one(folder):
@@ -322,7 +421,8 @@ async def test_finished_route_leads_to_the_next_one(folder):
         await pilot.press("r")
         await until(pilot, lambda: isinstance(console.app.screen, Choose))
         await pilot.press("down", "enter")
-        await until(pilot, lambda: continue_label(console).startswith("“One evening” is done"))
+        await until(pilot, lambda: continue_label(console).endswith("“One evening” is done"))
+        assert list_lines(console)[1].endswith("7 of 7 done")
         await pilot.press("enter")
         await until(pilot, lambda: isinstance(console.app.screen, Choose))
         await pilot.press("escape")
@@ -330,6 +430,16 @@ async def test_finished_route_leads_to_the_next_one(folder):
         await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
         await pilot.press("n")
         await until(pilot, lambda: "The end of the route “One evening”" in shown(console))
+
+
+async def test_light_theme_can_be_chosen_in_the_environment(folder, monkeypatch):
+    monkeypatch.setenv("TEXTUAL_THEME", LIGHT.name)
+    # Textual reads the variable when it is imported.
+    monkeypatch.setattr(App.theme, "_default", LIGHT.name)
+    console = Console(folder)
+    async with console.app.run_test() as pilot:
+        await opened(console, pilot)
+        assert console.app.screen.styles.background.brightness > 0.9
 
 
 async def test_question_leads_to_its_step(folder):

@@ -20,11 +20,11 @@ from pghalab.screens.night import desk
 from pghalab.session import night_session
 from pghalab.terminal.engine import NoEngineError
 from pghalab.widgets import terminal
-from pghalab.widgets.outline import Outline
 from tests import waiting
 from tests.fake_lab.shell import FakeTerminal
 from tests.ui.console import Console, notified, opened, until
 from tests.ui.night import MINUTES, Player, read_screen, see
+from tests.ui.test_home import select
 
 SELLING = WriterStatus("writer", True, 0.0, 20, server="pgha1", per_second=(20,) * 30)
 CLOSED = replace(SELLING, silent=12.0, error="password authentication failed", per_second=(20,) * 30 + (0,) * 12)
@@ -198,11 +198,10 @@ async def test_home_lists_the_nights_and_leaves_for_one(folder):
     console = Console(folder, lessons=LESSONS_FOLDER)
     async with console.app.run_test(size=(80, 30)) as pilot:
         await opened(console, pilot)
-        outline = console.app.screen.query_one(Outline)
-        await until(pilot, lambda: any(option.id == "night:gitlab" for option in outline.options))
-        await pilot.press("G")
-        await see(console.app, "Nights on call", "0 orders lost, 2 hints")
-        outline.point_at("night:password")
+        await select(console, pilot, "A night on call")
+        await pilot.press("enter")
+        await see(console.app, "0 orders lost, 2 hints")
+        await select(console, pilot, "No replica streams")
         await pilot.press("enter")
         await see(console.app, "Go on call?")
         await pilot.press("y")

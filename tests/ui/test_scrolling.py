@@ -8,6 +8,7 @@ from textual.widgets import OptionList
 from pghalab.screens import text_viewer
 from pghalab.screens.dialogs import Choose, HelpScreen
 from pghalab.screens.text_viewer import LogScreen, Page, WideScreen
+from pghalab.widgets.home_list import HomeList
 from pghalab.widgets.live_pane import PaneColumn
 from pghalab.widgets.outline import Outline
 from pghalab.widgets.output import OutputView
@@ -68,12 +69,11 @@ async def test_other_screens(folder, tmp_path, monkeypatch):
     app = console.app
     async with app.run_test(size=(80, 12)) as pilot:
         await opened(console, pilot)
-        outline = app.screen.query_one(Outline)
+        lines = app.screen.query_one(HomeList)
         await pilot.press("G")
-        await until(pilot, lambda: outline.has_focus and outline.highlighted == outline.option_count - 1)
-        # The keys lead to the list from wherever the focus is.
-        await pilot.press("tab", "g")
-        await until(pilot, lambda: outline.has_focus and outline.highlighted == 0)
+        await until(pilot, lambda: lines.highlighted == lines.option_count - 1)
+        await pilot.press("g")
+        await until(pilot, lambda: lines.highlighted == 0)
 
         async def push(screen, content):
             app.push_screen(screen)

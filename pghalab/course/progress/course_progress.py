@@ -33,6 +33,16 @@ def lesson_state(lesson: Lesson, states: States, skipped: Container[str] = ()) -
     return ("begun", f"{done} of {len(required)} done{suffix}") if done else ("todo", "to do")
 
 
+def count_done(lessons: Iterable[Lesson], states: States, skipped: Container[str] = ()) -> int:
+    """Return how many of these lessons are done."""
+    return sum(lesson_state(lesson, states, skipped)[0] == "done" for lesson in lessons)
+
+
+def has_begun(states: States) -> bool:
+    """Return whether any step is done."""
+    return "done" in states.values()
+
+
 def list_lessons(course: Course, states: States, route: str) -> tuple[Lesson, ...]:
     """Return the lessons to show. The first failure is left out for users who have begun without it."""
     first = course.first_failure

@@ -1,0 +1,221 @@
+"""The lines of the home screen: where to start or continue, the routes, the lessons by part, and the nights."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
+
+from pghalab.course.definition import BUILTIN
+from pghalab.course.models import Course, Lesson
+from pghalab.course.progress.course_progress import count_done, lesson_state, list_lessons
+from pghalab.session.first_failure import find_building_lessons
+from pghalab.session.state import SessionState
+
+if TYPE_CHECKING:
+    from pghalab.session.night_list import ListedNight
+
+START = "start:"
+"""The key of the first line, which starts or continues the course."""
+
+
+@dataclass(frozen=True, slots=True)
+class Entry:
+    """A line of the home screen, and what it contains."""
+
+    key: str
+    """Its kind and name: `lesson:failover`, `route:evening`, `group:nights`."""
+    title: str
+    time: str = ""
+    summary: str = ""
+    state: str = ""
+    """A state of `lesson_state`; empty if it has none."""
+    number: int | None = None
+    """The number of a lesson."""
+    progress: tuple[int, int] | None = None
+    """How many of its lessons are done, and how many it has; None until one is begun."""
+    subject: str = ""
+    """The name of what it contains, if that is not its title."""
+    about: str = ""
+    """A paragraph that introduces it."""
+    contents: tuple[Entry, ...] = ()
+    """Its lessons or steps. Those of a group are lines of their own when it is unfolded."""
+    is_unfolded: bool = False
+    """Whether a group is unfolded until the user folds it."""
+
+    @property
+    def is_group(self) -> bool:
+        """Whether Enter folds and unfolds it."""
+        return self.key.startswith("group:")
+
+
+_SEARCH = Entry("search:", "Ask a question", summary="Find the step that answers it")
+
+
+def format_minutes(minutes: int) -> str:
+    """Return a planned time: `82 min`, or to the half hour if it is long."""
+    return f"{minutes} min" if minutes < 100 else f"{round(minutes / 30) / 2:g} h"
+
+
+def format_time(lessons: Sequence[Lesson]) -> str:
+    """Return the planned time of some lessons."""
+    return format_minutes(sum(lesson.minutes for lesson in lessons))
+
+
+def format_count(count: int, noun: str) -> str:
+    """Return `1 lesson` or `7 lessons`."""
+    return f"{count} {noun}{'' if count == 1 else 's'}"
+
+
+def begins_with_failure(course: Course) -> bool:
+    """Return whether new users are offered the first failure first. An own course begins as its author wrote it."""
+    return course.first_failure is not None and course.definition.id == BUILTIN
+
+
+class HomeMenu:
+    """Builds the lines for a course, which may have only its titles yet."""
+
+    def __init__(self, course: Course, state: SessionState) -> None:
+        self._course, self._state = course, state
+        self._steps, self._skipped = state.steps, state.skipped
+
+    def list_sections(
+        self, *, is_new: bool, has_routes: bool, nights: Sequence[ListedNight], other_courses: Mapping[str, str]
+    ) -> list[list[Entry]]:
+        """Return the lines in sections. Without `has_routes`, the user cannot choose a way through the course."""
+        course = self._course
+        ways = self._list_ways() if has_routes else []
+        on_call = [_describe_nights(nights)] if nights else []
+        others = [Entry(f"course:{name}", title, summary="Another course") for name, title in other_courses.items()]
+        if is_new and has_routes and begins_with_failure(course):
+            everything = Entry(
+                "group:all",
+                "All lessons",
+                format_time(course.lessons),
+                format_count(len(course.lessons), "lesson"),
+                contents=tuple(self._list_parts()),
+            )
+            return [[replace(ways[0], key=START), *ways[1:], *on_call], [everything, _SEARCH, *others]]
+        route = []
+        if (chosen := course.definition.routes.get(self._state.route)) is not None:
+            group = self._describe_lessons("group:route", chosen.title, course.find_route(self._state.route))
+            route = [replace(group, about=chosen.summary, is_unfolded=True)]
+        # Among the ways, the first failure needs no part of its own.
+        parts = self._list_parts(without=course.first_failure if ways else None)
+        if ways and not is_new:
+            ways = [Entry("group:routes", "Routes", summary="Other ways through the course", contents=tuple(ways))]
+        return [[self._describe_start(is_new=is_new)], route, parts, [*ways, *on_call, _SEARCH, *others]]
+
+    def _describe_start(self, *, is_new: bool) -> Entry:
+        state = self._state
+        if state.course is None:
+            return Entry(START, "Reading the lessons…")
+        if not state.course.lessons:
+            return Entry(START, "No lesson could be read", summary="Press Enter for details")
+        if state.opening:
+            return Entry(START, "Finding where you left off…")
+        if (place := state.next_step()) is not None:
+            lesson, step = place
+            return replace(
+                self._describe_lesson(lesson),
+                key=START,
+                title="Start" if is_new else "Continue",
+                subject=state.text(lesson.title),
+                time="",
+                summary=state.text(f"{lesson.title} › {step.title}"),
+                state="",
+                number=None,
+            )
+        if (route := state.course.definition.routes.get(state.route)) is not None:
+            return Entry(START, "Choose a route", summary=f"“{route.title}” is done")
+        return Entry(START, "Review", summary="All lessons are done")
+
+    def _list_ways(self) -> list[Entry]:
+        """Return the first failure, the whole course from its first part, and the routes."""
+        course, ways = self._course, []
+        if (first := course.first_failure) is not None:
+            lesson = self._describe_lesson(first)
+            summary = "Kill the leader, watch another take over"
+            ways.append(replace(lesson, key="failure:", title="See a failover", summary=summary, number=None))
+        if building := find_building_lessons(course):
+            lessons = [lesson for lesson in course.find_route("") if lesson.part == building[0].part]
+            ways.append(self._describe_way("", "Build it yourself", "From empty machines to a failover", lessons))
+        elif self._state.route in course.definition.routes:
+            ways.append(self._describe_way("", "Everything", "", course.find_route("")))
+        for name, route in course.definition.routes.items():
+            ways.append(self._describe_way(name, route.title, route.summary, course.find_route(name)))
+        return ways
+
+    def _describe_way(self, route: str, title: str, summary: str, lessons: Sequence[Lesson]) -> Entry:
+        entry = self._describe_lessons(f"route:{route}", title, lessons)
+        return replace(entry, summary=summary or entry.summary, progress=None)
+
+    def _list_parts(self, without: Lesson | None = None) -> list[Entry]:
+        """Return a group for each part. The lessons of a course without parts are listed as they are."""
+        course = self._course
+        listed = {lesson.id for lesson in list_lessons(course, self._steps, self._state.route) if lesson is not without}
+        parts = [(title, [lesson for lesson in lessons if lesson.id in listed]) for title, lessons in course.parts]
+        if len(parts) == 1:
+            return [self._describe_lesson(lesson) for lesson in parts[0][1]]
+        return [self._describe_lessons(f"group:{lessons[0].id}", title, lessons) for title, lessons in parts if lessons]
+
+    def _describe_lessons(self, key: str, title: str, lessons: Sequence[Lesson]) -> Entry:
+        contents = tuple(map(self._describe_lesson, lessons))
+        done = count_done(lessons, self._steps, self._skipped)
+        is_begun = any(entry.state in ("begun", "done") for entry in contents)
+        return Entry(
+            key,
+            title,
+            format_time(lessons),
+            format_count(len(lessons), "lesson"),
+            state="" if not is_begun else "done" if done == len(lessons) else "begun",
+            progress=(done, len(lessons)) if is_begun else None,
+            contents=contents,
+        )
+
+    def _describe_lesson(self, lesson: Lesson) -> Entry:
+        text = self._state.text
+        state, label = lesson_state(lesson, self._steps, self._skipped)
+        steps = (
+            Entry(f"step:{step.id}", text(step.title), state=self._steps.get(step.id, "")) for step in lesson.steps
+        )
+        return Entry(
+            f"lesson:{lesson.id}",
+            text(lesson.title),
+            format_minutes(lesson.minutes),
+            self._describe_option(lesson) if state in ("unseen", "todo") else "" if label == "done" else label,
+            state,
+            lesson.number,
+            about=text(lesson.intro.partition("\n\n")[0]),
+            contents=tuple(steps),
+        )
+
+    def _describe_option(self, lesson: Lesson) -> str:
+        """Mark an optional lesson, unless its whole part is optional: that may still be what the user came for."""
+        course = self._course
+        if not lesson.optional or lesson is course.first_failure:
+            return ""
+        return "optional" if any(other.part == lesson.part and not other.optional for other in course.lessons) else ""
+
+
+def _describe_nights(nights: Sequence[ListedNight]) -> Entry:
+    shortest, longest = min(night.minutes for night in nights), max(night.minutes for night in nights)
+    about = "The cluster is broken, and you have only a shell. A night has nodes of its own: your lab does not change."
+    return Entry(
+        "group:nights",
+        "A night on call",
+        f"{shortest} min" if shortest == longest else f"{shortest}-{longest} min",
+        "An alert, a shell and a clock",
+        about=about,
+        contents=tuple(
+            Entry(
+                f"night:{night.name}",
+                night.title,
+                format_minutes(night.minutes),
+                night.best,
+                "done" if night.best else "todo",
+                about=about,
+            )
+            for night in nights
+        ),
+    )

@@ -1,0 +1,173 @@
+"""The list of the home screen, and the preview of its selected line."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import takewhile
+from typing import NamedTuple
+
+from textual.content import Content
+from textual.widget import Widget
+from textual.widgets.option_list import Option
+
+from pghalab.session.home_menu import START, Entry, format_count
+from pghalab.theme import ACCENT, OK, QUIET, WARN, state_symbol
+from pghalab.widgets.columns import GAP, arrange_in_columns
+from pghalab.widgets.outline import Choices
+from pghalab.widgets.text import paragraph, plain
+
+TITLE_WIDTH = 21
+"""The least width of the titles, so that the columns stay in place while lines are added."""
+TIME_WIDTH = 9
+BAR_WIDTH = 14
+
+
+class _Row(NamedTuple):
+    entry: Entry | None
+    """None for the empty line between two sections."""
+    text: Content
+
+
+class HomeList(Choices):
+    """The lines of the home screen, whose groups the user folds and unfolds."""
+
+    def __init__(self) -> None:
+        super().__init__(markup=False)
+        self._sections: Sequence[Sequence[Entry]] = ()
+        self._toggled: set[str] = set()
+        """The groups that the user has folded or unfolded."""
+        self._rows: dict[str, _Row] = {}
+        """The lines by id. A lesson can stand in two groups, so the id has the keys of the groups around it."""
+
+    @property
+    def selected(self) -> Entry | None:
+        """The entry at the cursor."""
+        option = self.highlighted_option
+        return self.get_entry(option) if option is not None else None
+
+    def get_entry(self, option: Option) -> Entry | None:
+        """Return the entry of a line; None if it is no longer listed."""
+        row = self._rows.get(option.id or "")
+        return row.entry if row is not None else None
+
+    def show(self, sections: Sequence[Sequence[Entry]]) -> None:
+        """Show these entries. The cursor stays on its line, or else goes to the first one."""
+        self._sections = sections
+        rows: dict[str, _Row] = {}
+        for number, section in enumerate(filter(None, sections)):
+            if number:
+                rows[f"gap:{number}"] = _Row(None, Content(" "))
+            rows.update(self._list_rows(section, ()))
+        before, self._rows = self._rows, rows
+        if list(rows) != list(before):
+            at, top = self.highlighted_option.id if self.highlighted_option else None, self.scroll_y
+            self.set_options(Option(row.text, key, disabled=row.entry is None) for key, row in rows.items())
+            self.scroll_y = top
+            self.highlighted = list(rows).index(at) if at in rows else 0
+        self._update_prompts()
+
+    def toggle_group(self, key: str) -> None:
+        """Fold or unfold a group."""
+        self._toggled ^= {key}
+        self.show(self._sections)
+
+    def watch_highlighted(self, highlighted: int | None) -> None:
+        """Move the cursor's symbol."""
+        super().watch_highlighted(highlighted)
+        self._update_prompts()
+
+    def _update_prompts(self) -> None:
+        for index, (option, row) in enumerate(zip(self.options, self._rows.values(), strict=False)):
+            prompt = Content.styled(" ▸ " if index == self.highlighted else "   ", f"bold {ACCENT}") + row.text
+            if not (isinstance(option.prompt, Content) and prompt.is_same(option.prompt)):
+                self.replace_option_prompt_at_index(index, prompt)
+
+    def _list_rows(self, entries: Sequence[Entry], groups: tuple[str, ...]) -> Iterator[tuple[str, _Row]]:
+        titles = [self._render_title(entry, len(groups)) for entry in entries]
+        width = max([TITLE_WIDTH, *(title.cell_length for title in titles)])
+        for entry, title in zip(entries, titles, strict=True):
+            path = (*groups, entry.key)
+            yield " ".join(path), _Row(entry, _render_line(entry, title, width))
+            if self._is_unfolded(entry):
+                yield from self._list_rows(entry.contents, path)
+
+    def _is_unfolded(self, entry: Entry) -> bool:
+        return entry.is_group and entry.is_unfolded != (entry.key in self._toggled)
+
+    def _render_title(self, entry: Entry, depth: int) -> Content:
+        title = plain(entry.title, f"bold {ACCENT}" if entry.key == START else "")
+        if entry.is_group:
+            title += Content.styled(" ▾" if self._is_unfolded(entry) else " ›", QUIET)
+        elif entry.key.startswith(("lesson:", "night:")):
+            title = _render_symbol(entry) + title
+        return Content("  " * depth) + title
+
+
+def _render_symbol(entry: Entry) -> Content:
+    symbol, style = state_symbol(entry.state if entry.state not in ("", "todo") else "unseen")
+    return Content.styled(f"{symbol} ", style)
+
+
+def _render_line(entry: Entry, title: Content, width: int) -> Content:
+    if entry.key == START and not entry.time:
+        return Content.assemble(title, "   ", plain(entry.summary))
+    number = f"#{entry.number:<3} " if entry.number is not None else ""
+    summary = plain(entry.summary, WARN if entry.number is not None and entry.state == "begun" else QUIET)
+    return Content.assemble(
+        title.truncate(width, pad=True),
+        (f"{entry.time:>{TIME_WIDTH}}  {number}", QUIET),
+        _render_progress(*entry.progress) if entry.progress else summary,
+    )
+
+
+def _render_progress(done: int, total: int) -> Content:
+    filled = BAR_WIDTH * done // total or min(done, 1)
+    return Content.assemble(("━" * filled, OK), ("─" * (BAR_WIDTH - filled), QUIET), f"  {done} of {total} done")
+
+
+class Preview(Widget):
+    """What the selected line of the home screen contains, as much of it as fits."""
+
+    _entry: Entry | None = None
+
+    def show(self, entry: Entry | None) -> None:
+        """Show an entry's introduction and contents."""
+        if entry != self._entry:
+            self._entry = entry
+            self.border_title = plain(f"  {_describe_contents(entry)} ") if entry is not None else None
+            self.visible = entry is not None and bool(entry.about or entry.contents)
+            self.refresh()
+
+    def render(self) -> Content:
+        """Return the introduction, and below it the contents."""
+        entry, (width, height) = self._entry, self.size
+        if entry is None or not width:
+            return Content()
+        lines = [line.rstrip() for line in paragraph(entry.about).wrap(width)] if entry.about else []
+        if lines and len(lines) + 4 < height:
+            lines.append(Content())
+        return Content("\n").join([*lines, *_render_contents(entry.contents, width, height - len(lines))])
+
+
+def _describe_contents(entry: Entry) -> str:
+    kind = entry.contents[0].key.partition(":")[0] if entry.contents else ""
+    subject = entry.subject or entry.title
+    return f"{subject} · {format_count(len(entry.contents), kind)}" if kind in ("step", "lesson") else subject
+
+
+def _render_contents(contents: Sequence[Entry], width: int, height: int) -> list[Content]:
+    """Return at most `height` lines, in two columns if needed. What does not fit is counted, first what is done."""
+    if height <= 0:
+        return []
+    items = [_render_symbol(entry) + plain(entry.title) for entry in contents]
+    if len(items) <= height:
+        return [item.truncate(width, ellipsis=True) for item in items]
+    room = 2 * height
+    done = min(len(list(takewhile(lambda entry: entry.state == "done", contents))), len(items) - room + 1)
+    if done > 1 and height > 1:
+        items = [_render_symbol(contents[0]) + Content.styled(f"{done} done", QUIET), *items[done:]]
+    if len(items) > room:
+        items = [*items[: room - 1], Content.styled(f"  and {len(items) - room + 1} more", QUIET)]
+    if len(lines := arrange_in_columns(items, width)) <= height:
+        return lines
+    return arrange_in_columns([item.truncate((width - GAP) // 2, ellipsis=True) for item in items], width)
