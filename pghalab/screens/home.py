@@ -15,7 +15,7 @@ from textual.widgets import OptionList, Static
 
 from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Course, Step
-from pghalab.course.progress.course_progress import has_begun
+from pghalab.course.progress.course_progress import has_begun, next_step
 from pghalab.course.reading.selection import list_other_courses
 from pghalab.lab.host.paths import lab_folder
 from pghalab.screens.base import FREQUENT, ActivityLine, ConsoleScreen, SessionMessage, on_session_event
@@ -211,11 +211,11 @@ class HomeScreen(ConsoleScreen):
         if session.state.course is None or session.state.opening:
             self._postponed = self.action_go_on
             return
-        next_step = session.state.next_step()
-        if next_step is None and session.state.route in session.state.course.definition.routes:
+        place = session.state.next_step()
+        if place is None and session.state.route in session.state.course.definition.routes:
             self.action_route()
         else:
-            self._open_step(next_step[1] if next_step else session.state.course.lessons[0].steps[0])
+            self._open_step(place[1] if place else session.state.course.lessons[0].steps[0])
 
     def _open_step(self, step: Step) -> None:
         """Open a step. The first failure builds its cluster while the user reads its first step."""
@@ -291,12 +291,14 @@ class HomeScreen(ConsoleScreen):
         self.query_one(HomeList).action_first()
 
     def _take_route(self, name: str) -> None:
-        """Follow a route, and open its next step."""
-        if self.console.session.state.opening:
+        """Follow a route, and open its first step that is not done."""
+        state = self.console.session.state
+        if state.course is None or state.opening:
             self._postponed = partial(self._take_route, name)
             return
         self._follow_route(name)
-        self.action_go_on()
+        if (place := next_step(state.course, state.steps, "", state.skipped, name)) is not None:
+            self._open_step(place[1])
 
     def action_find(self) -> None:
         """Search the questions, the lessons and their text."""

@@ -130,10 +130,6 @@ class WideScreen(ConsoleScreen):
     WideScreen #head { height: 1; width: 1fr; background: $panel; text-wrap: nowrap; text-overflow: ellipsis; }
     WideScreen OutputView { height: 1fr; max-height: 100%; padding: 0; background: $background; }
     """
-    HELP = """\
-# Full width
-Lines are not wrapped or cut here. **{wide.other}** shows the next page, **{wide.back}** goes back.
-"""
     BINDINGS: ClassVar[list[BindingType]] = bindings("wide")
 
     def __init__(self, title: str, pages: Sequence[Page]) -> None:

@@ -112,7 +112,7 @@ class CourseLab:
         argv = [*PGHALAB, "--lab", self.name]
         before = self.events(step).count("StepStarted")
         with Terminal(argv, env={"PYTHONPATH": str(ROOT), "TEXTUAL_ANIMATIONS": "none", **env}) as terminal:
-            terminal.wait_for(f"{lesson.number} {lesson.title} › {course.step(step).title[:12]}")
+            terminal.wait_for(f"{lesson.title} › {course.step(step).title[:12]}")
             terminal.press("c")
             terminal.wait_for("Prev")
             again = 0.0

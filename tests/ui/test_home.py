@@ -320,6 +320,18 @@ async def test_returning_user_sees_one_continue_and_folded_parts(folder):
         assert list_lines(console)[3] == f"✓ {quorum.title} {quorum.minutes} min #2"
 
 
+async def test_chosen_route_does_not_lead_back_to_an_unfinished_lesson(folder):
+    console = Console(folder, lessons=LESSONS_FOLDER)
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        await at_step(console, pilot, list_step_ids("switchover")[0])
+        console.app.go_home()
+        for title in ("Routes", "Build it yourself"):
+            await select(console, pilot, title)
+            await pilot.press("enter")
+        await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
+        assert console.app.screen.lesson.id == "welcome"
+
+
 async def test_participant_is_offered_no_route(folder):
     console = Console(folder, lessons=LESSONS_FOLDER, kind=ParticipantApp)
     async with console.app.run_test(size=(120, 40)) as pilot:

@@ -47,16 +47,6 @@ Watch = Callable[[int], Awaitable[None]]
 class BoardScreen(Screen[None]):
     """Lists the participants, those who need help first."""
 
-    HELP = """\
-# The board
-Participants who ask for help (**?**) come first, then those who take longer than planned for a step (**!**). UNDONE
-counts the steps that a participant has skipped or left after a failure; these participants have a **!**, too.
-
-**Enter** diagnoses the selected participant's lab. **{class.watch}** opens their console: you see their lab and their
-lessons, and change nothing.
-
-Before a lab moves to another lesson, its state is saved. **{class.restore}** brings it back.
-"""
     BINDINGS: ClassVar[list[BindingType]] = bindings("class")
 
     def __init__(self, folder: Path, course: Course, watch: Watch) -> None:

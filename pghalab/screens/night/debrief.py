@@ -37,13 +37,6 @@ class MorningScreen(NightScreen):
 class DebriefScreen(MorningScreen):
     """Shows the result, the timeline and the night's lesson."""
 
-    HELP = """\
-# The debrief
-The timeline begins with the alert. `◆` is an event, `$` a command of yours, and `✗` a command that failed.
-
-Once you have seen the solution, your results until you leave are marked "after the solution". The best result is
-the one with the least help, then the one with the shortest outage.
-"""
     BINDINGS: ClassVar[list[BindingType]] = bindings("debrief")
 
     def compose(self) -> ComposeResult:

@@ -49,20 +49,6 @@ class DeskScreen(NightScreen):
 
     HORIZONTAL_BREAKPOINTS: list[tuple[int, str]] | None = [(0, "-narrow"), (WIDE, "-wide")]  # noqa: RUF012
     VERTICAL_BREAKPOINTS: list[tuple[int, str]] | None = [(0, "-low"), (34, "-high")]  # noqa: RUF012
-    HELP = """\
-# A night on call
-Make the cluster safe, then go back to bed: type `exit`, or press **{night.bed}**. When the time is over, the night
-continues without you.
-
-**{night.page}** turns the pages: the alert, a note, a runbook. After the last one, the shell gets their room.
-
-**{night.phone}** phones a colleague for a hint, and so does the command `hint`. The result counts the hints.
-
-The chart has a bar for the orders of each second, and `×` for a second without one.
-
-**{shell.page-up}** scrolls the shell, and **{shell.search}** searches it.
-**{shell.leave}** lets you scroll the pages.
-"""
     BINDINGS: ClassVar[list[BindingType]] = bindings("night")
 
     def __init__(self, session: NightSession, shell: NightShell) -> None:
