@@ -105,8 +105,8 @@ def build_headline(
 ) -> Line:
     """Return `lab pgha · ● the shop writes to pgha1 · ● 5 of 5 nodes up · etcd 5 of 5, quorum · ★ pgha1 leads, …`.
 
-    The statements that matter most are bold. An empty `lab` leaves its name out. `lab_error` is why the lab cannot be used, `empty_text` the text until the first
-    reading.
+    The statements that matter most are bold. An empty `lab` leaves its name out. `lab_error` is why the lab
+    cannot be used, `empty_text` the text until the first reading.
     """
     parts = [Cell(f"lab {lab}")] if lab else []
     if paused:
@@ -130,7 +130,7 @@ def build_headline(
     parts += [Cell(f"{row.name} refuses connections", "bad", "bad", bold=True) for row in rows if row.full]
     parts.append(_nodes_cell(rows))
     etcd, patroni = cluster.etcd.value, cluster.patroni.value
-    # A second cluster runs only while a lesson is about it, so it comes before the parts that a narrow line cuts off.
+    # A second cluster runs only while a lesson is about it, so a narrow line leaves it out later than the others.
     parts += map(_other_cell, () if patroni is None else patroni.others)
     if has_stopped(rows, etcd):
         parts.append(Cell("etcd is not running", "bad", "bad"))

@@ -321,7 +321,7 @@ async def _pause_leader(lab, engine, log):
     try:
         await log.until(lambda: any(one.kind == "leader-silent" for one in log.alerts()), 10)
         assert time.time() - frozen < BOUND
-        await log.until(lambda: "the key expires within" in log.headline(), 10)
+        await log.until(lambda: " expires in " in log.headline(), 10)
         log.keep("frozen-leader", "the leader's container was paused; its key still lives")
     finally:
         await engine.call("Waking", engine.api.unpause, leader)

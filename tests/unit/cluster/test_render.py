@@ -20,7 +20,7 @@ from pghalab.cluster.models import (
     build_etcd_view,
 )
 from pghalab.cluster.render import build_headline
-from pghalab.cluster.tables import format_cell, format_table, state_cell
+from pghalab.cluster.tables import fit_line, format_cell, format_table, state_cell
 from tests.unit.moments import listed, moment
 
 
@@ -38,7 +38,7 @@ def test_two_writers_come_first():
     assert seen.tables()[0] == "✗ 2 SERVERS ACCEPT WRITES: pgha2, pgha3"
     assert seen.row("pgha2").endswith("○ stopped ✗ read-write")
     assert seen.row("pgha3").endswith("★ leader ✗ read-write")
-    assert seen.row("pgha1").endswith("★ leader ○ replica ● read-only")
+    assert seen.row("pgha1").endswith("● leader ○ replica ● read-only")
     assert seen.row("pgha4").endswith("● member – –")
     assert ("two servers accept writes: pgha2 and pgha3", False) in [(one.text, one.good) for one in seen.events]
 
@@ -46,7 +46,9 @@ def test_two_writers_come_first():
 def test_cluster_without_quorum_has_no_leader():
     seen = moment("read-only")
     assert "★" not in "".join([seen.headline(), *seen.tables()])
-    assert seen.headline().endswith("etcd 2 of 5, NO QUORUM · ? leader unknown · ✗ no server known to accept writes")
+    assert seen.headline() == (
+        "lab pgha · ✗ no server accepts writes · ● 5 of 5 nodes up · etcd 2 of 5, NO QUORUM · ? leader unknown"
+    )
     assert [one.text for one in seen.troubles()] == ["etcd has no quorum: 2 of 5 members alive, 3 needed"]
     assert "◐ no leader ○ replica ● read-only" in seen.row("pgha1")
     assert any("? pgha2 held the leader key" in line for line in seen.tables())
@@ -66,7 +68,7 @@ def test_silent_leader_is_a_warning_with_the_rest_of_its_lease(name, words):
     view = seen.patroni.value
     assert view is not None and view.lease_left is not None
     expiry = f"the key expires within {view.lease_left} s"
-    assert seen.headline().endswith(f"! {view.leader} holds the leader key but does not answer; {expiry}")
+    assert seen.headline().endswith(f"! the key of {view.leader} expires in {view.lease_left} s")
     (trouble,) = seen.troubles()
     assert (trouble.text, trouble.severity) == (words.format(expiry=expiry), "warning")
     row = seen.row(str(view.leader), 2)
@@ -271,7 +273,7 @@ def test_member_of_another_cluster_is_marked():
     view = build_etcd_view(rows, listed(3))
     assert (view.cluster_id, view.alive, view.has_quorum) == ("aa", 2, True)
     assert "✗ in another cluster: pgha3" in _etcd(view)
-    assert _etcd(view).count("★ true") == 1 and "✗ other cluster" in _etcd(view)
+    assert _etcd(view).count("● true") == 1 and "✗ other cluster" in _etcd(view)
     assert find_alerts(ClusterState(etcd=_reading(view)))[0].text == "etcd on pgha3 belongs to another cluster"
 
 
@@ -332,8 +334,9 @@ def test_initializing_cluster_is_no_failure():
 
 
 def test_top_line_names_the_second_cluster_first():
-    line = "".join(map(format_cell, build_headline("pgha", moment("second-cluster"))))
-    assert "★ shop: pgha4 leads, 1 streaming" in line[:78] and "pgha1 leads" in line
+    seen = moment("second-cluster")
+    assert "pgha1 leads" in seen.headline()
+    assert "★ shop: pgha4 leads, 1 streaming" in "".join(map(format_cell, fit_line(build_headline("pgha", seen), 90)))
 
 
 def test_second_cluster_is_shown_as_such_and_is_no_problem():
@@ -375,7 +378,7 @@ def test_cluster_that_was_not_started_again_has_one_alert():
     rows = tuple(_node(f"pgha{n}", member=True, managed=n < 4, **STOPPED) for n in range(1, 6))
     assert _alerts(nodes=rows) == ["etcd and Patroni are not running"]
     headline = "".join(map(format_cell, build_headline("pgha", ClusterState(nodes=_reading(rows)))))
-    assert headline == "lab pgha · ● 5 of 5 nodes up · ✗ etcd is not running"
+    assert headline == "lab pgha · ✗ no server accepts writes · ● 5 of 5 nodes up · ✗ etcd is not running"
     assert _alerts(nodes=tuple(replace(row, managed=False) for row in rows)) == ["etcd is not running"]
     assert _alerts(nodes=tuple(replace(row, managed=False, member=False) for row in rows)) == [], "it never ran"
 

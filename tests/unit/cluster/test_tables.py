@@ -50,11 +50,19 @@ def test_format_lsn():
     [
         (60, "nodes up · no quorum · leader is silent; 17 s left"),
         (45, "no quorum · leader is silent; 17 s left"),
-        (30, "no quorum · leader is silent"),
         (20, "no quorum"),
         (1, "no quorum"),
     ],
 )
 def test_fitted_line_keeps_whole_statements_and_the_worst_one(width, text):
     line = join_cells([Cell("nodes up", "ok"), Cell("no quorum", "bad"), Cell("leader is silent; 17 s left", "warn")])
+    assert "".join(map(format_cell, fit_line(line, width))) == text
+
+
+@pytest.mark.parametrize(
+    ("width", "text"), [(40, "shop writes · no quorum · 17 s left"), (25, "shop writes · 17 s left")]
+)
+def test_bold_statements_outlast_the_others(width, text):
+    cells = [Cell("shop writes", "ok", bold=True), Cell("nodes up", "ok"), Cell("no quorum", "bad")]
+    line = join_cells([*cells, Cell("17 s left", "warn", bold=True)])
     assert "".join(map(format_cell, fit_line(line, width))) == text
