@@ -41,6 +41,7 @@ from pghalab.cluster.tables import (
     Line,
     TableView,
     Tone,
+    fit_line,
     format_age,
     format_lsn,
     format_size,
@@ -360,13 +361,20 @@ def _postgres_cell(node: NodeHealth, writing: int) -> Cell:
     return state_cell("read-write" if node.writes else "read-only")
 
 
-def build_etcd_table(cluster: ClusterState) -> TableView:
-    """Return the `endpoint status` of every member and the quorum, or why there is no member."""
+def build_etcd_table(cluster: ClusterState, width: int = 0) -> TableView:
+    """Return the `endpoint status` of every member and the quorum, for a pane of `width` if it is set.
+
+    Without a member, return why there is none.
+    """
     reading, view = cluster.etcd, cluster.etcd.value
     if view is None or not view.exists:
         empty_text = Cell(explain_no_etcd(cluster.nodes, taught=cluster.taught), "quiet")
         return TableView(_lines_above(reading, (empty_text,)), ETCD_COLUMNS, ())
-    lines: list[Line] = [(Cell(_describe_counts(view)), _quorum_cell(view))]
+    counts = _describe_counts(view)
+    lines: list[Line] = [(Cell(counts), _quorum_cell(view))]
+    if counts and 0 < width < measure_line(lines[0]):
+        # The map has the quorum.
+        lines = [(Cell(counts.removesuffix(", ")),)]
     foreign = [row.node for row in view.endpoints if view.is_foreign(row)]
     if foreign:
         lines.append((Cell(f"in another cluster: {', '.join(foreign)}", "bad", "bad", bold=True),))
@@ -423,8 +431,11 @@ def _endpoint_row(member: EtcdEndpoint, view: EtcdView) -> tuple[Cell, ...]:
     )
 
 
-def build_patroni_table(cluster: ClusterState) -> TableView:
-    """Return `patronictl list` with each node's own status, or why there is no cluster."""
+def build_patroni_table(cluster: ClusterState, width: int = 0) -> TableView:
+    """Return `patronictl list` with each node's own status, for a pane of `width` if it is set.
+
+    Without a cluster, return why there is none.
+    """
     reading, view = cluster.patroni, cluster.patroni.value
     others = tuple(row for other in (view.others if view is not None else ()) for row in _other_rows(other))
     if view is None or not view.exists:
@@ -444,7 +455,8 @@ def build_patroni_table(cluster: ClusterState) -> TableView:
     if view.paused:
         parts.append(Cell("maintenance mode", "warn", "paused", bold=True))
     rows = tuple(_member_row(member, member.name == view.leader, is_current) for member in view.members)
-    return TableView(_lines_above(reading, join_cells(parts)), PATRONI_COLUMNS, (*rows, *others))
+    heading = fit_line(join_cells(parts), width) if width else join_cells(parts)
+    return TableView(_lines_above(reading, heading), PATRONI_COLUMNS, (*rows, *others))
 
 
 def _other_rows(cluster: OtherCluster) -> list[tuple[Cell, ...]]:

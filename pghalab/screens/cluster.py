@@ -31,7 +31,7 @@ Nodes, etcd, Patroni and Events in real time, and Writes while a writer runs. **
         """Create the condition, the running command, the panes and the keys."""
         yield Headline(id="condition")
         yield ActivityLine()
-        yield PaneColumn()
+        yield PaneColumn(with_events=True)
         yield KeyLine()
 
     def on_mount(self) -> None:

@@ -82,7 +82,7 @@ Go back beyond the first moment to load earlier ones.
         with Horizontal(id="sides"):
             with VerticalScroll(id="done"):
                 yield Static("", id="command")
-            yield PaneColumn()
+            yield PaneColumn(with_events=True)
         yield KeyLine()
 
     def on_mount(self) -> None:

@@ -15,8 +15,8 @@ LIMIT = 10_000
 TABLES = ("nodes", "etcd", "patroni", "events")
 PANES = ("map", *TABLES)
 """The live panes that always have something to show."""
-ON_REQUEST = ("nodes", "writes")
-"""The panes whose content the map has, too. They are shown after their key was pressed."""
+ON_REQUEST = ("nodes", "writes", "events")
+"""The panes that a lesson shows only after their key was pressed, because the map has their gist."""
 HIDEABLE = (*PANES, "writes", "outline")
 ZOOMABLE = (*PANES, "outline", "lesson", "live")
 """Without `writes`: at the next start there may be no writer."""

@@ -1,4 +1,4 @@
-"""The live panes: the map, Patroni, etcd and events, and on request nodes and writers."""
+"""The live panes: the map, Patroni and etcd, and on request nodes, writers and events."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ class LivePane(KeyScroll):
 
     DEFAULT_CSS = """
     LivePane { height: auto; width: 1fr; padding: 0 1; scrollbar-size-vertical: 1; }
-    LivePane > .pane-title { height: 1; width: 1fr; text-style: bold; background: $panel; color: $foreground; }
+    LivePane > .pane-title { height: 1; width: 1fr; text-style: bold; color: $secondary; }
     LivePane:focus > .pane-title { background: $primary; color: $text; }
     LivePane > .pane-summary { height: auto; width: 1fr; }
     LivePane.-maximized { height: 1fr; width: 1fr; }
@@ -53,7 +53,7 @@ class LivePane(KeyScroll):
 
     def compose(self) -> ComposeResult:
         """Create the title, the summary and the table."""
-        yield Static(f" {self.key_label}{self.TITLE}", classes="pane-title", markup=False)
+        yield Static(f"{self.key_label}{self.TITLE}", classes="pane-title", markup=False)
         yield Static("", classes="pane-summary")
         yield Table()
 
@@ -102,10 +102,10 @@ class LivePane(KeyScroll):
         width = self.content_size.width
         if not width:
             return
-        left = f" {self.key_label}{self.heading}{'  ← →' if self.too_wide else ''}"
-        self._age_shown = right, style = self._age()
-        gap = max(1, width - len(left) - len(right) - 1)
-        title = Content.assemble(left, " " * gap, (f"{right} ", style))
+        left = f"{self.key_label}{self.heading}{'  ← →' if self.too_wide else ''} "
+        self._age_shown = age, style = self._age()
+        right = f" {age}" if age else ""
+        title = Content.assemble(left, ("─" * (width - len(left) - len(right)), "not bold $secondary 35%"), (right, style))
         line = self.query_one(".pane-title", Static)
         if not isinstance(line.content, Content) or not title.is_same(line.content):
             line.update(title, layout=False)
@@ -193,7 +193,7 @@ class MapPane(LivePane):
 
     def compose(self) -> ComposeResult:
         """Create the title and the map."""
-        yield Static(f" {self.key_label}{self.TITLE}", classes="pane-title", markup=False)
+        yield Static(f"{self.key_label}{self.TITLE}", classes="pane-title", markup=False)
         yield MapView()
 
     @property
@@ -241,7 +241,7 @@ class EtcdPane(LivePane):
 
     def build_table(self, width: int = 0) -> TableView:
         """Return the members."""
-        return render.build_etcd_table(self.cluster)
+        return render.build_etcd_table(self.cluster, width)
 
 
 class PatroniPane(LivePane):
@@ -256,7 +256,7 @@ class PatroniPane(LivePane):
 
     def build_table(self, width: int = 0) -> TableView:
         """Return the members."""
-        return render.build_patroni_table(self.cluster)
+        return render.build_patroni_table(self.cluster, width)
 
 
 class WritesPane(LivePane):
@@ -319,12 +319,16 @@ class PaneColumn(KeyScroll, can_focus=False):
     PaneColumn > #hidden { height: 1; width: 1fr; padding: 0 2; color: $foreground 60%; display: none; }
     """
 
-    _hidden: Collection[str] = ()
-    """The panes that the user hid."""
-    _added: Collection[str] = ()
-    """The panes of `ON_REQUEST` that the user asked for."""
-    _watched: Collection[str] = ()
-    """The panes that the step names."""
+    def __init__(self, *, id: str | None = None, with_events: bool = False) -> None:  # noqa: A002
+        """`with_events` shows the events without a request."""
+        super().__init__(id=id)
+        self._on_request = set(ON_REQUEST) - {"events"} if with_events else set(ON_REQUEST)
+        self._hidden: Collection[str] = ()
+        """The panes that the user hid."""
+        self._added: Collection[str] = ()
+        """The panes that the user asked for."""
+        self._watched: Collection[str] = ()
+        """The panes that the step names."""
 
     def compose(self) -> ComposeResult:
         """Create the panes."""
@@ -365,15 +369,15 @@ class PaneColumn(KeyScroll, can_focus=False):
         """Hide these panes, and name the keys that restore them. Of those on request, show only the `added` ones."""
         self._hidden, self._added = names, added
         self._display_panes()
-        panes = self.query_children(LivePane)
-        hidden = [f"{pane.key_label}{pane.TITLE}" for pane in panes if pane.id in names and pane.id not in ON_REQUEST]
+        missed = set(names) - self._on_request
+        hidden = [f"{pane.key_label}{pane.TITLE}" for pane in self.query_children(LivePane) if pane.id in missed]
         line = self.query_one("#hidden", Static)
         line.display = bool(hidden)
         line.update(f"hidden: {' · '.join(hidden)}")
 
     def _display_panes(self) -> None:
         for pane in self.query_children(LivePane):
-            is_wanted = pane.id not in ON_REQUEST or pane.id in (*self._added, *self._watched)
+            is_wanted = pane.id not in self._on_request or pane.id in (*self._added, *self._watched)
             pane.display = pane.available and is_wanted and pane.id not in self._hidden
 
     def add(self, name: str) -> None:
