@@ -105,7 +105,9 @@ class LivePane(KeyScroll):
         left = f"{self.key_label}{self.heading}{'  ← →' if self.too_wide else ''} "
         self._age_shown = age, style = self._age()
         right = f" {age}" if age else ""
-        title = Content.assemble(left, ("─" * (width - len(left) - len(right)), "not bold $secondary 35%"), (right, style))
+        title = Content.assemble(
+            left, ("─" * (width - len(left) - len(right)), "not bold $secondary 35%"), (right, style)
+        )
         line = self.query_one(".pane-title", Static)
         if not isinstance(line.content, Content) or not title.is_same(line.content):
             line.update(title, layout=False)

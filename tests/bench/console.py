@@ -1,6 +1,7 @@
 """Measurements of the console: its start, a key while output streams, a change of leader, and idling."""
 
 import asyncio
+import re
 import sys
 import time
 from contextlib import asynccontextmanager
@@ -13,9 +14,9 @@ from pghalab.cluster import etcd
 from pghalab.cluster.patroni import PREFIX
 from pghalab.course.reading.loader import load_course
 from pghalab.lab.host.paths import state_dir
-from pghalab.widgets.live_pane import PatroniPane
+from pghalab.widgets.cluster_map import MapView
+from pghalab.widgets.live_pane import MapPane
 from pghalab.widgets.step import StepView
-from pghalab.widgets.table import Table
 from tests.bench.finished_course import write_finished_course
 from tests.terminal import Terminal
 from tests.waiting import until
@@ -144,7 +145,7 @@ async def measure_keys(lab, presses=120):
 
 
 async def measure_leader(lab, changes=5):
-    """Seconds from each change of the leader key to its display. Patroni does not run afterwards."""
+    """Seconds from each change of the leader key until the map shows it. Patroni does not run afterwards."""
     latencies = []
     async with open_console(lab.name, (200, 50)) as (app, _):
         nodes = list(app.session.state.backend.lab.nodes.values())
@@ -161,14 +162,13 @@ async def measure_leader(lab, changes=5):
         for key, value in keys.items():
             await put(key, value)
         app.open_step("replicas-streaming")
-        await until(lambda: app.screen.query(PatroniPane), 60)
+        await until(lambda: app.screen.query(MapPane), 60)
         shown = {}
 
         def painted():
-            for pane in app.screen.query(PatroniPane):
-                for line in str(pane.query_one(Table).visual).splitlines():
-                    if "Leader" in line:
-                        shown.setdefault(line.split()[0], time.time())
+            drawing = str(app.screen.query_one(MapPane).query_one(MapView).visual)
+            for name in re.findall(r"│ (\S+) +★", drawing):
+                shown.setdefault(name, time.time())
 
         for change in range(1, changes + 1):
             name = nodes[change % 3].name

@@ -2,24 +2,24 @@
 
 from __future__ import annotations
 
+import pytest
 from textual.geometry import Offset
 from textual.selection import Selection
 from textual.widgets import Static
 
-from pghalab.cluster.render import NARROW
 from pghalab.screens.cluster import ClusterScreen
 from pghalab.screens.lesson_shells import ShellArea
+from pghalab.widgets.cluster_map import MapStrip, MapView
 from pghalab.widgets.live_pane import LivePane, PaneColumn
 from pghalab.widgets.outline import Outline
 from pghalab.widgets.output import OutputView
 from pghalab.widgets.step import StepView
-from pghalab.widgets.table import Table
 from tests.ui import views
 from tests.ui.console import Console, at_step, notified, opened, shown, until
 from tests.ui.test_lesson import areas
 from tests.ui.test_shell_pane import area, drawn, entered
 
-KEYS = {"2": "nodes", "5": "etcd", "6": "patroni", "7": "events"}
+KEYS = {"0": "map", "2": "nodes", "5": "etcd", "6": "patroni", "7": "events"}
 LARGE, SMALL = (120, 40), (80, 24)
 
 
@@ -50,7 +50,7 @@ async def test_each_pane_has_a_key(folder):
             pane = screen.query_one(f"#{name}", LivePane)
             await pilot.press(key)
             await until(pilot, lambda pane=pane: pane.has_focus and in_sight(pane))
-            assert str(pane.query_one(".pane-title", Static).content).startswith(f" {key} {pane.TITLE}")
+            assert str(pane.query_one(".pane-title", Static).content).startswith(f"{key} {pane.TITLE}")
         await pilot.press("8")
         await until(pilot, lambda: isinstance(screen.focused, OutputView) and screen.query_one(StepView).size.width)
         await pilot.press("3")
@@ -95,12 +95,14 @@ async def test_hidden_panes_return_with_their_key_and_are_saved(folder):
             await pilot.press("H")
             await until(pilot, lambda: name not in visible(screen))
 
+        assert visible(screen) == ["map", "etcd", "patroni"], "the step names etcd"
         await hide("5", "etcd")
-        await until(pilot, lambda: screen.query_one("#nodes").has_focus)
+        await until(pilot, lambda: screen.query_one("#map").has_focus)
         await hide("7", "events")
-        await until(pilot, lambda: "hidden: 5 etcd · 7 Events" in shown(console))
-        await hide("2", "nodes")
         await hide("6", "patroni")
+        await until(pilot, lambda: "hidden: 5 etcd · 6 Patroni" in shown(console))
+        await hide("2", "nodes")
+        await hide("0", "map")
         await until(pilot, lambda: not screen.query_one(PaneColumn).size.width and screen.query_one(StepView).has_focus)
         assert screen.query_one(StepView).size.width > 110
         await pilot.press("H")
@@ -140,19 +142,19 @@ async def test_live_screen_shares_hidden_panes(folder):
         await pilot.press("escape")
         await until(pilot, lambda: console.app.screen is not live)
         screen = await begun(console, pilot)
-        await until(pilot, lambda: visible(screen) == ["nodes", "events"])
+        await until(pilot, lambda: visible(screen) == ["nodes"])
 
 
 async def test_panes_that_another_screen_resumed_are_live(folder):
     console = Console(folder)
     async with console.app.run_test(size=LARGE) as pilot:
         lesson = await begun(console, pilot)
-        title = lesson.query_one("#nodes .pane-title")
+        title = lesson.query_one("#map .pane-title")
         await pilot.press("P")
         await until(pilot, lambda: "PAUSED" in str(title.content))
         await pilot.press("escape", "v")
         await until(pilot, lambda: isinstance(console.app.screen, ClusterScreen))
-        await until(pilot, lambda: "pgha1" in str(console.app.screen.query_one("#nodes Table").content))
+        await until(pilot, lambda: "pgha1" in str(console.app.screen.query_one("#map MapView").content))
         await pilot.press("P", "escape")
         console.app.open_step(lesson.step.id)
         await until(pilot, lambda: console.app.screen is lesson and "PAUSED" not in str(title.content), 5)
@@ -216,12 +218,7 @@ async def test_shell_keeps_its_text_and_selection(folder):
     async with console.app.run_test(size=LARGE) as pilot:
         screen = await begun(console, pilot)
         terminal = await entered(console, pilot)
-        step, nodes = screen.query_one(StepView), screen.query_one("#nodes", LivePane)
-        await until(pilot, lambda: 0 < nodes.content_size.width < NARROW)
-        assert step.scrollable_content_region.width >= 75 and step.size.height >= 20, "the lesson stays readable"
-        await until(pilot, lambda: not nodes.too_wide and "Patroni" in str(nodes.query_one(Table).content))
-        assert nodes.size.height == 7, "a title, a heading and one line for each node"
-        assert in_sight(screen.query_one("#etcd", LivePane)) and in_sight(screen.query_one("#patroni", LivePane))
+        step = screen.query_one(StepView)
         terminal.say("".join(f"row {number}\r\n" for number in range(60)).encode())
         await until(pilot, lambda: "row 59" in drawn(console))
         view = area(console).view
@@ -245,3 +242,55 @@ async def test_shell_keeps_its_text_and_selection(folder):
         await pilot.press("x")
         await until(pilot, lambda: terminal.typed.endswith(b"x"))
         assert not terminal.closed
+
+
+@pytest.mark.parametrize("watched", ["patroni", "etcd"])
+async def test_map_and_watched_pane_are_whole_beside_the_shell(folder, watched):
+    console = Console(folder)
+    async with console.app.run_test(size=LARGE) as pilot:
+        screen = await begun(console, pilot)
+        console.feed(views.writes())
+        column, step = screen.query_one(PaneColumn), screen.query_one(StepView)
+        column.put_first([watched])
+        await entered(console, pilot)
+        await until(pilot, lambda: "rows/s" in shown(console) or " lost" in shown(console))
+        assert step.scrollable_content_region.width >= 68 and step.size.height >= 20, "the lesson stays readable"
+        assert all(column.region.contains_region(screen.query_one(f"#{name}").region) for name in ("map", watched))
+
+
+async def test_small_terminal_has_the_strip_above_lesson_and_shell(folder):
+    console = Console(folder)
+    async with console.app.run_test(size=SMALL) as pilot:
+        screen = await begun(console, pilot)
+        strip = screen.query_one(MapStrip)
+        await until(pilot, lambda: strip.size.height == 3 and "pgha2 ← pgha1" in str(strip.content))
+        await entered(console, pilot)
+        assert strip.size.height == 3 and screen.query_one(ShellArea).size.height >= 14
+        await pilot.press("f12", "0")
+        await until(pilot, lambda: not strip.size.height and "╭" in str(screen.query_one("#map MapView").content))
+
+
+async def test_quiet_cluster_repaints_no_map(folder, monkeypatch):
+    console = Console(folder)
+    async with console.app.run_test(size=LARGE) as pilot:
+        screen = await begun(console, pilot)
+        view = screen.query_one("#map MapView", MapView)
+        await until(pilot, lambda: "★" in str(view.content))
+        updates = []
+        monkeypatch.setattr(view, "set_text", updates.append)
+        # Another member leads etcd, which the map does not show.
+        console.feed(views.nodes(), views.patroni(), views.etcd(leader=2))
+        await until(pilot, lambda: screen.query_one("#map").cluster.etcd.value.endpoints[2].is_leader)
+        assert updates == []
+        console.feed(views.patroni(leader="pgha2"))
+        await until(pilot, lambda: updates)
+
+
+async def test_top_line_is_red_while_the_shop_cannot_write(folder):
+    console = Console(folder)
+    async with console.app.run_test(size=SMALL) as pilot:
+        top = (await begun(console, pilot)).query_one("#top")
+        await until(pilot, lambda: "pgha1 accepts writes" in str(top.content))
+        assert not top.has_class("-alarm")
+        console.feed(views.writes(check=1))
+        await until(pilot, lambda: top.has_class("-alarm") and "the shop cannot write" in str(top.content))

@@ -68,7 +68,7 @@ async def test_pane_without_data_shows_why():
     etcd, nodes = EtcdPane(clock=clock), NodesPane()
     async with PaneApp(etcd, nodes).run_test():
         assert etcd.state == "none"
-        assert "no data" in text(etcd) and "You start etcd in the course" in text(etcd)
+        assert "You start etcd in the course" in text(etcd)
         etcd.show(ClusterState(etcd=Reading(None, "no answer from [all] \x1b[31mnodes", clock.now - 3)))
         assert etcd.state == "failed"
         assert "✗ FAILED 3 s ago" in text(etcd) and "no answer from [all] nodes" in text(etcd)
@@ -77,7 +77,7 @@ async def test_pane_without_data_shows_why():
         assert "No nodes yet." in text(nodes) and "down" not in text(nodes)
 
 
-async def test_pane_shows_the_age_of_its_data():
+async def test_pane_shows_its_age_only_when_it_is_stale():
     clock = Clock()
     nodes, events = NodesPane(clock=clock), EventsPane(clock=clock)
     async with PaneApp(nodes, events).run_test():
@@ -86,7 +86,7 @@ async def test_pane_shows_the_age_of_its_data():
         nodes.show(cluster)
         events.show(cluster)
         title = events.query_one(".pane-title", Static)
-        assert "● live, < 6 s" in text(nodes) and "● live, < 6 s" in str(title.content)
+        assert text(nodes).splitlines()[0].endswith("──") and str(title.content).endswith("──")
         clock.now += 10.5
         nodes.tick()
         assert nodes.state == "stale" and "! STALE 10 s" in text(nodes)
@@ -104,7 +104,7 @@ async def test_confirmed_data_is_live_again():
         pane.tick()
         assert "! STALE 10 s" in text(pane)
         pane.show(ClusterState(Reading(reading.value, None, clock.now)))
-        assert "● live, < 6 s" in text(pane) and "● running" in text(pane)
+        assert "STALE" not in text(pane) and "● running" in text(pane)
 
 
 async def test_error_keeps_the_last_data():
@@ -191,11 +191,12 @@ async def test_pane_that_a_step_names_moves_up():
     column = PaneColumn()
     async with PaneApp(column).run_test():
         for names, order in (
-            ({"events"}, ["nodes", "writes", "events", "etcd", "patroni"]),
-            (set(), ["nodes", "writes", "etcd", "patroni", "events"]),
+            ({"events"}, ["map", "events", "nodes", "writes", "patroni", "etcd"]),
+            (set(), ["map", "nodes", "writes", "patroni", "etcd", "events"]),
         ):
             column.put_first(names)
             assert [pane.id for pane in column.children if isinstance(pane, LivePane)] == order
+            assert {pane.id for pane in column.query(LivePane) if pane.display} == {"map", "patroni", "etcd", *names}
 
 
 async def test_writes_pane_appears_while_there_is_a_writer(folder):
@@ -224,7 +225,7 @@ async def test_writes_pane_appears_while_there_is_a_writer(folder):
         await until(pilot, lambda: not pane.display)
         console.feed(views.writes(check=1))
         await pilot.pause()
-        assert not pane.display and "hidden: 9 Writes" in shown(console)
+        assert not pane.display
 
 
 def test_headline_summarizes_the_lab():
@@ -232,16 +233,17 @@ def test_headline_summarizes_the_lab():
         return theme.line_content(build_headline("pgha", cluster, *more, **options)).plain
 
     nodes, etcd, patroni = views.nodes()[1], views.etcd()[1], views.patroni()[1]
-    assert line(ClusterState()) == "lab pgha · checking…"
+    assert line(ClusterState()) == "lab pgha · reading…"
     assert "✗ No engine answers." in line(ClusterState(), "No engine answers.\nInstall it.")
     assert line(ClusterState(nodes, etcd, patroni)) == (
-        "lab pgha · ● 5 of 5 nodes up · etcd 5 of 5, quorum · ★ pgha1 leads, timeline 1, 2 streaming"
+        "lab pgha · ● pgha1 accepts writes · ● 5 of 5 nodes up · etcd 5 of 5, quorum"
+        " · ★ pgha1 leads, timeline 1, 2 streaming"
     )
     lost = Reading(EtcdView((EtcdEndpoint("pgha1", "pgha1:2379"),), 5, 2), None, 0.0)
     assert "! 2 of 5 nodes up · etcd 2 of 5, NO QUORUM" in line(ClusterState(views.nodes(containers=2)[1], lost))
     old = [Reading(view.value, "no answer", 0.0) for view in (etcd, patroni)]
     assert line(ClusterState(nodes, *old), paused=True) == (
-        "lab pgha · ‖ display paused · ● 5 of 5 nodes up · ? etcd unknown · ? leader unknown"
+        "lab pgha · ‖ display paused · ● pgha1 accepts writes · ● 5 of 5 nodes up · ? etcd unknown · ? leader unknown"
     )
 
 

@@ -6,6 +6,7 @@ import time
 from typing import Literal
 
 from pghalab.cluster.models import (
+    DATA_NODES,
     ClusterEvent,
     Etcd,
     EtcdEndpoint,
@@ -27,7 +28,9 @@ NAMES = tuple(f"pgha{number}" for number in range(1, 6))
 IDS = ("c96171b99f7cfa68", "4ec2b2668990565b", "cebc84bd6d4d9d4b", "29111f285fc78706", "ab6c7f1736bd6eb0")
 
 
-def nodes(*, etcd: int = 5, patroni: int = 3, containers: int = 5, age: float = 0.0) -> tuple[Literal["nodes"], Nodes]:
+def nodes(
+    *, etcd: int = 5, patroni: int = 3, containers: int = 5, leader: str = "pgha1", age: float = 0.0
+) -> tuple[Literal["nodes"], Nodes]:
     """Return the state of the nodes. The services run on the first ones."""
     rows = tuple(
         NodeHealth(
@@ -36,8 +39,10 @@ def nodes(*, etcd: int = 5, patroni: int = 3, containers: int = 5, age: float = 
             f"192.168.50.{10 + index}",
             "up" if index < containers else "down",
             "running" if index < etcd else "stopped",
-            "running" if index < patroni else "stopped",
-            "running" if index < patroni else "stopped",
+            "running" if index < patroni else "stopped" if index < DATA_NODES else "none",
+            "running" if index < patroni else "stopped" if index < DATA_NODES else "none",
+            writes=name == leader if index < patroni else None,
+            source=None if index >= patroni else "" if name == leader else leader,
         )
         for index, name in enumerate(NAMES)
     )

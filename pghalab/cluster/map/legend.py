@@ -26,7 +26,11 @@ def draw_shop(cluster: ClusterState, writers: Sequence[WriterStatus], width: int
     """Return a line for each writer, with a character for each second; without one, whether it could write."""
     if not writers:
         status = describe_writes(cluster)
-        return [] if status is None else [(Cell(status.text, "quiet") if status.tone == "ok" else replace(status, bold=False),)]
+        return (
+            []
+            if status is None
+            else [(Cell(status.text, "quiet") if status.tone == "ok" else replace(status, bold=False),)]
+        )
     names = [truncate(name_writer(writer), LONGEST_NAME) for writer in writers]
     label = max(LABEL - 1, *map(len, names)) + 1
     several = len(cluster.writes.value or ()) > 1

@@ -140,10 +140,11 @@ def _describe_node(row: NodeHealth, cluster: ClusterState) -> tuple[Cell, Cell] 
         return NO_MACHINE, NOTHING
     if row.container == "paused":
         return Cell("frozen", "bad", "paused", bold=True), NOTHING
-    if row.container in ("exited", "created"):
+    if row.container == "exited":
         return Cell("power off", "bad", "bad", bold=True), NOTHING
     if row.ssh != "up":
-        return Cell("connecting", "quiet") if row.ssh == "connecting" else Cell("no contact", "warn", "ask"), NOTHING
+        # One text for all states of the connection, which change with every attempt.
+        return Cell("connecting" if row.ssh != "refused" else "no login", "warn"), Cell("?", "quiet")
     if row.postgres == "none" or not _has_database(row, cluster):
         etcd = {"running": Cell("etcd runs", "ok"), "waiting": Cell("etcd waits", "warn")}.get(row.etcd)
         return (etcd, Cell("no database", "quiet")) if etcd else (Cell("empty", "quiet"), NOTHING)

@@ -69,3 +69,26 @@ def test_layout_applies_without_a_writable_file(tmp_path):
     layout = Layout(tmp_path / "file" / "console.json")
     layout.hide("etcd")
     assert layout.hidden == {"etcd"}
+
+
+def test_pane_on_request_stays_until_it_is_hidden(tmp_path):
+    path = tmp_path / "console.json"
+    Layout.load(path).show("nodes")
+    assert Layout.load(path).added == {"nodes"}
+    Layout.load(path).hide("nodes")
+    assert not Layout.load(path).added
+
+
+@pytest.mark.parametrize(
+    ("saved", "hides_map", "added"),
+    [
+        ({"hidden": ["etcd"]}, False, set()),
+        ({"hidden": ["nodes", "etcd", "patroni", "events"]}, True, set()),
+        ({"zoomed": {"live": "nodes"}}, False, {"nodes"}),
+    ],
+)
+def test_layout_without_the_map_keeps_its_purpose(tmp_path, saved, hides_map, added):
+    path = tmp_path / "console.json"
+    path.write_text(json.dumps({"version": 1, **saved}))
+    layout = Layout.load(path)
+    assert ("map" in layout.hidden, layout.added) == (hides_map, added)
