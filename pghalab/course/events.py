@@ -32,6 +32,8 @@ Code = Literal["", "busy", "guard", "unseen", "order", "checks", "command", "lab
 Verdict = Literal["holds", "fails", "unknown"]
 NOT_SHOWN = "the output does not show"
 """The beginning of a finding that continues with the missing parts of an output."""
+NO_EXPECTATION = "a check that passes"
+"""Stands for the expected state if an error ended the check before it could describe one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,17 +65,21 @@ class CheckResult:
 
     @property
     def names_expectation(self) -> bool:
-        """Whether `saw` already names what was expected."""
-        return self.saw.startswith(NOT_SHOWN)
+        """Whether `saw` is complete without `wanted`."""
+        return self.saw.startswith(NOT_SHOWN) or self.wanted == NO_EXPECTATION
 
 
 def explain(result: CheckResult) -> str:
     """Describe a check that did not pass in one line: the node, the actual and the expected state."""
     where = f"{result.node}: " if result.node and result.node not in result.saw else ""
     if not result.known:
-        return f"{result.check} cannot be checked: {where}{result.saw}"
-    if not result.wanted or result.names_expectation:
+        return f"“{result.check}” cannot be checked: {where}{result.saw}"
+    if not result.wanted:
         return result.saw
+    if result.names_expectation:
+        return f"{where}{result.saw}"
+    if result.wanted == result.check:
+        return f"{where}{result.saw} (expected: {result.wanted})"
     return f"{where}{result.saw} (expected {result.check}: {result.wanted})"
 
 

@@ -45,14 +45,19 @@ def collect_values(course: Course, get_values: Callable[[Step], Mapping[str, str
     return {name: value for name, value in values.items() if VALUE.fullmatch(value)}
 
 
+def name_value(name: str) -> str:
+    """Return the words for a placeholder whose value is unknown: `old_leader` is “the old leader”."""
+    return "a replica" if name == "replica" else f"the {name.replace('_', ' ')}"
+
+
 def name_unknown_values(course: Course, values: Mapping[str, str]) -> dict[str, str]:
     """Return the values for a text to be read, in which an unknown `old_leader` is “the old leader”."""
-    return {name: f"the {name.replace('_', ' ')}" for name in course.keeping_steps} | dict(values)
+    return {name: name_value(name) for name in course.keeping_steps} | dict(values)
 
 
 def describe_unknown_value(course: Course, name: str) -> str:
     """Return which step provides a value."""
-    return f"<{name}> is unknown: the step “{course.keeping_steps[name].title}” provides it"
+    return f"{name_value(name)} is not known yet: the step “{course.keeping_steps[name].title}” provides it"
 
 
 def quote_values(values: Mapping[str, str]) -> dict[str, str]:

@@ -7,7 +7,7 @@ import logging
 from pghalab.course.checks import commands, etcd, nodes, output, patroni, postgres, services
 from pghalab.course.checks.base import CheckContext, CheckType
 from pghalab.course.checks.probe import is_conclusive
-from pghalab.course.events import CheckResult
+from pghalab.course.events import NO_EXPECTATION, CheckResult
 from pghalab.course.models import CheckSpec
 from pghalab.lab.types import LabError
 
@@ -31,7 +31,7 @@ async def evaluate(spec: CheckSpec, ctx: CheckContext) -> tuple[CheckResult, ...
     if check is None:
         return (CheckResult(spec.name, False, "unknown check", "a known check"),)
     params = ctx.names.adapt_value(spec.params)
-    title, expected = spec.name.replace("_", " "), _describe_params(params)
+    title, expected = str(params.get("words") or spec.name.replace("_", " ")), NO_EXPECTATION
     try:
         results = tuple(await check.run(ctx, params))
     except LabError as error:
@@ -40,14 +40,3 @@ async def evaluate(spec: CheckSpec, ctx: CheckContext) -> tuple[CheckResult, ...
         _log.exception("check %s in line %d", spec.name, spec.line)
         return (CheckResult(title, False, f"the check failed to run: {error}", expected, known=False),)
     return results or (CheckResult(title, False, "there is no node to check", expected),)
-
-
-def _describe_params(params: object) -> str:
-    items = params.items() if isinstance(params, dict) else ()
-    return ", ".join(_describe_param(key, value) for key, value in items) or "success"
-
-
-def _describe_param(key: str, value: object) -> str:
-    if isinstance(value, bool):
-        return key if value else f"not {key}"
-    return f"{key} {', '.join(map(str, value)) if isinstance(value, list) else value}"

@@ -16,6 +16,8 @@ LONGEST_TIMEOUT = 30.0
 """The most seconds that the command may take. Other checks wait for it."""
 LONGEST_TEXT = 100
 """Characters of a command or an output that are shown."""
+_NO_ANSWERS = ("null", "false", "f", "None")
+"""Outputs that only repeat that the check fails."""
 
 
 async def command(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
@@ -23,22 +25,24 @@ async def command(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     text, prints = str(params["command"]), str(params.get("prints", "")).strip()
     user = cast(User, params.get("user", "postgres"))
     timeout = float(params.get("timeout", TIMEOUT))
-    expected = f"prints `{one_line(prints)}`" if prints else "exits with 0"
+    words = str(params.get("words", ""))
+    expected = words or (f"prints `{one_line(prints)}`" if prints else "the command succeeds")
 
     async def check_node(node: Node) -> tuple[bool, str]:
         node_command = fill_placeholders(text, {"node": node.name, "address": node.address})
         status, out = await ctx.probe.command(node, node_command, user=user, timeout=timeout)
         excerpt = truncate(one_line(out.strip()), LONGEST_TEXT)
+        detail = "" if excerpt in _NO_ANSWERS else excerpt
         if status and params.get("must_run"):
-            raise LabError(excerpt or f"exit status {status}", kind="unreachable")
+            raise LabError(detail or "the check's command failed without a message", kind="unreachable")
         if status:
-            return False, f"exit status {status}{f', printed `{excerpt}`' if excerpt else ''}"
+            return False, f"the check fails with `{detail}`" if detail else "the check fails"
         if prints and prints not in out:
-            return False, f"printed `{excerpt}`" if excerpt else "printed nothing"
-        return True, f"printed `{excerpt}`" if excerpt else "exit status 0"
+            return False, f"the check printed {f'`{excerpt}`' if excerpt else 'nothing'}, not `{one_line(prints)}`"
+        return True, f"printed `{excerpt}`" if excerpt else "the command succeeds"
 
-    words = str(params.get("words", "")) or truncate(one_line(text.strip()), LONGEST_TEXT)
-    return await ctx.per_node(params.get("on"), words, expected, check_node)
+    title = words or truncate(one_line(text.strip()), LONGEST_TEXT)
+    return await ctx.per_node(params.get("on"), title, expected, check_node)
 
 
 CHECKS = {

@@ -11,10 +11,22 @@ from urllib.parse import urlsplit
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR
 from pghalab.cluster.models import TOKEN, EtcdEndpoint, compute_member_id, find_largest_cluster
 from pghalab.cluster.tables import format_size
-from pghalab.course.checks.base import COUNT, FLAG, ON, TEXT, CheckContext, CheckType, Param, describe_error, or_error
+from pghalab.course.checks.base import (
+    COUNT,
+    FLAG,
+    ON,
+    TEXT,
+    CheckContext,
+    CheckType,
+    Param,
+    count,
+    describe_error,
+    or_error,
+)
 from pghalab.course.checks.probe import is_conclusive
 from pghalab.course.events import CheckResult
 from pghalab.lab.types import LabError, Node
+from pghalab.text import truncate
 
 ONE_LEADER = "etcd has one leader"
 
@@ -79,20 +91,20 @@ async def _check_health(
     faults = await asyncio.gather(*(_describe_fault(ctx, endpoint) for endpoint in members))
     unhealthy = [why for why in faults if why]
     healthy = len(members) - len(unhealthy)
-    saw = "; ".join([f"{healthy} healthy members", *unhealthy, *missing])
-    return CheckResult("etcd is healthy", healthy >= expected, saw, f"{expected} healthy members")
+    saw = "; ".join([count(healthy, "healthy member"), *unhealthy, *missing])
+    return CheckResult("etcd is healthy", healthy >= expected, saw, count(expected, "healthy member"))
 
 
 async def _check_members(
     ctx: CheckContext, expected: int, members: Sequence[EtcdEndpoint], missing: list[str]
 ) -> CheckResult:
     """Check the number of started members in the member list."""
-    check, expected_text = "etcd has its members", f"{expected} started members"
+    check, expected_text = "etcd has its members", count(expected, "started member")
     if not members:
         return CheckResult(check, False, _explain_no_answer(missing), expected_text)
     listed = await ctx.probe.etcd_members(ctx.probe.lab.nodes[members[0].node])
     started = [member for member in listed if member.started]
-    saw = "; ".join([f"{len(started)} started members", *(missing if len(started) != expected else [])])
+    saw = "; ".join([count(len(started), "started member"), *(missing if len(started) != expected else [])])
     return CheckResult(check, len(started) == expected, saw, expected_text)
 
 
@@ -156,7 +168,7 @@ async def etcd_member(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[
         what = "is a founding member" if founder else "was added later"
         return state == "replaced" and not founder, f"{node.name} {what}{' and runs' if runs else ''}"
 
-    return await ctx.per_node(params.get("on"), "etcd's member", _STATES[state], check_node)
+    return await ctx.per_node(params.get("on"), f"etcd's member: {_STATES[state]}", _STATES[state], check_node)
 
 
 _STATES: Mapping[MemberState, str] = {
@@ -180,7 +192,7 @@ def _check_leader(members: Sequence[EtcdEndpoint], missing: list[str]) -> CheckR
     leaders = [endpoint.node for endpoint in members if endpoint.is_leader]
     terms = _get_terms(members)
     who = f"{' and '.join(leaders)} {'leads' if len(leaders) == 1 else 'lead'}" if leaders else "no leader"
-    saw = f"{who}, " + (f"term {terms[0]}" if len(terms) == 1 else f"terms {', '.join(map(str, terms))}")
+    saw = f"{who}, {'term' if len(terms) == 1 else 'terms'} {', '.join(map(str, terms))}" if terms else who
     return CheckResult(check, len(leaders) == 1 and len(terms) == 1, saw, expected)
 
 
@@ -194,8 +206,8 @@ async def dcs_key(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     value = (await ctx.probe.dcs()).get(key)
     ok = (value is not None) == present and ("equals" not in params or value == str(params["equals"]))
     ok = ok and part in (value or "")
-    saw = "no such key" if value is None else value if len(value) <= 60 else f"{value[:57]}..."
-    return [CheckResult(f"Patroni's key `{key}` in etcd", ok, saw, expected)]
+    saw = f"etcd has no key `{key}`" if value is None else f"the key `{key}` is {truncate(value, 60) or 'empty'}"
+    return [CheckResult(f"Patroni's key `{key}` {'in etcd' if present else 'is gone from etcd'}", ok, saw, expected)]
 
 
 async def etcd_key(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
@@ -236,7 +248,7 @@ async def etcd_space(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[C
     full = "NOSPACE" in view.alarms
     saw = "alarm NOSPACE" if full else "no alarm" if view.alive else "no etcd member answers"
     if params.get("full"):
-        return [CheckResult("etcd's database", full, saw, "full")]
+        return [CheckResult("etcd's database is full", full, saw, "full")]
 
     async def check_node(node: Node) -> tuple[bool, str]:
         _, out = await ctx.probe.command(node, _SIZES)
@@ -244,12 +256,12 @@ async def etcd_space(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[C
         if len(sizes) != 2:
             raise LabError(f"etcd on {node.name} reports no size", kind="no-answer")
         used, limit = sizes
-        return used <= limit / 2, f"{format_size(used)} of {format_size(limit)}"
+        return used <= limit / 2, f"etcd uses {format_size(used)} of {format_size(limit)}"
 
     expected = "at most half of the limit"
     return [
         CheckResult("etcd accepts writes", saw == "no alarm", saw, "no alarm"),
-        *await ctx.per_node("all", "etcd's database", expected, check_node),
+        *await ctx.per_node("all", "etcd's database has room", expected, check_node),
     ]
 
 

@@ -15,6 +15,7 @@ from pghalab.course.checks.probe import LABELS, File
 from pghalab.course.events import CheckResult
 from pghalab.course.yaml_lines import YamlError
 from pghalab.lab.types import LabError, Node
+from pghalab.text import join_words
 
 
 async def image(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
@@ -91,9 +92,10 @@ async def path(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRe
             return False, f"{file_path} exists"
         differences = _find_file_differences(file, params)
         correct = f"{file_path} exists" if params.keys() <= {"on", "path", "type"} else "correct"
-        return not differences, "; ".join(differences) or correct
+        return not differences, f"{file_path} {join_words(differences)}" if differences else correct
 
-    return await ctx.per_node(params.get("on"), file_path, expected, check_node)
+    check = f"{file_path} does not exist" if params.get("absent") else file_path
+    return await ctx.per_node(params.get("on"), check, expected, check_node)
 
 
 _CREATED = "/pgdata/.initialised"
@@ -120,7 +122,7 @@ async def emptied(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
             return True, f"Patroni is filling {file_path}"
         return False, f"{file_path} exists"
 
-    return await ctx.per_node(params.get("on"), file_path, "does not exist", check_node)
+    return await ctx.per_node(params.get("on"), f"{file_path} was deleted", "does not exist", check_node)
 
 
 def _describe_expected(params: Mapping[str, Any]) -> str:
@@ -142,14 +144,12 @@ def _find_file_differences(file: File, params: Mapping[str, Any]) -> list[str]:
     if "type" in params and file.type != params["type"]:
         differences.append(f"is a {file.type}")
     if "owner" in params and file.owner != params["owner"]:
-        differences.append(f"owned by {file.owner}")
+        differences.append(f"is owned by {file.owner}")
     if "mode" in params and file.mode != str(params["mode"]).lstrip("0"):
-        differences.append(f"mode {file.mode}")
+        differences.append(f"has mode {file.mode}")
     empty = file.entries == 0 if file.type == "directory" else not file.text
     if "empty" in params and empty != params["empty"]:
-        differences.append(
-            "is empty" if empty else f"contains {file.entries} entries" if file.entries else "is not empty"
-        )
+        differences.append("is empty" if empty else "is not empty")
     differences += [f"does not contain `{text}`" for text in params.get("contains", []) if str(text) not in file.text]
     return differences
 
@@ -185,10 +185,16 @@ async def yaml(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRe
 
 
 def format_value(value: Any) -> str:
-    """Return an expected value as text for the learner."""
+    """Return a value of a configuration as text for the learner."""
     if isinstance(value, Mapping) and set(value) == {"one_of"}:
-        return " or ".join(map(str, value["one_of"]))
-    return ", ".join(map(str, value)) if isinstance(value, list) else str(value)
+        return " or ".join(map(format_value, value["one_of"]))
+    if isinstance(value, Mapping):
+        return "{" + ", ".join(f"{key}: {format_value(item)}" for key, item in value.items()) + "}"
+    if isinstance(value, list):
+        return ", ".join(map(format_value, value)) or "empty"
+    if isinstance(value, bool):
+        return str(value).lower()
+    return "not set" if value is None else str(value) or "empty"
 
 
 def _insert_node(value: Any, node: Node) -> Any:
@@ -217,7 +223,9 @@ def describe_value_differences(data: Any, values: Mapping[str, Any], *, more: bo
                 differences.append(f"{key} is not set")
         elif not (_includes(value, expected) if more else _equals(value, expected)):
             lists = isinstance(value, list) and isinstance(expected, list)
-            differences.append(f"{key} {_describe_lists(value, expected, more) if lists else f'is {value}'}")
+            differences.append(
+                f"{key} {_describe_lists(value, expected, more) if lists else f'is {format_value(value)}'}"
+            )
     return ", ".join(differences)
 
 
@@ -226,7 +234,7 @@ def _describe_lists(values: list[Any], expected: list[Any], more: bool) -> str:
     lacks = [item for item in expected if not any(_equals(other, item) for other in values)]
     extra = [item for item in values if not more and not any(_equals(item, other) for other in expected)]
     differences = [
-        f"{verb} {', '.join(f'`{item}`' for item in items)}"
+        f"{verb} {', '.join(f'`{format_value(item)}`' for item in items)}"
         for verb, items in (("lacks", lacks), ("has the unexpected", extra))
         if items
     ]

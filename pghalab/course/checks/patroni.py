@@ -7,12 +7,23 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from pghalab.cluster.patroni import compute_replay_lag, get_role, get_state
-from pghalab.course.checks.base import COUNT, ON, VALUES, CheckContext, CheckType, Param, describe_error, or_error
+from pghalab.course.checks.base import (
+    COUNT,
+    ON,
+    VALUES,
+    CheckContext,
+    CheckType,
+    Param,
+    count,
+    describe_error,
+    or_error,
+)
 from pghalab.course.checks.nodes import describe_value_differences, format_value
 from pghalab.course.checks.probe import is_conclusive
 from pghalab.course.events import CheckResult
 from pghalab.course.running.patroni_start_order import read_situation
 from pghalab.lab.types import LabError, Node
+from pghalab.text import join_words
 
 
 async def patroni(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
@@ -57,11 +68,12 @@ async def cluster(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     timelines = {up[name].get("timeline") for name in (*leaders, *replicas)}
     if is_conclusive(*answers.values()) and (fault := _name_fault(len(up), len(leaders), len(replicas), streaming)):
         saw = f"{fault}; {saw}"
+    if len(timelines) > 1:
+        saw += f"; {_describe_timelines({name: up[name] for name in (*leaders, *replicas)})}"
     results = [
         CheckResult(
             "the cluster replicates", len(leaders) == 1 and len(replicas) == streaming and len(timelines) == 1,
-            saw if len(timelines) <= 1 else f"{saw}; timelines {', '.join(sorted(map(str, timelines)))}",
-            f"one leader, {streaming} streaming replicas, one timeline",
+            saw, f"one leader, {count(streaming, 'streaming replica')}, one timeline",
             known=is_conclusive(*answers.values()) or len(leaders) > 1 or len(timelines) > 1,
         )
     ]  # fmt: skip
@@ -70,6 +82,14 @@ async def cluster(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
             _check_lag({name: up[name] for name in replicas}, [up[name] for name in leaders], params["max_lag"])
         )
     return results
+
+
+def _describe_timelines(statuses: Mapping[str, Mapping[str, Any]]) -> str:
+    names: dict[str, list[str]] = {}
+    for name, status in statuses.items():
+        timeline = status.get("timeline")
+        names.setdefault("no timeline" if timeline is None else f"timeline {timeline}", []).append(name)
+    return ", ".join(f"{timeline} on {join_words(members)}" for timeline, members in names.items())
 
 
 def _name_fault(members: int, leaders: int, streaming: int, expected: int) -> str:

@@ -10,7 +10,7 @@ import uuid
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from pghalab.course.checks.base import COUNT, FLAG, ON, TEXT, TEXTS, CheckContext, CheckType, Param
+from pghalab.course.checks.base import COUNT, FLAG, ON, TEXT, TEXTS, CheckContext, CheckType, Param, count
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
 from pghalab.course.events import CheckResult
 from pghalab.lab.types import Lab, LabError, Node
@@ -40,7 +40,7 @@ async def setting(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     async def check_node(node: Node) -> tuple[bool, str]:
         rows = await ctx.probe.query(node, f"show {name}")
         saw = str(rows[0][0]) if rows else ""
-        return saw == value, saw or "empty"
+        return saw == value, f"{name} is {saw or 'empty'}"
 
     return await ctx.per_node(params.get("on", "data"), f"setting {name}", value or "empty", check_node)
 
@@ -138,10 +138,10 @@ async def replication(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[
     leader = await ctx.probe.leader()
     rows = await ctx.probe.query(leader, "select application_name, state from pg_stat_replication")
     streaming = [str(row[0]) for row in rows if row[1] == "streaming"]
-    saw = ", ".join(f"{row[0]} {row[1]}" for row in rows) or "no replica is connected"
+    saw = ", ".join(f"{row[0]} {row[1] or 'in an unknown state'}" for row in rows) or "no replica is connected"
     return [
         CheckResult(
-            "pg_stat_replication", len(streaming) == expected, saw, f"{expected} streaming replicas", leader.name
+            "pg_stat_replication", len(streaming) == expected, saw, count(expected, "streaming replica"), leader.name
         )
     ]
 
@@ -196,7 +196,7 @@ async def database(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Che
 
     async def check_node(node: Node) -> tuple[bool, str]:
         names = sorted(str(row[0]) for row in await ctx.probe.query(node, "select datname from pg_database"))
-        return name in names, ", ".join(names)
+        return name in names, f"the database {name} {'exists' if name in names else 'is missing'}"
 
     return await ctx.per_node(params.get("on", "data"), f"database {name}", f"{name} exists", check_node)
 
@@ -209,10 +209,10 @@ async def role(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRe
         rows = await ctx.probe.query(node, _ROLES_QUERY)
         attributes = next((row for row in rows if row[0] == name), None)
         if attributes is None:
-            return False, "no such role"
+            return False, f"the role {name} is missing"
         has = dict(zip(_ATTRIBUTES, map(bool, attributes[1:]), strict=True))
         ok = all(has[key] == params[key] for key in has if key in params)
-        return ok, ", ".join(key if value else f"no {key}" for key, value in has.items())
+        return ok, f"{name} has " + ", ".join(key if value else f"no {key}" for key, value in has.items())
 
     expected = ", ".join(["exists", *(key if params[key] else f"no {key}" for key in _ATTRIBUTES if key in params)])
     return await ctx.per_node(params.get("on", "data"), f"role {name}", expected, check_node)
@@ -232,10 +232,10 @@ async def relation(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Che
         there = any(row[0] == name for row in rows)
         if not there or expected_rows is None:
             return there, f"{name} {'exists' if there else 'is missing'} in {database}"
-        count = (await ctx.probe.query(node, f"select count(*) from {name}", database))[0][0]
-        return count == expected_rows, f"{name} has {count} rows"
+        number = (await ctx.probe.query(node, f"select count(*) from {name}", database))[0][0]
+        return number == expected_rows, f"{name} has {count(number, 'row')}"
 
-    text = f"{name} exists" if expected_rows is None else f"{expected_rows} rows"
+    text = f"{name} exists" if expected_rows is None else count(expected_rows, "row")
     return await ctx.per_node(params.get("on", "data"), f"{name} in {database}", text, check_node)
 
 
@@ -260,7 +260,9 @@ async def writes(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Check
             accepts = answer.strip() != "t"
         return accepts == is_writer, f"{node.name} {'accepts writes' if accepts else 'is read-only'}"
 
-    text = f"only {join_words(sorted(writers))} accepts writes" if writers else "no node accepts writes"
+    # The node that leads now need not be the one that leads when the check passes.
+    who = "the leader" if params["on"] == "leader" else join_words(sorted(writers))
+    text = f"only {who} {'accept' if len(writers) > 1 else 'accepts'} writes" if writers else "no node accepts writes"
     return await ctx.per_node("all", text, text, check_node)
 
 
@@ -281,7 +283,15 @@ async def wal_kept(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Che
     _, size = await find_unused_slot(ctx.probe, leader)
     expected = f"at least {least} MB" if most is None else f"at most {most} MB"
     ok = least <= size and (most is None or size <= most)
-    return [CheckResult("WAL that no client reads", ok, f"{size} MB", expected, leader.name)]
+    return [
+        CheckResult(
+            "WAL that no client reads",
+            ok,
+            f"an unused slot keeps {size} MB of WAL" if size else "no unused slot keeps WAL",
+            expected,
+            leader.name,
+        )
+    ]
 
 
 CHECKS = {

@@ -234,7 +234,7 @@ class ClusterProbe:
                 answer = await _wait_for(node.run(command, timeout=patience + TIMEOUT), patience)
                 if answer.exit_status:
                     # An empty list would mean that nothing runs.
-                    raise LabError(f"listing its processes ended with status {answer.exit_status}", kind="no-answer")
+                    raise LabError("its processes cannot be listed", kind="no-answer")
                 listing, *parts = answer.stdout.split(f"{separator}\n")
             except TimeoutError as error:
                 self._slow_nodes.add(node.name)
@@ -305,7 +305,8 @@ class ClusterProbe:
         status, output = await self.command(node, command)
         if status:
             with self._record_failure(node, "shell"):
-                raise LabError(f"a command ended with status {status}", node=node.name, kind="no-answer")
+                problem = f"a command that reads its state failed with status {status}"
+                raise LabError(problem, node=node.name, kind="no-answer")
         return output
 
     async def file(self, node: Node, path: str) -> File | None:

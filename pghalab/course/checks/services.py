@@ -139,7 +139,7 @@ async def _check_patroni(probe: ClusterProbe, node: Node, process: Process) -> t
         status = await probe.patroni(node)
     except LabError:
         return _check_age("patroni", node, process, "it is not answering yet", _PATRONI_STABLE_AFTER)
-    state = str(status.get("state"))
+    state = str(status.get("state") or "in an unknown state")
     unlocked = get_role(status) == "leader" and bool(status.get("cluster_unlocked"))
     if state in _UNFINISHED:
         return False, f"Patroni on {node.name} is not ready: {state}"

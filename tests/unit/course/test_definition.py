@@ -69,9 +69,9 @@ async def test_command_check(lab, sources):
     how = {"on": "pgha2", "command": "count {{node}} {{address}}"}
     (result,) = await look(lab, sources, "command", how, prints="3 rows", words="three rows")
     assert (result.ok, result.check, result.saw) == (True, "three rows", "printed `3 rows`")
-    assert failed(await look(lab, sources, "command", how, prints="4")) == "printed `3 rows`"
+    assert failed(await look(lab, sources, "command", how, prints="4")) == "the check printed `3 rows`, not `4`"
     assert failed(await look(lab, sources, "command", on="pgha2", command="broken")) == (
-        "exit status 2, printed `no way`"
+        "the check fails with `no way`"
     )
 
 

@@ -42,7 +42,9 @@ async def test_later_step_runs_with_the_value_also_after_a_restart(open_runner, 
 
 async def test_unknown_value_names_its_step(open_runner):
     report = await run(open_runner(), "start")
-    assert not report.ok and "<old_member> is unknown: the step “Choose a victim” provides it" in report.run.reason
+    assert (
+        not report.ok and "the old member is not known yet: the step “Choose a victim” provides it" in report.run.reason
+    )
 
 
 async def test_goto_runs_a_step_that_only_prints_if_it_keeps_a_value(open_runner):

@@ -140,12 +140,12 @@ async def test_resolves(lab, sources):
     [
         ("regular file|postgres|644\n0\nname: pgha1\n", {"type": "file", "owner": "postgres", "mode": "644"}, ""),
         ("regular file|root|600\n0\nx\n", {"owner": "postgres", "mode": "700"},
-         "owned by root; mode 600"),
-        ("regular file|root|600\n0\nx\n", {"type": "directory"}, "is a file"),
-        ("regular file|root|600\n0\nx\n", {"contains": ["x", "y"]}, "does not contain `y`"),
+         "/x is owned by root and has mode 600"),
+        ("regular file|root|600\n0\nx\n", {"type": "directory"}, "/x is a file"),
+        ("regular file|root|600\n0\nx\n", {"contains": ["x", "y"]}, "/x does not contain `y`"),
         ("regular empty file|root|600\n0\n", {"type": "file", "empty": True}, ""),
         ("directory|postgres|700\n0\n", {"type": "directory", "empty": True, "mode": "0700"}, ""),
-        ("directory|postgres|700\n7\n", {"empty": True}, "contains 7 entries"),
+        ("directory|postgres|700\n7\n", {"empty": True}, "/x is not empty"),
         ("directory|postgres|700\n7\n", {"absent": True}, "/x exists"),
         ("", {"absent": True}, ""),
         ("", {"type": "file"}, "/x does not exist"),
@@ -254,8 +254,8 @@ async def test_dcs_key(lab, sources):
     assert failed(await look(lab, sources, "dcs_key", key="leader")) == "etcd is not running on any node"
     cluster_of_three(lab, sources)
     assert failed(await look(lab, sources, "dcs_key", key="leader", equals="pgha1")) == ""
-    assert failed(await look(lab, sources, "dcs_key", key="leader", equals="pgha2")) == "pgha1"
-    assert failed(await look(lab, sources, "dcs_key", key="failover")) == "no such key"
+    assert failed(await look(lab, sources, "dcs_key", key="leader", equals="pgha2")) == "the key `leader` is pgha1"
+    assert failed(await look(lab, sources, "dcs_key", key="failover")) == "etcd has no key `failover`"
     assert failed(await look(lab, sources, "dcs_key", key="failover", present=False)) == ""
 
 
@@ -280,7 +280,11 @@ async def test_cluster(lab, sources):
     seen = await look(lab, sources, "cluster", streaming=2, max_lag=1000)
     assert failed(seen) == "pgha2 is 0 bytes behind, the lag of pgha3 is unknown"
     sources.patronis["pgha3"]["timeline"] = 2
-    assert "timelines 1, 2" in failed(await look(lab, sources, "cluster", streaming=2))
+    assert "timeline 1 on pgha1 and pgha2, timeline 2 on pgha3" in failed(
+        await look(lab, sources, "cluster", streaming=2)
+    )
+    del sources.patronis["pgha3"]["timeline"]
+    assert failed(await look(lab, sources, "cluster", streaming=2)).endswith(", no timeline on pgha3")
     del sources.patronis["pgha3"]["replication_state"]
     assert "pgha3 is replica, running" in failed(await look(lab, sources, "cluster", streaming=2))
 
@@ -493,7 +497,7 @@ async def test_etcd_space(lab, sources):
     lab.nodes["pgha4"].answers["/metrics"] = (
         "etcd_mvcc_db_total_size_in_bytes 17000000\netcd_server_quota_backend_bytes 20000000\n"
     )
-    assert failed(await look(lab, sources, "etcd_space")) == "17 MB of 20 MB", (
+    assert failed(await look(lab, sources, "etcd_space")) == "etcd uses 17 MB of 20 MB", (
         "the alarm is gone, but the database is still full"
     )
     sources.errors["pgha4"] = "memberID:1 alarm:NOSPACE"

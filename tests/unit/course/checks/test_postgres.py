@@ -16,7 +16,9 @@ async def test_setting(lab, sources):
     for name in ("pgha1", "pgha2", "pgha3"):
         sources.rows[(name, "show hot_standby")] = [("on",)]
     assert failed(await look(lab, sources, "setting", name="hot_standby", value=True)) == ""
-    assert failed(await look(lab, sources, "setting", name="hot_standby", value="off", on="leader")) == "on"
+    assert (
+        failed(await look(lab, sources, "setting", name="hot_standby", value="off", on="leader")) == "hot_standby is on"
+    )
     assert "not a valid setting name" in failed(await look(lab, sources, "setting", name="x; drop table y", value=1))
 
 
@@ -125,16 +127,19 @@ async def test_database_and_role(lab, sources):
     sources.rows[("pgha1", "pg_database")] = [("postgres",), ("foobar",)]
     sources.rows[("pgha2", "pg_database")] = [("postgres",)]
     assert failed(await look(lab, sources, "database", name="foobar", on=["pgha1"])) == ""
-    assert failed(await look(lab, sources, "database", name="foobar", on=["pgha1", "pgha2"])) == "postgres"
+    assert (
+        failed(await look(lab, sources, "database", name="foobar", on=["pgha1", "pgha2"]))
+        == "the database foobar is missing"
+    )
     sources.rows[("pgha1", "pg_roles")] = [("bubba", True, False, True)]
     assert failed(await look(lab, sources, "role", name="bubba", login=True, on="leader")) == ""
     assert failed(await look(lab, sources, "role", name="bubba", replication=True, on="leader")) == (
-        "login, no replication, superuser"
+        "bubba has login, no replication, superuser"
     )
     assert failed(await look(lab, sources, "role", name="bubba", superuser=True, on="leader")) == ""
     (seen,) = await look(lab, sources, "role", name="bubba", login=False, superuser=False, on="leader")
     assert (seen.ok, seen.wanted) == (False, "exists, no login, no superuser")
-    assert failed(await look(lab, sources, "role", name="other", on="leader")) == "no such role"
+    assert failed(await look(lab, sources, "role", name="other", on="leader")) == "the role other is missing"
 
 
 async def test_hba_reports_rules_that_patroni_removes(lab, sources):
@@ -165,9 +170,9 @@ async def test_rows_are_counted(lab, sources):
 async def test_wal_of_unused_slots(lab, sources):
     cluster_of_three(lab, sources)
     assert failed(await look(lab, sources, "wal_kept", most=16)) == ""
-    assert failed(await look(lab, sources, "wal_kept", least=48)) == "0 MB"
+    assert failed(await look(lab, sources, "wal_kept", least=48)) == "no unused slot keeps WAL"
     sources.rows[("pgha1", "not active")] = [("reports", 64), ("pgha3", 2)]
-    assert failed(await look(lab, sources, "wal_kept", most=16)) == "64 MB"
+    assert failed(await look(lab, sources, "wal_kept", most=16)) == "an unused slot keeps 64 MB of WAL"
     assert failed(await look(lab, sources, "wal_kept", least=48)) == ""
 
 

@@ -45,7 +45,7 @@ async def test_unreachable_node_is_unknown_and_stopped_container_fails(lab, sour
     (result,) = await check(lab, sources, *ETCD)
     assert (result.verdict, result.saw, result.ok) == (verdict, saw, False)
     if verdict == "unknown":
-        assert explain(result) == f"etcd runs cannot be checked: {saw}"
+        assert explain(result) == f"“etcd runs” cannot be checked: {saw}"
 
 
 async def test_stopped_service_fails(lab, sources):

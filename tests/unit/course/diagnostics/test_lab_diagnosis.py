@@ -370,7 +370,7 @@ async def test_service_without_a_result_is_not_checked(lab, sources, monkeypatch
 
 async def test_unread_logs_are_not_checked(lab, sources):
     lab.nodes["pgha2"].answers["p=/etc/hosts"] = CommandOutput(137, "", "", 0.0)
-    expected = "not checked: some commands on pgha2: a command ended with status 137"
+    expected = "not checked: some commands on pgha2: a command that reads its state failed with status 137"
     assert await list_problems(lab, sources) == [expected]
 
 
