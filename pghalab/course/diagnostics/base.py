@@ -87,7 +87,7 @@ class MistakeType:
     problem: str
     todo: str
     todo_in_step: str = ""
-    """Added to `todo` while a step is open."""
+    """Replaces `todo` while a step is open."""
     severity: Severity = "warning"
     scope: Scope | None = None
     """Where it is a mistake even if no open step asks for it. None: on every node."""
@@ -107,8 +107,8 @@ NO_PATRONI = (
 )  # fmt: skip
 """What follows if Patroni or its server does not run on a node."""
 START_AGAIN = (
-    "Press `B` in the console, or run: pghalab goto LESSON. If a service stops again, the end of its log in "
-    "/var/log/etcd or /var/log/patroni shows why."
+    "Press `B` in the console, or run `pghalab goto` with the number of your lesson. If a service stops again, the "
+    "end of its log in /var/log/etcd or /var/log/patroni shows why."
 )
 """The fix of everything that has data but no process."""
 
@@ -246,7 +246,7 @@ class Detection:
         """Return the diagnosis. With `step`, a step is open and `nodes` are those that it is about."""
         mistake, symptom = self.mistake, self.symptom
         meant = join_words([node.name for node in nodes])
-        todo = f"{mistake.todo} {mistake.todo_in_step}".strip() if step else mistake.todo
+        todo = mistake.todo_in_step if step and mistake.todo_in_step else mistake.todo
         return Diagnosis(
             self.name,
             _fill(mistake.problem, symptom, meant, names),

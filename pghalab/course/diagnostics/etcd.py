@@ -279,7 +279,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(started_twice, all_nodes),
         "etcd was started twice on {nodes}. The first process still runs; the second emptied its log and exited.",
         "No data is lost.",
-        todo_in_step="This step is about {meant}: check the node name in the prompt.",
+        todo_in_step="No data is lost. This step is about {meant}: check the node name in the prompt.",
         severity="notice",
     ),
     "etcd-bootstrapped": MistakeType(
@@ -312,7 +312,8 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(has_stopped("etcd", ETCD_MEMBER_DIR), all_nodes),
         "etcd is not running on {nodes}.",
         START_AGAIN,
-        todo_in_step=f"To start it yourself, run this there as postgres: {START_ETCD}",
+        todo_in_step="Run `sudo systemctl start etcd` there. Or press `B` in the console. If it stops again, "
+        "`journalctl -u etcd` shows why.",
         explains=NO_ETCD[1:],
     ),
     "etcd-waits": MistakeType(

@@ -90,7 +90,7 @@ async def port_taken(probe: ClusterProbe, node: Node, service: str) -> str | Non
 async def filter_broken(probe: ClusterProbe, node: Node) -> str | None:
     """Detect that `iptables` does not work; the detail is its error."""
     status, out = await probe.command(node, "iptables -S OUTPUT 2>&1 > /dev/null")
-    return (out.strip().splitlines() or [f"exit status {status}"])[-1] if status else None
+    return (out.strip().splitlines() or ["it fails without a message"])[-1] if status else None
 
 
 async def packets_blocked(probe: ClusterProbe, node: Node) -> str | None:
@@ -112,8 +112,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(out_of_memory, all_nodes),
         "{nodes} ran out of memory: {detail}.",
         "Close other programs, or give the container engine more memory. If the node's limit is below 1024 MB, raise "
-        "it: `docker update -m 1g --memory-swap 1g {members}`. To start a stopped service, press `B` in the console, "
-        "or run: pghalab goto LESSON",
+        "it: `docker update -m 1g --memory-swap 1g {members}`. To start a stopped service, press `B` in the console.",
         # The counter stays until the node restarts. Beside a stopped service, it is as severe as that.
         severity="notice",
         explains=("etcd-ended", "patroni-ended"),

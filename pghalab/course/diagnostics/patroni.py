@@ -287,7 +287,8 @@ MISTAKES: Mapping[str, MistakeType] = {
         patroni_not_running,
         "Patroni is not running on {nodes}.",
         START_AGAIN,
-        todo_in_step=f"To start it yourself, run this there as postgres{{command}}: {START_PATRONI}",
+        todo_in_step="Run `sudo systemctl start patroni` there{command}. Or press `B` in the console. "
+        "If it stops again, `journalctl -u patroni` shows why.",
         explains=NO_PATRONI[1:],
     ),
     "patroni-led-last": MistakeType(
@@ -357,7 +358,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "superuser-password": MistakeType(
         on_nodes(superuser_password, data_nodes),
-        "{nodes} rejects the password of postgres that this lab was created with.",
+        "PostgreSQL on {nodes} rejects the password of postgres that this lab was created with.",
         "Set that password again, in psql on the leader: alter role postgres password '…'",
     ),
 }

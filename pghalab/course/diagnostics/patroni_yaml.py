@@ -26,7 +26,7 @@ PATRONI_YAML = "/pgha/config/patroni.yaml"
 WRITE_PATRONI_YAML = "Run this as postgres on {nodes}: /patroniSetup.sh"
 PATRONICTL = f"patronictl -c {PATRONI_YAML}"
 START_PATRONI = f"nohup patroni {PATRONI_YAML} > /var/log/patroni/patroni.out 2>&1 &"
-RESTART_PATRONI = f"pkill -f bin/patroni; while pgrep -f bin/patroni > /dev/null; do sleep 1; done; {START_PATRONI}"
+RESTART_PATRONI = "sudo systemctl restart patroni"
 _ADDRESSES = (("restapi", "connect_address"), ("postgresql", "connect_address"))
 """Where the other servers and the clients find this one."""
 _WATCHDOG = "/dev/watchdog"

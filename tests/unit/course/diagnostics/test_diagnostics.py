@@ -202,7 +202,7 @@ async def test_changed_superuser_password(lab, sources, monkeypatch):
     assert await problems(lab, sources, "superuser-password") == []
     monkeypatch.setattr(sources, "query", refuses)
     (words,) = await problems(lab, sources, "superuser-password")
-    assert words.startswith("pgha2 rejects the password of postgres")
+    assert words.startswith("PostgreSQL on pgha2 rejects the password of postgres")
     sources.patronis["pgha2"] |= {"replication_state": "in archive recovery"}
     lab.nodes["pgha2"].answers["tail -q"] = 'DETAIL:  User "postgres" has no password assigned.\n'
     assert await problems(lab, sources, "superuser-password") == [], "the role has no password there"
@@ -352,8 +352,8 @@ async def test_stopped_services(lab, sources):
     lab.nodes["pgha5"].recorded = {**lab.nodes["pgha5"].recorded, held[0]: lab.nodes["pgha1"].recorded[held[0]]}
     lab.nodes["pgha2"].recorded = {**lab.nodes["pgha2"].recorded, held[0]: lab.nodes["pgha1"].recorded[held[0]]}
     etcd, replica = await problems(lab, sources, "etcd-ended", "patroni-ended", nodes=tuple(lab.nodes))
-    assert etcd.startswith("etcd is not running on pgha2 and pgha5. Press `B`")
-    assert replica.startswith("Patroni is not running on pgha2. Press `B`")
+    assert etcd.startswith("etcd is not running on pgha2 and pgha5. Run `sudo systemctl start etcd`")
+    assert replica.startswith("Patroni is not running on pgha2. Run `sudo systemctl start patroni`")
 
 
 async def test_command_on_another_node_is_about_all_servers(lab, sources):
@@ -366,7 +366,7 @@ async def test_command_on_another_node_is_about_all_servers(lab, sources):
         nodes = find_step_nodes(step, probe, LabNames())
         found = await diagnose(step.diagnoses, probe, nodes, LabNames())
     assert [one.problem for one in found] == ["Patroni is not running on pgha2."]
-    assert "run this there as postgres: nohup patroni /pgha/config/patroni.yaml" in found[0].todo
+    assert found[0].todo.startswith("Run `sudo systemctl start patroni` there.")
 
 
 async def test_last_leader_starts_first(lab, sources, monkeypatch):
