@@ -116,6 +116,11 @@ class Step:
         """Whether one of its checks needs the output, which is unknown if the command runs in another terminal."""
         return any(spec.name == "output" for spec in self.checks)
 
+    @property
+    def has_goals(self) -> bool:
+        """Whether its author wrote a goal. Then checks without one only protect the lesson."""
+        return any(spec.goal for spec in self.checks)
+
     def max_wait(self, status: int | None = None) -> float:
         """Return how many seconds to wait for its checks after its command has ended with this status."""
         failed = bool(status) and not self.kind.fails

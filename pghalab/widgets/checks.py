@@ -1,25 +1,88 @@
-"""The results of a step's checks."""
+"""The goals of a step, and the results of its checks."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from textual.content import Content
 
 from pghalab.course.events import CheckResult
+from pghalab.course.goals import Goal, list_goals, list_other_failures
+from pghalab.course.models import Step
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.text import shorten
 from pghalab.theme import BAD, OK, QUIET, WARN
 from pghalab.widgets.common import StableStatic
-from pghalab.widgets.text import format_node_names, plain
+from pghalab.widgets.text import format_node_names, paragraph, plain
+
+MOST_REASONS = 3
+"""The most reasons below a goal. The list of checks has all."""
+_Row = tuple[Content, Content]
+"""A sign, and a text whose further lines are indented by the width of the sign."""
 
 
 class ChecksView(StableStatic):
-    """Shows one line for each passed check, and the reasons for the others."""
+    """Shows the goals of a step, or one line for each of its checks."""
 
     DEFAULT_CSS = """
     ChecksView { height: auto; width: 1fr; margin: 1 0 0 0; }
     """
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._rows: list[_Row] = []
+        self._passed: set[tuple[int, str | None]] = set()
+        """The checks that have passed while the goals were shown, by number and node."""
+
+    def show_goals(
+        self,
+        step: Step,
+        status: StepStatus,
+        text: Callable[[str], str],
+        *,
+        running: bool = False,
+        untried: bool = False,
+        has_begun: bool = False,
+        brief: bool = False,
+    ) -> None:
+        """Show the goals of a step; `text` inserts the lab's names. Most arguments are as in `show`.
+
+        Before an attempt, a failure is explained only if its check has passed before: others cannot pass yet. A check
+        without a goal is also explained if it alone keeps the step open. `has_begun`: the user has typed other commands
+        or asked for a hint, so the open goals are explained.
+        """
+        self._passed |= {(result.number, result.node) for result in status.results if result.ok}
+
+        def explain(results: Sequence[CheckResult], *, is_due: bool) -> list[Content]:
+            due = [r for r in results if is_due or (r.known and (r.number, r.node) in self._passed)]
+            return _list_reasons([result for result in due if result.is_reworded or not brief])
+
+        goals = list_goals(step, status)
+        self._rows = []
+        for goal in goals:
+            self._rows.append(_format_goal(goal, text, running=running))
+            reasons = [] if goal.reached else explain(goal.failures, is_due=has_begun or not untried)
+            style = QUIET if running or untried else ""
+            self._rows += [(Content("  "), reason.stylize(style)) for reason in reasons]
+        if not status.done:
+            is_due = all(goal.reached for goal in goals) or not (untried or running)
+            sign = Content.styled("! ", WARN)
+            self._rows += [(sign, reason) for reason in explain(list_other_failures(step, status), is_due=is_due)]
+        self.display = True
+        self._wrap_rows()
+
+    def on_resize(self) -> None:
+        """Wrap the goals again."""
+        if self._rows:
+            self._wrap_rows()
+
+    def _wrap_rows(self) -> None:
+        lines = []
+        for sign, text in self._rows:
+            width = self.content_size.width - sign.cell_length
+            first, *others = (text.wrap(width) if width > 0 else []) or [text]
+            lines += [sign + first.rstrip(), *(Content(" " * sign.cell_length) + line.rstrip() for line in others)]
+        self.set_text(Content("\n").join(lines))
 
     def show(
         self,
@@ -36,6 +99,7 @@ class ChecksView(StableStatic):
         `untried`: the step was never run. `brief`: show only how many checks pass, and the lesson's own words for the
         others, because a finding could give away the solution.
         """
+        self._rows = []
         if not expected:
             self.display = bool(why_none)
             self.set_text(Content.assemble(("No check: ", QUIET), plain(why_none, QUIET)))
@@ -48,6 +112,36 @@ class ChecksView(StableStatic):
 def describe_status(status: StepStatus) -> str:
     """Return the status of a step in a few words."""
     return "done" if status.done else "to do"
+
+
+def _format_goal(goal: Goal, text: Callable[[str], str], *, running: bool) -> _Row:
+    sentence = paragraph(text(goal.text))
+    if not goal.reached:
+        return Content.styled("◐ ", WARN) if running else Content("○ "), sentence
+    has_changed = any(result.known for result in goal.failures)
+    return Content.styled("✓ ", OK), sentence + Content.styled(" · has changed since" if has_changed else "", QUIET)
+
+
+def _list_reasons(failures: Sequence[CheckResult]) -> list[Content]:
+    reasons = [
+        _describe_failure(same) if same[0].known else Content("Cannot be checked: ") + _describe_failure(same)
+        for same in _group_alike(failures)
+    ]
+    if len(reasons) <= MOST_REASONS:
+        return reasons
+    kept = reasons[: MOST_REASONS - 1]
+    return [*kept, Content.styled(f"{len(reasons) - len(kept)} more findings", QUIET)]
+
+
+def _describe_failure(same: Sequence[CheckResult]) -> Content:
+    """Return a finding with its nodes and the expected state. The lesson's own words stay whole."""
+    result = same[0]
+    if result.is_reworded:
+        return paragraph(result.saw)
+    finding = Content.assemble((_name_nodes(same), "bold"), plain(shorten(result.saw)))
+    if not result.known or result.names_expectation:
+        return finding
+    return Content.assemble(finding, ("; expected: ", QUIET), plain(shorten(result.wanted)))
 
 
 def _list_own_words(status: StepStatus) -> list[Content]:
@@ -76,8 +170,10 @@ def _list_checks(status: StepStatus, expected: int, *, running: bool, untried: b
             continue
         unknown = not any(result.known for result in bad)
         if untried and not unknown:
-            more = f" · and {len(bad) - 1} more" if len(bad) > 1 else ""
-            saw = f"  {_name_nodes(bad[:1]) if bad[0].wanted else ''}{shorten(bad[0].saw, 120)}{more}"
+            same, *others = _group_alike(bad)
+            nodes = format_node_names([result.node for alike in others for result in alike if result.node])
+            more = f" · also open on {nodes}" if nodes else ""
+            saw = f"  {_name_nodes(same) if same[0].wanted else ''}{shorten(same[0].saw)}{more}"
             lines.append(Content.assemble(("○ not yet  ", QUIET), plain(check), plain(saw, QUIET)))
             continue
         symbol = (
@@ -85,20 +181,7 @@ def _list_checks(status: StepStatus, expected: int, *, running: bool, untried: b
         )
         where = f"  passes on {format_node_names(good)}" if good else ""
         lines.append(Content.assemble(symbol, plain(check), (where, QUIET)))
-        for same in _group_alike(bad):
-            if not same[0].known or not same[0].wanted or same[0].names_expectation:
-                # An unknown result names the node in its text, and so do the lesson's own words.
-                lines.append(Content.assemble("     ", plain(shorten(same[0].saw, 300))))
-                continue
-            lines.append(
-                Content.assemble(
-                    ("     ", ""),
-                    (_name_nodes(same), "bold"),
-                    plain(shorten(same[0].saw, 300)),
-                    ("; expected: ", QUIET),
-                    plain(shorten(same[0].wanted, 300)),
-                )
-            )
+        lines += [Content("     ") + _describe_failure(same) for same in _group_alike(bad)]
     return Content("\n").join(lines)
 
 

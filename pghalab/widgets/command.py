@@ -12,15 +12,31 @@ from textual.geometry import Size
 from textual.selection import Selection
 from textual.widgets import Static
 
+from pghalab.course.kept_values import name_value
 from pghalab.session.step_command import StepCommand
 from pghalab.text import clean
-from pghalab.theme import ACCENT, QUIET
+from pghalab.theme import ACCENT, QUIET, WARN
 
 WRAP_MARK = "↪ "
 _WORD = re.compile(r"""(?:" "|' '|\S)+\s*|\s+""")
 """A space in quotes belongs to its word: at the end of a row, it could not be seen."""
 _PART = re.compile(r"[^,/=&]+[,/=&]*\s*|[,/=&]+\s*")
 """A part of a list, a path or an address."""
+_UNKNOWN = re.compile(r"<([a-z_]+)>")
+"""How a command marks a value that is not known yet."""
+
+
+def name_unknown(text: str) -> str:
+    """Return a text with words for its unknown values: `postgres@<old_leader>` is `postgres on the old leader`."""
+    return _UNKNOWN.sub(lambda match: name_value(match[1]), text.replace("@<", " on <"))
+
+
+def _format_command(text: str, *, has_unknown: bool) -> Content:
+    """Return a command in which the words for unknown values stand out, because they are not to be typed."""
+    pieces = _UNKNOWN.split(text) if has_unknown else [text]
+    return Content.assemble(
+        *((name_value(piece), f"italic underline {WARN}") if index % 2 else piece for index, piece in enumerate(pieces))
+    )
 
 
 def wrap_command(line: str, width: int) -> list[str]:
@@ -59,9 +75,10 @@ class CommandView(Static):
         self._lines, self._remarks = [], [remark] if remark else []
         if command is not None and command.text:
             sign = "#" if command.who.startswith("root") else "$"
-            prompt = clean(f"{command.who} {sign} ") if command.who else ""
+            prompt = clean(f"{name_unknown(command.who)} {sign} ") if command.who else ""
             for part in parts or [command.text]:
-                self._lines += Content.assemble((prompt, f"bold {ACCENT}"), clean(part).rstrip("\n")).split("\n")
+                line = _format_command(clean(part).rstrip("\n"), has_unknown=bool(command.unknown))
+                self._lines += Content.assemble((prompt, f"bold {ACCENT}"), line).split("\n")
         text = Content("\n").join([*self._lines, *self._remarks])
         if not text.is_same(self._shown):
             self._shown = text

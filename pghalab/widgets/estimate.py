@@ -11,6 +11,7 @@ from textual.app import ComposeResult
 from textual.binding import BindingType
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
+from textual.events import Key
 from textual.message import Message
 from textual.widgets import Input, Static
 
@@ -18,12 +19,14 @@ from pghalab.course.estimates import Prediction, format_value, read_estimate
 from pghalab.course.steps import EstimateStep
 from pghalab.theme import QUIET, WARN
 from pghalab.widgets.common import TextField
-from pghalab.widgets.keys import bindings, format_keys
+from pghalab.widgets.keys import bindings, format_keys, keys
 from pghalab.widgets.text import paragraph
 
 HOW = "Type a number and press Enter. No answer is wrong."
 _EXAMPLES = {"rows": "a whole number, such as 5 or 1200", "seconds": "a number, such as 5 or 2.5"}
 _LONGEST = 20
+_LESSON_ACTIONS = ("lesson.hint", "lesson.skip", "lesson.notes", "lesson.why", "app.repair")
+"""The actions whose keys a step, its hints and the top line name."""
 
 
 def format_predictions(predictions: Sequence[Prediction], text: Callable[[str], str]) -> Content:
@@ -34,6 +37,22 @@ def format_predictions(predictions: Sequence[Prediction], text: Callable[[str], 
         )
         for prediction in predictions
     )
+
+
+class _NumberField(TextField):
+    """A field that leaves the letters that the step names to the lesson."""
+
+    def check_consume_key(self, key: str, character: str | None) -> bool:
+        """Return whether the key is typed into the field."""
+        return super().check_consume_key(key, character) and not self._belongs_to_lesson(key)
+
+    def on_key(self, event: Key) -> None:
+        """Pass a letter of the lesson on."""
+        if self._belongs_to_lesson(event.key):
+            event.prevent_default()
+
+    def _belongs_to_lesson(self, key: str) -> bool:
+        return key.isalpha() and len(key) == 1 and any(key in keys(self, name) for name in _LESSON_ACTIONS)
 
 
 class EstimateCard(Vertical):
@@ -71,7 +90,7 @@ class EstimateCard(Vertical):
         """Create the question and the field."""
         yield Static(paragraph(self._text(self.question.text)), classes="question")
         with Horizontal():
-            yield TextField(compact=True, max_length=_LONGEST)
+            yield _NumberField(compact=True, max_length=_LONGEST)
             yield Static(self.question.unit, classes="unit")
         yield Static(Content.styled(HOW, QUIET), classes="explain")
 

@@ -8,10 +8,12 @@ from functools import partial
 from typing import TYPE_CHECKING, cast
 
 from textual.content import Content
+from textual.events import Key
 from textual.geometry import Region
 from textual.widget import Widget
 from textual.widgets import Collapsible, Static
 
+from pghalab.actions.console import PLACES
 from pghalab.course.estimates import Prediction
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.step_status import StepStatus
@@ -24,11 +26,11 @@ from pghalab.widgets.checks import ChecksView, describe_status
 from pghalab.widgets.common import KeyScroll, StableStatic, replace_children
 from pghalab.widgets.estimate import EstimateCard, format_predictions
 from pghalab.widgets.key_links import build_key_button, link_keys
-from pghalab.widgets.keys import format_keys
+from pghalab.widgets.keys import format_keys, keys
 from pghalab.widgets.lesson_text import LessonText
 from pghalab.widgets.output import OutputView
 from pghalab.widgets.output_layout import find_output_words
-from pghalab.widgets.question import QuestionCard
+from pghalab.widgets.question import QuestionCard, QuorumTable
 from pghalab.widgets.step_card import StepCard
 from pghalab.widgets.step_widgets import create_widget
 from pghalab.widgets.text import paragraph, plain
@@ -49,6 +51,7 @@ class StepView(KeyScroll, can_focus=True):
     """Shows one step."""
 
     ALLOW_MAXIMIZE = True
+    SCOPED_CSS = False
     DEFAULT_CSS = """
     StepView { padding: 0 1; scrollbar-size-vertical: 1; scrollbar-gutter: stable;
         border-bottom: solid $panel; border-subtitle-align: left;
@@ -68,6 +71,9 @@ class StepView(KeyScroll, can_focus=True):
     StepView > .predictions { height: auto; width: 1fr; margin: 1 0 0 0; border-left: thick $success; padding: 0 1;
         display: none; }
     StepView > .notes { height: auto; width: 1fr; margin: 1 0 0 0; border-left: thick $accent; padding: 0 1; }
+    .-shell.-two StepView > .title, .-shell.-three StepView > .title { dock: top; margin: 0; }
+    .-shell.-two StepView.-typed StepCard OutputView.-some,
+    .-shell.-three StepView.-typed StepCard OutputView.-some { display: none; }
     """
 
     def __init__(self, *, id: str | None = None) -> None:  # noqa: A002
@@ -76,6 +82,12 @@ class StepView(KeyScroll, can_focus=True):
         self._notes_shown = False
         self._corrections_shown = False
         self._checks_shown = False
+        self._hides_checks = False
+        self._has_typed = False
+        """Whether the user has typed a command during this step."""
+        self._earlier_run: LiveRun | None = None
+        """The step's last run when it was opened. Its output may have left the shell."""
+        self._is_opening = False
         self.ready = False
         """Whether all parts of the step exist. They do not while another step is loaded."""
         self.hints_shown = 0
@@ -99,11 +111,30 @@ class StepView(KeyScroll, can_focus=True):
 
     def show_typing(self, typing: bool) -> None:
         """Show whether a shell or the step gets the keys."""
+        if typing and not self._typing:
+            self.show_results()
         self._typing = typing
+        self._show_hint_offer()
         self._show_next_keys()
+
+    def note_command(self) -> None:
+        """Note that the user has typed a command. Even if it is not the step's own, it may be an attempt."""
+        self._has_typed = True
+
+    def _show_hint_offer(self) -> None:
+        for hints in self.query_children(".hints").results(Static) if self.ready and not self.hints_shown else ():
+            hints.update(self._offer_hint())
+
+    def _offer_hint(self) -> Content:
+        """Return the keys that show a hint from where the focus is."""
+        count = len(self.step.hints) if self.step is not None else 0
+        first = "{shell.leave}, then " if self._typing else ""
+        return link_keys(self, f"Stuck? {first}{{lesson.hint}} shows a hint ({count}).", QUIET)
 
     async def show(self, lesson: Lesson, step: Step, text: Callable[[str], str]) -> None:
         """Show another step; `text` inserts the lab's names into lesson text."""
+        if self.step is None or step.id != self.step.id:
+            self._is_opening, self._has_typed = True, False
         self.step, self._text, self.hints_shown, self._status = step, text, 0, None
         self._head = (
             f"{lesson.number} {text(lesson.title)} · step {lesson.steps.index(step) + 1} of {len(lesson.steps)}"
@@ -137,8 +168,7 @@ class StepView(KeyScroll, can_focus=True):
             title = format_keys(self, "What a healthy lab prints ({lesson.expected})")
             parts.append(Collapsible(expected, title=title, collapsed=True))
         if step.hints:
-            words = link_keys(self, f"Stuck? {{lesson.hint}} shows a hint ({len(step.hints)}).", QUIET)
-            parts.append(Static(words, classes="hints"))
+            parts.append(Static(self._offer_hint(), classes="hints"))
         if any(isinstance(lesson_step.kind, EstimateStep) for lesson_step in lesson.steps):
             parts.append(StableStatic("", classes="predictions"))
         if step.after:
@@ -234,7 +264,7 @@ class StepView(KeyScroll, can_focus=True):
         self.call_after_refresh(self._show_next_keys)
 
     def show_run(self, run: LiveRun | None, *, may_run: bool, busy: bool, hides_checks: bool = False) -> None:
-        """Show the state of the run and the last results of the checks, or only how many pass."""
+        """Show the state of the run and the goals or checks. `hides_checks`: no finding may name the fault."""
         if self.step is None or not self.ready:
             return
         status = self._status or StepStatus()
@@ -244,24 +274,53 @@ class StepView(KeyScroll, can_focus=True):
             # If the run started earlier, the user comes back to read the text first.
             if run is not None and running and run.elapsed < JUST_BEGUN:
                 self.show_results()
+        if self._is_opening:
+            self._is_opening, self._earlier_run = False, run
+        self.set_class(run is not None and run.typed and run is not self._earlier_run, "-typed")
+        self._hides_checks = hides_checks
         self._update_concealed()
+        # The reason stands below its goal. If a node cannot be checked, the run's reason adds what to do.
+        is_explained = self.step.has_goals and run is not None and all(result.known for result in run.results)
         for card in self.query_children(StepCard):
-            card.show(run, may_run=may_run, busy=busy, status=status, hides_checks=hides_checks)
-        for checks in self.query_children(ChecksView):
-            checks.show(
-                StepStatus(results=run.results) if run is not None and running else status,
-                expected=len(self.step.checks),
-                running=running,
-                untried=run is None and status.state == "todo",
-                why_none=self._text(self.step.kind.card.no_check) if self.step.kind.card else "",
-                brief=hides_checks,
-            )
-            # The checks of stage work are about the lab's machinery, which matters only if it fails.
-            if self.step.kind.stage_work and (run is None or run.outcome != "failed"):
-                checks.display = False
+            card.show(run, may_run=may_run, busy=busy, status=status, hides_checks=hides_checks or is_explained)
+        self._show_checks()
         self._show_next_keys()
         if self._follows_results:
             self.call_after_refresh(self._scroll_to_results)
+
+    def _show_checks(self) -> None:
+        """Show the goals, or the checks if the step has no goals or the user asked for them."""
+        step, run, status = self.step, self._run, self._status or StepStatus()
+        if step is None or not self.ready:
+            return
+        running = run is not None and (run.active or run.awaits_effect)
+        if run is not None and running:
+            status = StepStatus(results=run.results)
+        shows_goals = step.has_goals and not self._checks_shown
+        for view in self.query_children(ChecksView):
+            if shows_goals:
+                view.show_goals(
+                    step,
+                    status,
+                    self._text,
+                    running=running,
+                    # A run that was refused or stopped early has not tried anything.
+                    untried=run is None or not run.results,
+                    has_begun=(self._has_typed or self.hints_shown > 0) and not running,
+                    brief=self._hides_checks,
+                )
+            else:
+                view.show(
+                    status,
+                    expected=len(step.checks),
+                    running=running,
+                    untried=run is None and not status.done,
+                    why_none=self._text(step.kind.card.no_check) if step.kind.card else "",
+                    brief=self._hides_checks,
+                )
+            # The checks of stage work are about the lab's machinery, which matters only if it fails.
+            if step.kind.stage_work and not step.has_goals:
+                view.display = view.display and run is not None and run.outcome == "failed"
 
     def set_answer_hidden(self, *, hidden: bool) -> None:
         """Hide the right answer to the question, or show it."""
@@ -310,6 +369,7 @@ class StepView(KeyScroll, can_focus=True):
         target.update(Content("\n").join(lines))
         target.display = True
         self._update_concealed()
+        self._show_checks()
         # The new height is known only after the layout.
         self.call_after_refresh(target.scroll_visible, animate=False)
         return True
@@ -377,6 +437,9 @@ class StepView(KeyScroll, can_focus=True):
     def toggle_checks(self) -> bool:
         """Show the checks instead of the goals, or the goals again, in every step. Return whether checks are shown."""
         self._checks_shown = not self._checks_shown
+        self._show_checks()
+        for view in self.query_children(ChecksView):
+            self.call_after_refresh(view.scroll_visible, animate=False)
         return self._checks_shown
 
     def show_results(self) -> None:
@@ -420,6 +483,18 @@ class StepView(KeyScroll, can_focus=True):
             elif now - self._results_moved_at > FOLLOW_UNTIL_STILL and not (self._run is not None and self._run.active):
                 self._follows_results = False
 
+    def on_key(self, event: Key) -> None:
+        """Let the letters of an open question and of the quorum table work, also while the text has the focus."""
+        is_open = self._status is not None and not self._status.done
+        cards = {"question": self.query_children(QuestionCard) if is_open else (), "quorum": self.query(QuorumTable)}
+        for place, widgets in cards.items() if self.has_focus else ():
+            for widget in widgets:
+                for action in PLACES[place].actions:
+                    if event.key == keys(self, f"{place}.{action.name}")[0]:
+                        event.stop()
+                        # A message that is created here would not pass this view on its way to the screen.
+                        widget.call_later(widget.run_action, action.action)
+
     def on_descendant_focus(self) -> None:
         """Update the keys: the lesson's keys do not work in a field."""
         self._show_next_keys()
@@ -459,6 +534,15 @@ class StepView(KeyScroll, can_focus=True):
             ).partition(" · ")
             if self._typing:
                 more, others = "", "The shell has the keys · {shell.leave}: back to the lesson"
+            elif self._checks_shown and self.step.has_goals:
+                others = f"{{lesson.checks}}: goals · {others}"
+            elif (
+                self.step.has_goals
+                and self._run is not None
+                and self._run.outcome == "failed"
+                and not self._status.done
+            ):
+                others = f"{{lesson.checks}}: checks · {others}"
             words = build_key_button(self, button, has_key=not self._typing) + link_keys(self, f"{more} · {others}")
         if self._next_keys is None or not words.is_same(self._next_keys):
             self._next_keys = words

@@ -17,7 +17,7 @@ from pghalab.session.step_command import StepCommand
 from pghalab.text import clean
 from pghalab.theme import ACCENT, BAD, QUIET, WARN, state_symbol
 from pghalab.widgets.checks import describe_status
-from pghalab.widgets.command import CommandView
+from pghalab.widgets.command import CommandView, name_unknown
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import key, label
@@ -124,7 +124,8 @@ class StepCard(Vertical):
         elif self.card.subject == "wait":
             view.show(None, Content.styled(self.card.text, QUIET))
         else:
-            view.show(command, plain(f"{command.unknown}.", WARN) if command.unknown else None)
+            reason = name_unknown(command.unknown)
+            view.show(command, plain(f"{reason[0].upper()}{reason[1:]}.", WARN) if reason else None)
 
     def conceal(self, concealed: bool) -> None:
         """Show the task instead of the command, which is the solution; or show the command again."""

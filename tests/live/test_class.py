@@ -68,7 +68,7 @@ async def test_participants_have_labs_of_their_own_and_get_handouts(address, eng
             await console.until_shown("2 streaming", PATIENCE)
             # The home screen has the step's title, too, but `r` does not run it there.
             await console.until_shown("▶ Run", PATIENCE)
-            await console.until_shown("Checks  0 of 2 pass", PATIENCE)
+            await console.until_shown("○ The database foobar", PATIENCE)
         await press("r")
         await shown.until_shown("✓ done", PATIENCE)
         labs = {row["name"]: row["lab"] for row in json.loads(await asyncio.to_thread(run_class, "--json"))["rows"]}

@@ -74,7 +74,7 @@ class Readers:
             assert (sign in "✗■" and shown == "todo") or STATES.get(sign) == shown, seen
         if (passed := re.search(r"(\d+) of (\d+) pass", checks)) and not running:
             assert (passed[1] == passed[2]) == (shown == "done"), seen
-        if "not run yet" in checks:
+        if "not run yet" in checks or (checks.startswith("○") and not running):
             assert shown == "todo", seen
         results = {check.result for check in entry.checks}
         if shown == "done" and entry.checks:

@@ -33,6 +33,7 @@ estimate:
   measured_by: one-crash
   pattern: 'lost +(\\d+)'
   explain: Only pgha1 had them.
+hints: [Any number will do.]
 ```
 
 ## Crash
@@ -74,6 +75,9 @@ async def test_estimate_is_typed_and_compared(folder, tmp_path):
         await pilot.press("1", "comma", "n", "full_stop", "space", "question_mark", "v", "enter")
         assert field.value == "1,n. ?v" and console.app.screen is screen and screen.step.id == "one-guess"
         assert console.app.session.state.steps["one-guess"] == "todo"
+        # The step names this one.
+        await pilot.press("h")
+        assert "Hint 1 of 1" in shown(console) and field.value == "1,n. ?v" and field.has_focus
         # Escape leaves the field first, then the lesson.
         await pilot.press("escape")
         await until(pilot, lambda: view.has_focus and "n: skip the question" in str(view.border_subtitle))

@@ -34,6 +34,10 @@ class CardApp(App):
     [
         (PSQL, ["postgres@pgha1 $ psql"]),
         (
+            StepCommand("postgres@<old_leader>", "ping <replica>", "<replica> is unknown: none streams"),
+            ["postgres on the old leader $ ping a replica", "A replica is unknown: none streams."],
+        ),
+        (
             StepCommand("root on every node", "for i in 1 2; do\n  echo 'a long text in quotes'\ndone\n"),
             ["root on every node # for i in 1 2; do", "  echo 'a long text in quotes'", "done"],
         ),
@@ -59,7 +63,7 @@ async def test_card_shows_the_command_unchanged(command, lines):
         line = app.query_one(".command")
         assert [line.render_line(row).text.rstrip() for row in range(line.size.height)] == lines
         line.text_select_all()
-        assert app.screen.get_selected_text().endswith(command.text.rstrip("\n"))
+        assert command.unknown or app.screen.get_selected_text().endswith(command.text.rstrip("\n"))
 
 
 async def test_command_is_wrapped_again_and_selected_without_its_marks():
