@@ -24,7 +24,7 @@ from pghalab.course.reading.lesson_file import find_key_line, is_lesson_file
 from pghalab.course.reading.loader import LESSONS_FOLDER, read_titles
 from pghalab.course.reading.plain_commands import find_script_parts
 from pghalab.course.steps import EVERY_NODE, EstimateStep
-from pghalab.course.templating import PLACEHOLDERS, LabNames, find_placeholders, list_lesson_nodes
+from pghalab.course.templating import MEMBER_PLACEHOLDERS, PLACEHOLDERS, LabNames, find_placeholders, list_lesson_nodes
 from pghalab.lab.types import LabError
 
 LONGEST_COMMAND = 1800.0
@@ -76,6 +76,8 @@ def lint(course: Course) -> list[Problem]:
                     "also waits for servers that earlier steps started in the same shell: name the process, `wait $!`"
                 )
                 messages.append((step.line_of("command"), f"`wait` {fault}"))
+        if lesson.path.parent == LESSONS_FOLDER:
+            messages += _find_missing_goals(lesson)
         # Other authors decide themselves whether their lessons are presented.
         if course.definition.id == BUILTIN:
             messages += _check_notes(lesson)
@@ -262,6 +264,13 @@ def _check_notes(lesson: Lesson) -> Iterator[tuple[int, str]]:
         )
 
 
+def _find_missing_goals(lesson: Lesson) -> Iterator[tuple[int, str]]:
+    """Report steps that would show words that are generated from their checks."""
+    for step in lesson.steps:
+        if step.checks and not step.has_goals:
+            yield step.line_of("checks"), f"step `{step.id}` needs a `goal`: a sentence that is true when it is done"
+
+
 def _check_output(step: Step) -> Iterator[str]:
     """Check the expected output. The lesson is usable even if it is wrong."""
     if step.kind.target.command and not step.expect and not step.silent:
@@ -362,6 +371,11 @@ def _check_spec(spec: CheckSpec, nodes: Sequence[str], values: Sequence[str] = (
         yield f"check `{spec.name}`: {message}"
     if spec.within > LONGEST_CHECK:
         yield f"check `{spec.name}`: `within` must be at most {LONGEST_CHECK:g} s; found {spec.within:g}"
+    for word in sorted(find_placeholders(spec.goal) - {"auth_method", *values}):
+        if word in MEMBER_PLACEHOLDERS:
+            yield f"`goal` must not contain `{{{{{word}}}}}`, which changes while the step runs; use a kept value"
+        else:
+            yield f"`goal`: unknown placeholder `{{{{{word}}}}}`{suggest(word, values)}"
     known = (*_IN_CHECKS, *values)
     for word in sorted(find_placeholders(repr(dict(spec.params))) - set(known)):
         yield f"check `{spec.name}`: unknown placeholder `{{{{{word}}}}}`; known are {', '.join(known)}"

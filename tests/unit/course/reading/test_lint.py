@@ -38,6 +38,8 @@ def test_course_has_no_problems():
         (COMMAND + "no_check: x\nsilent: true\nmatch: [free order]", "has `match` but no `expect`"),
         (COMMAND + "no_check: x\nexpect: a\nmatch: [typed number]", "`match`: no value has the type `number`"),
         (COMMAND + "silent: true\nchecks: [{containers: {}}]\ndiagnoses: [etcd-root]", "needs `diagnoses`"),
+        (COMMAND + "checks: [{containers: {}, goal: '{{leader}} leads'}]", "`goal` must not contain `{{leader}}`"),
+        (COMMAND + "checks: [{containers: {}, goal: '{{old}} is dead'}]", "`goal`: unknown placeholder `{{old}}`"),
         ("id: a\nkind: action\naction: up", "needs `checks`"),
         ("id: a\nkind: read\nchecks: [{containers: {}}]", "`checks` is not allowed"),
     ],
@@ -45,6 +47,13 @@ def test_course_has_no_problems():
 def test_lint_reports_problem(tmp_path, step, words):
     problems = [str(problem) for problem in lint(write_course(tmp_path, step))]
     assert any(words in problem for problem in problems), problems
+
+
+def test_only_built_in_steps_need_a_goal(tmp_path, monkeypatch):
+    course = write_course(tmp_path, COMMAND + "checks: [{containers: {}}]")
+    assert not any("`goal`" in problem.message for problem in lint(course))
+    monkeypatch.setattr("pghalab.course.reading.lint.LESSONS_FOLDER", course.lessons[0].path.parent)
+    assert any("step `a` needs a `goal`" in problem.message for problem in lint(course))
 
 
 def test_placeholders_of_other_programs_stay(tmp_path):
