@@ -62,34 +62,6 @@ TASK_ROWS = 6
 """The most rows that a command takes from the shell of a small terminal."""
 
 
-HELP = """\
-# A lesson
-Read the step, run its command (**{lesson.run}**), and watch the cluster and the checks.
-A step is done when its checks pass. It does not matter whether pghalab ran the command or you did.
-It stays done, also if a later step changes the cluster. **{lesson.run}** runs it again, after a question.
-**{lesson.hint}** shows a hint. **{lesson.why}** opens “Why?” below a finished step, which answers a common question.
-
-**{lesson.onward}** runs the step. If the step is done, it continues with the next one.
-
-**{lesson.wide}** shows the whole output at full width. **{lesson.left} {lesson.right}** scroll it in place.
-**{lesson.source-text}** shows or hides where the tutorial is wrong.
-
-**{lesson.shell}** opens a shell, **{shell.leave}** leaves it, even from inside vim, and **{shell.cluster}** goes from
-there to the cluster. **{lesson.type}** inserts the step's command at the prompt; press Enter to run it.
-**{lesson.another-shell}** opens another shell, {lesson.previous-shell} and {lesson.next-shell} switch between them.
-
-**{lesson.area-lesson} {panes.nodes} {lesson.area-outline} {lesson.area-shell}** show the lesson, the cluster, the
-outline and the shell, **{panes.etcd} {panes.patroni} {panes.events} {panes.writes}** a live pane, and
-**{lesson.area-output}** the output of the step. **{panes.hide}** hides the current pane; press its number to show it
-again. The layout is saved.
-**{lesson.zoom}** enlarges the current pane to the whole screen.
-**{lesson.pause}** pauses the live panes.
-**{lesson.notes}** shows the presenter's notes.
-**{app.repair}** starts what has stopped. If this lesson cannot begin yet, it prepares the cluster for it.
-**{app.lab}** opens the lab menu, **{app.doctor}** the doctor.
-"""
-
-
 class LessonScreen(PaneScreen):
     """Shows one step beside the live cluster."""
 
@@ -97,7 +69,6 @@ class LessonScreen(PaneScreen):
     HORIZONTAL_BREAKPOINTS: list[tuple[int, str]] | None = [(0, "-one"), (100, "-two"), (160, "-three")]  # noqa: RUF012
     VERTICAL_BREAKPOINTS: list[tuple[int, str]] | None = [(0, "-low"), (12, "-short"), (30, "-high")]  # noqa: RUF012
 
-    HELP = HELP
     BINDINGS: ClassVar[list[BindingType]] = [*bindings("lesson"), *bindings("panes")]
     NAME: ClassVar[str] = "lesson"
 
@@ -110,8 +81,6 @@ class LessonScreen(PaneScreen):
         self._was_busy = False
         self._names = ""
         """The names and kept values with which the current step was rendered."""
-        self._held_enter = False
-        """Whether an Enter was ignored on this page because of its stage work."""
         self._rows_seen = 0.0
         """How many rows of the page, from its top, have been on the screen."""
         self._asked_to_build = False
@@ -165,7 +134,7 @@ class LessonScreen(PaneScreen):
 
     def go_to(self, step_id: str) -> None:
         """Show another step."""
-        self._step_id, self._held_enter = step_id, False
+        self._step_id = step_id
         if self.is_mounted:
             self._show_step()
 
@@ -250,9 +219,7 @@ class LessonScreen(PaneScreen):
 
     @on_session_event(StageWorkChanged)
     def _show_stage_work(self) -> None:
-        session = self.console.session
-        progress = session.stage_work.get_progress(self.step)
-        self.query_one(StageLine).show(progress, session, held_enter=self._held_enter)
+        self.query_one(StageLine).show(self.console.session, self.step)
 
     def _show_command(self) -> None:
         """Show the command that the step has run, or would run now: in the lesson, and above a shell that hides it."""
@@ -492,9 +459,9 @@ class LessonScreen(PaneScreen):
             self._go_on()
 
     def _run_on_enter(self) -> None:
-        self._held_enter = self.console.session.stage_work.hold_enter()
+        is_held = self.console.session.stage_work.hold_enter(self.step)
         self._show_stage_work()
-        if self._held_enter or self.catch_up():
+        if is_held or self.catch_up():
             return
         if self.step_view.is_command_visible:
             self.action_run_step()

@@ -71,6 +71,8 @@ class StageWork:
         self._idle = asyncio.Event()
         self._idle.set()
         self._enter_held_until = 0.0
+        self._enter_held_on = ""
+        """The page on which Enter was last ignored."""
         state.bus.listen(self._on_event)
 
     @property
@@ -131,7 +133,7 @@ class StageWork:
         if self._queue and self._queue[0] != page.id:
             is_running = self._state.running_step == self._queue[0]
             return StageProgress(course.step(self._queue[0]), "running" if is_running else "queued")
-        started = [course.step(step) for step in self._steps] if page.id == self._page else []
+        started = [course.step(step) for step in self._steps] if page.id in (self._page, self._enter_held_on) else []
         due = self.list_due(page)
         for step in (*started, *due):
             if outcome := self._find_failure(step):
@@ -145,7 +147,7 @@ class StageWork:
         """Return whether a step was started as stage work on the way to a page."""
         return page.id == self._page and step_id in self._steps
 
-    def hold_enter(self) -> bool:
+    def hold_enter(self, page: Step) -> bool:
         """Note an Enter that would run a command, and return whether to ignore it.
 
         A user who waits for stage work tends to press Enter again, and the next command may kill the leader.
@@ -153,7 +155,12 @@ class StageWork:
         is_held = self.is_busy or self._clock() < self._enter_held_until
         if is_held:
             self._enter_held_until = self._clock() + ENTER_PAUSE
+        self._enter_held_on = page.id if is_held else ""
         return is_held
+
+    def has_held_enter(self, page: Step) -> bool:
+        """Return whether the last Enter on a page was ignored."""
+        return page.id == self._enter_held_on and not self._state.is_done(page.id)
 
     async def wait(self) -> None:
         """Wait until no stage work is running or queued."""
@@ -177,7 +184,7 @@ class StageWork:
     def _start(self, page: Step, steps: Sequence[Step]) -> None:
         if not steps:
             return
-        self._page, self._steps = page.id, [step.id for step in steps]
+        self._page, self._steps, self._enter_held_on = page.id, [step.id for step in steps], ""
         self._queue += [step for step in self._steps if step not in self._queue]
         self._idle.clear()
         self._run_next()

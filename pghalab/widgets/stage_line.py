@@ -5,6 +5,7 @@ from __future__ import annotations
 from textual.content import Content
 from textual.widgets import Static
 
+from pghalab.course.models import Step
 from pghalab.session.session import Session
 from pghalab.session.stage_work import StageProgress
 from pghalab.theme import BAD, OK, QUIET, WARN
@@ -20,8 +21,9 @@ class StageLine(Static):
         link-style: none; }
     """
 
-    def show(self, progress: StageProgress | None, session: Session, *, held_enter: bool) -> None:
-        """Show the state of the stage work. `held_enter`: an Enter was ignored because of it."""
+    def show(self, session: Session, page: Step) -> None:
+        """Show the state of a page's stage work."""
+        progress, held_enter = session.stage_work.get_progress(page), session.stage_work.has_held_enter(page)
         self.display = progress is not None
         line = Content("") if progress is None else self._describe(progress, session, held_enter=held_enter)
         if not isinstance(self.content, Content) or not line.is_same(self.content):

@@ -145,16 +145,16 @@ async def test_enter_counts_again_only_after_a_pause(bench):
     now = 0.0
     async with opened(bench) as (session, _, step):
         stage_work = StageWork(session.state, session.task_runner, session.progress_actions.open_step, lambda: now)
-        assert not stage_work.hold_enter()
+        assert not stage_work.hold_enter(step("kill"))
         stage_work.go_on(step("shop-begin"))
         now += 60
-        assert stage_work.hold_enter()
+        assert stage_work.hold_enter(step("kill"))
         await stage_work.wait()
         for _ in range(5):
             now += ENTER_PAUSE / 2
-            assert stage_work.hold_enter()
+            assert stage_work.hold_enter(step("kill"))
         now += ENTER_PAUSE
-        assert not stage_work.hold_enter()
+        assert not stage_work.hold_enter(step("kill"))
 
 
 async def test_page_is_not_done_before_its_stage_work(bench):
