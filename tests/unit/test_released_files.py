@@ -70,12 +70,21 @@ def test_history_of_the_cluster(state):
     assert last.etcd.value.alive == 5
 
 
+def keep_released_fields(value, released):
+    """Return a JSON value without the fields that were added since the release, at any depth."""
+    if isinstance(value, dict) and isinstance(released, dict):
+        return {key: keep_released_fields(item, released[key]) for key, item in value.items() if key in released}
+    if isinstance(value, list) and isinstance(released, list):
+        return [keep_released_fields(*pair) for pair in zip(value, released, strict=True)]
+    return value
+
+
 def test_events_of_a_run():
     lines = [json.loads(line) for line in (RELEASED / "run.jsonl").read_text().splitlines()]
     for line in lines:
         written = tagged(from_json(getattr(events, line["event"]), line))
         del line["at"]
-        assert {key: written.get(key) for key in line} == line
+        assert keep_released_fields(written, line) == line
 
 
 def test_labels_of_a_snapshot():
