@@ -33,7 +33,7 @@ from pghalab.widgets.live_pane import (
 )
 from pghalab.widgets.table import Table
 from tests.ui import views
-from tests.ui.console import Console, at_step, notified, shown, until
+from tests.ui.console import Console, at_step, notified, until
 from tests.unit.moments import moment
 
 
