@@ -44,7 +44,8 @@ def measure_start(rounds=15):
 
     The minimum of each, because everything else that the machine does only adds to them.
     """
-    lesson = load_course().lessons[4].title
+    # The first screen names the first part in both labs.
+    part = load_course().definition.parts["build"]
 
     def start(words, *argv):
         with Terminal([sys.executable, *argv]) as terminal:
@@ -52,8 +53,8 @@ def measure_start(rounds=15):
 
     write_finished_course(state_dir("bench-done"))
     programs = (
-        (lesson, "-m", "pghalab", "--lab", "bench-new"),
-        (lesson, "-m", "pghalab", "--lab", "bench-done"),
+        (part, "-m", "pghalab", "--lab", "bench-new"),
+        (part, "-m", "pghalab", "--lab", "bench-done"),
         ("Leave-the-bare-app", "-c", BARE_APP),
     )
     times = [[start(*program) for program in programs] for _ in range(rounds)]
