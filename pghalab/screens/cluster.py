@@ -20,10 +20,6 @@ class ClusterScreen(PaneScreen):
     DEFAULT_CSS = """
     ClusterScreen PaneColumn { height: 1fr; }
     """
-    HELP = """\
-# The live cluster
-Nodes, etcd, Patroni and Events in real time, and Writes while a writer runs. **{live.back}** goes back.
-"""
     BINDINGS: ClassVar[list[BindingType]] = [*bindings("live"), *bindings("panes")]
     NAME: ClassVar[str] = "live"
 

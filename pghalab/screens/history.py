@@ -54,13 +54,6 @@ class HistoryScreen(ConsoleScreen):
     HistoryScreen.-small #done { height: 8; border-bottom: solid $panel; }
     """
     HORIZONTAL_BREAKPOINTS: list[tuple[int, str]] | None = [(0, "-small"), (100, "-wide")]  # noqa: RUF012
-    HELP = """\
-# Cluster history
-The timeline at the top shows ▪ a command, ! a serious problem and · any other change. **{time.earlier}** and
-**{time.later}** move between them, **{time.command-before}** and **{time.command-after}** between commands. The panes
-show the cluster at that moment, the left side the last command and its output. **{time.log}** opens its full log.
-Go back beyond the first moment to load earlier ones.
-"""
     BINDINGS: ClassVar[list[BindingType]] = [*bindings("time"), *bindings("panes")]
 
     def __init__(self) -> None:

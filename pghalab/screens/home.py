@@ -36,6 +36,7 @@ from pghalab.session.repair import Repair, find_repair
 from pghalab.theme import ACCENT, QUIET, WARN
 from pghalab.widgets.banner import describe_problem
 from pghalab.widgets.common import StableStatic
+from pghalab.widgets.headline import Headline
 from pghalab.widgets.home_list import HomeList, Preview
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import KeyLine, bindings
@@ -90,7 +91,7 @@ class HomeScreen(ConsoleScreen):
             with Vertical(id="head"):
                 yield StableStatic(_render_logo(TAGLINE), id="logo")
                 yield StableStatic(_render_name(TAGLINE), id="name")
-                yield StableStatic(Content.styled("looking…", QUIET), id="condition")
+                yield Headline(id="condition")
                 yield ActivityLine()
                 yield Static("", id="notices")
             with Vertical(id="menu"):
@@ -200,7 +201,7 @@ class HomeScreen(ConsoleScreen):
             self.app.call_from_thread(self._show)
 
     def _show_condition(self) -> None:
-        self.query_one("#condition", StableStatic).set_text(self.render_headline())
+        self.query_one(Headline).show(self.build_headline())
 
     def action_go_on(self) -> None:
         """Open the next step."""
@@ -218,11 +219,14 @@ class HomeScreen(ConsoleScreen):
             self._open_step(place[1] if place else session.state.course.lessons[0].steps[0])
 
     def _open_step(self, step: Step) -> None:
-        """Open a step. The first failure builds its cluster while the user reads its first step."""
-        state = self.console.session.state
         # Back on this screen, Enter continues.
         self.query_one(HomeList).action_first()
         self.console.open_step(step.id)
+
+    def _start_at(self, step: Step) -> None:
+        """Open the step at which the user chose to start. The first failure builds its cluster meanwhile."""
+        state = self.console.session.state
+        self._open_step(step)
         first = state.course.first_failure if state.course is not None else None
         if first is None or step is not first.steps[0] or state.is_done(first.steps[-1].id):
             return
@@ -260,7 +264,7 @@ class HomeScreen(ConsoleScreen):
         if (lesson := course.first_failure) is None:
             self.notify("This course has no such lesson.", markup=False)
             return
-        self._open_step(lesson.steps[0])
+        self._start_at(lesson.steps[0])
 
     @work(group="route", exclusive=True, exit_on_error=False)
     async def action_route(self) -> None:
@@ -298,7 +302,7 @@ class HomeScreen(ConsoleScreen):
             return
         self._follow_route(name)
         if (place := next_step(state.course, state.steps, "", state.skipped, name)) is not None:
-            self._open_step(place[1])
+            self._start_at(place[1])
 
     def action_find(self) -> None:
         """Search the questions, the lessons and their text."""

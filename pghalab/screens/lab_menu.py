@@ -26,6 +26,7 @@ from pghalab.session.events import (
 )
 from pghalab.theme import BAD, OK, QUIET, WARN
 from pghalab.widgets.common import StableStatic
+from pghalab.widgets.headline import Headline
 from pghalab.widgets.keys import KeyLine, bindings
 from pghalab.widgets.outline import Choices
 from pghalab.widgets.output import OutputView
@@ -37,7 +38,6 @@ class LabMenuScreen(ConsoleScreen):
     """Lists the commands for the lab itself."""
 
     DEFAULT_CSS = """
-    LabMenuScreen #condition { height: auto; width: 1fr; padding: 0 1; background: $panel; }
     LabMenuScreen OptionList { height: auto; max-height: 50%; border: none; padding: 0 1; margin: 1 0;
         background: transparent; }
     LabMenuScreen #status { height: 1; width: 1fr; padding: 0 1; }
@@ -56,7 +56,7 @@ class LabMenuScreen(ConsoleScreen):
 
     def compose(self) -> ComposeResult:
         """Create the lab's condition, the commands and the output."""
-        yield StableStatic("", id="condition")
+        yield Headline(id="condition")
         yield ActivityLine()
         entries = [entry for entry in MENU_ENTRIES if self.console.policy.allows_entry(entry.title)]
         yield Choices(*(Option(_describe_entry(entry), id=entry.title) for entry in entries))
@@ -77,7 +77,7 @@ class LabMenuScreen(ConsoleScreen):
 
     def _show(self) -> None:
         session = self.console.session
-        self.query_one("#condition", StableStatic).set_text(self.render_headline())
+        self.query_one(Headline).show(self.build_headline())
         self.query_one("#status", StableStatic).set_text(self._status())
         running = session.task_runner.busy and session.task_runner.active is None
         self.query_one(TaskProgressBar).show(session.task_runner.lab_progress if running else None)

@@ -52,7 +52,7 @@ PATRONI = Reading(
 def test_tables_and_alerts():
     text = status.format_tables(ClusterState(nodes=NODES, etcd=ETCD, patroni=PATRONI))
     assert "members 5, majority 3, alive 2, ✗ NO QUORUM, 1 more needed" in text
-    assert "pgha1:2379  ff  3.5.16     20 kB  ★ true" in text
+    assert "pgha1:2379  ff  3.5.16     20 kB  ● true" in text
     assert "pgha_patroni_cluster (75)" in text
     row = next(line for line in text.splitlines() if line.startswith("pgha2"))
     assert " ".join(row.split()) == (
