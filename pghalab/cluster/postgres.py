@@ -482,7 +482,7 @@ class WriteRoleTracker:
         self._services.mark_answered("postgres", name)
         self.system_ids[name] = role.system_id
         self._roles[name] = role
-        self.replication.record(name, role.source, role.receivers, role.position)
+        self.replication.record(name, role.source, role.receivers, role.position, asked)
         self._full.discard(name)
         self.answers.record(name, role.writes, asked, time.monotonic())
         return True

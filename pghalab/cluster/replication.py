@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
+from typing import Final
 
 from pghalab.cluster.models import Receiver
 from pghalab.lab.types import Node
+
+STALLED_AFTER: Final = 2.0
+"""Seconds for which a server may rest behind its source, as it does when it follows a new leader."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -14,8 +18,8 @@ class _Answer:
     source: str
     receivers: tuple[Receiver, ...]
     position: int | None
-    owed: int | None
-    """The position that its source had reached when it answered."""
+    behind_since: float | None
+    """Since when it has rested at this position, although its source was further."""
     stalled: bool
 
 
@@ -26,16 +30,19 @@ class ReplicationTracker:
         self._names = {node.address: name for name, node in nodes.items()}
         self._answers: dict[str, _Answer] = {}
 
-    def record(self, name: str, source: str, receivers: Iterable[Receiver], position: int | None) -> None:
+    def record(self, name: str, source: str, receivers: Iterable[Receiver], position: int | None, at: float) -> None:
         """Store the answer of a server: the host that it streams from, its receivers, and the end of its WAL.
 
         A connection whose packets are dropped counts as streaming at both ends for a minute. It shows only in a
-        position that stays behind the one that the source had reached a poll earlier.
+        position that rests behind that of the source. `at` is `time.monotonic`.
         """
         source = self._names.get(source, source)
         before, upstream = self._answers.get(name), self._answers.get(source)
-        has_rested = before is not None and (before.source, before.position) == (source, position)
-        stalled = before is not None and has_rested and position is not None and position < (before.owed or 0)
+        behind_since = None
+        if position is not None and upstream is not None and position < (upstream.position or 0):
+            has_rested = before is not None and (before.source, before.position) == (source, position)
+            behind_since = before.behind_since if before is not None and has_rested else None
+            behind_since = at if behind_since is None else behind_since
         # A base backup has a second connection, for its WAL.
         by_copy = sorted(receivers, key=lambda receiver: receiver.is_copy)
         named = {self._names.get(receiver.node, receiver.node): receiver for receiver in by_copy}
@@ -43,8 +50,8 @@ class ReplicationTracker:
             source=source,
             receivers=tuple(replace(receiver, node=node) for node, receiver in sorted(named.items())),
             position=position,
-            owed=None if upstream is None else upstream.position,
-            stalled=stalled,
+            behind_since=behind_since,
+            stalled=behind_since is not None and at - behind_since >= STALLED_AFTER,
         )
 
     def forget(self, name: str) -> None:

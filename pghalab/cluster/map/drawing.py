@@ -163,10 +163,11 @@ class _Drawing:
 
     def _draw_writes(self, writers: Sequence[WriterStatus], y: int, frame: int, head: str) -> None:
         """Draw an arrow into each server that confirms rows, and a cross before one that has stopped doing so."""
+        running = {row.name for row in self._cluster.nodes.value or () if row.postgres == "running"}
         for writer in sorted(writers, key=is_down, reverse=True):
             if writer.runs and writer.server in self._left:
                 x = self._left[writer.server] + self._size.width // 2
-                if is_down(writer):
+                if is_down(writer) or writer.server not in running:
                     self._canvas.write(x, y, Cell("✗", "bad", bold=True))
                 else:
                     self._canvas.write(x, y, Cell("│", "ok"))

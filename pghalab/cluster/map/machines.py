@@ -77,12 +77,14 @@ def list_links(cluster: ClusterState) -> list[Link]:
     links = {link.target: link for link in _list_sent(rows)}
     for row in rows.values():
         if row.source:
-            source = rows.get(row.source)
-            is_silent = source is None or source.source is None
-            links[row.name] = Link(
-                row.source, row.name, "stalled" if row.stalled else "doubtful" if is_silent else "streaming"
-            )
+            links[row.name] = _build_link(row, row.source, cluster)
     return [link for link in links.values() if link.source in rows and link.source != link.target]
+
+
+def _build_link(row: NodeHealth, source: str, cluster: ClusterState) -> Link:
+    """Return the connection that a server reports to its source."""
+    answers = any(other.name == source and other.source is not None for other in cluster.nodes.value or ())
+    return Link(source, row.name, "stalled" if row.stalled else "streaming" if answers else "doubtful")
 
 
 def _list_sent(rows: dict[str, NodeHealth]) -> Iterator[Link]:
@@ -182,7 +184,7 @@ def _describe_database(row: NodeHealth, member: PatroniMember | None, cluster: C
     if row.writes:
         return _describe_primary(row, find_writers(cluster.nodes.value or ()))
     if row.writes is False:
-        return _describe_standby(row, member)
+        return _describe_standby(row, member, cluster)
     if state.endswith("failed") or state == "crashed":
         return Cell("failed", "bad", "bad", bold=True)
     if state.startswith(("starting", "restarting", "initializing", "running custom")) or row.postgres == "starting":
@@ -202,12 +204,13 @@ def _describe_primary(row: NodeHealth, writers: Sequence[str]) -> Cell:
     return Cell("read-write", "ok")
 
 
-def _describe_standby(row: NodeHealth, member: PatroniMember | None) -> Cell:
+def _describe_standby(row: NodeHealth, member: PatroniMember | None, cluster: ClusterState) -> Cell:
     if row.source is None:
         return Cell("read-only")
     if not row.source:
         return Cell("no source", "warn")
-    if row.stalled:
-        return Cell("gets no WAL", "bad")
+    state = _build_link(row, row.source, cluster).state
+    if state != "streaming":
+        return Cell("gets no WAL", "bad") if state == "stalled" else Cell("waiting", "warn")
     lag = (member.replay_lag if member is not None else None) or 0
     return Cell(f"lag {format_size(lag)}", "warn") if lag >= NOTABLE_LAG else Cell("streaming", "ok")
