@@ -315,8 +315,9 @@ class PaneColumn(KeyScroll, can_focus=False):
     """The column of live panes."""
 
     DEFAULT_CSS = """
-    PaneColumn { scrollbar-size-vertical: 1; }
-    PaneColumn > LivePane { margin: 0 0 1 0; }
+    /* The boxes of the map keep their width when a scrollbar appears. */
+    PaneColumn { scrollbar-size-vertical: 1; scrollbar-gutter: stable; }
+    PaneColumn > LivePane { margin: 0 0 1 0; padding: 0 0 0 1; }
     PaneColumn > EventsPane.-above { max-height: 10; }
     PaneColumn > #hidden { height: 1; width: 1fr; padding: 0 2; color: $foreground 60%; display: none; }
     """

@@ -22,7 +22,9 @@ DEFAULT_TTL: Final = 30
 """Patroni's default."""
 
 
-def draw_shop(cluster: ClusterState, writers: Sequence[WriterStatus], width: int) -> list[Line]:
+def draw_shop(
+    cluster: ClusterState, writers: Sequence[WriterStatus], width: int, *, names_server: bool = False
+) -> list[Line]:
     """Return a line for each writer, with a character for each second; without one, whether it could write."""
     if not writers:
         status = describe_writes(cluster)
@@ -33,8 +35,8 @@ def draw_shop(cluster: ClusterState, writers: Sequence[WriterStatus], width: int
         )
     names = [truncate(name_writer(writer), LONGEST_NAME) for writer in writers]
     label = max(LABEL - 1, *map(len, names)) + 1
-    several = len(cluster.writes.value or ()) > 1
-    facts = [_describe_writer(writer, names_server=several) for writer in writers]
+    # With several arrows, only the name tells which is whose.
+    facts = [_describe_writer(writer, names_server=names_server or len(writers) > 1) for writer in writers]
     # The strip keeps its length when the shop goes down.
     length = max(1, min(width - label - max(len(" down 100 s"), *map(measure_line, facts)), HISTORY_SECONDS))
     return [

@@ -16,6 +16,8 @@ NOTABLE_LAG: Final = 100_000
 """Bytes from which a lag is shown. The servers are asked at different moments, which looks like a small lag."""
 NOTHING: Final = Cell("")
 NO_MACHINE: Final = Cell("no machine", "quiet")
+SHORT_ROLES: Final = {"standby leader": "standby", "quorum replica": "◆ quorum", "sync replica": "◆ sync"}
+"""The roles that are too long for a small box."""
 _ROLES: Final = {
     "Leader": Cell("leader", "accent", bold=True),
     "Standby Leader": Cell("standby leader", "accent", bold=True),
@@ -175,7 +177,9 @@ def _describe_role(row: NodeHealth, member: PatroniMember | None, cluster: Clust
 
 def _describe_database(row: NodeHealth, member: PatroniMember | None, cluster: ClusterState) -> Cell:
     state = member.state if member is not None and member.answers else ""
-    if state == "creating replica":
+    receivers = [receiver for other in cluster.nodes.value or () for receiver in other.receivers]
+    is_copied = row.writes is None and any(to.is_copy and to.node == row.name for to in receivers)
+    if is_copied or state == "creating replica":
         return Cell("copying", "warn", "half")
     if row.postgres == "no answer":
         return Cell("hangs", "bad", "bad", bold=True)
@@ -211,6 +215,6 @@ def _describe_standby(row: NodeHealth, member: PatroniMember | None, cluster: Cl
         return Cell("no source", "warn")
     state = _build_link(row, row.source, cluster).state
     if state != "streaming":
-        return Cell("gets no WAL", "bad") if state == "stalled" else Cell("waiting", "warn")
+        return Cell("stalled", "bad", "bad") if state == "stalled" else Cell("waiting", "warn")
     lag = (member.replay_lag if member is not None else None) or 0
     return Cell(f"lag {format_size(lag)}", "warn") if lag >= NOTABLE_LAG else Cell("streaming", "ok")

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from pghalab.cluster.map import legend
 from pghalab.cluster.map.canvas import Canvas
 from pghalab.cluster.map.drawing import describe_missing, shorten_name
-from pghalab.cluster.map.machines import Link, Machine, list_links, list_rows
+from pghalab.cluster.map.machines import SHORT_ROLES, Link, Machine, list_links, list_rows
 from pghalab.cluster.models import DATA_NODES, ClusterState
 from pghalab.cluster.tables import Cell, Line, measure_line
 
@@ -19,7 +21,7 @@ def draw_strip(cluster: ClusterState, width: int) -> tuple[Line, ...]:
     canvas, column = Canvas(width), width // DATA_NODES
     writers = cluster.writes.value or ()
     share = width // max(1, len(writers))
-    shops = [legend.draw_shop(cluster, [writer], share - 2)[0] for writer in writers]
+    shops = [legend.draw_shop(cluster, [writer], share - 2, names_server=True)[0] for writer in writers]
     shops = shops or legend.draw_shop(cluster, (), width)
     for index, line in enumerate(shops):
         canvas.write(index * share, 0, *line)
@@ -27,7 +29,7 @@ def draw_strip(cluster: ClusterState, width: int) -> tuple[Line, ...]:
     first = 1 if shops else 0
     for y, row in enumerate(rows, first):
         for index, machine in enumerate(row):
-            canvas.write(index * column, y, *_describe_machine(machine, links.get(machine.name), cluster, column - 1))
+            canvas.write(index * column, y, *_describe_machine(machine, links.get(machine.name), column - 1))
     if len(rows) > 1:
         canvas.write((DATA_NODES - 1) * column, first + 1, *legend.draw_etcd(cluster, brief=True))
     else:
@@ -40,17 +42,17 @@ def draw_strip(cluster: ClusterState, width: int) -> tuple[Line, ...]:
     return canvas.lines
 
 
-def _describe_machine(machine: Machine, link: Link | None, cluster: ClusterState, width: int) -> Line:
-    """Return `▼ pgha1 ★ read-write` or `pgha2 ← pgha1 streaming`, with the role if it fits."""
-    name = [Cell("▌", machine.tone), Cell(shorten_name(machine.name, LONGEST_NAME), bold=True), machine.star]
+def _describe_machine(machine: Machine, link: Link | None, width: int) -> Line:
+    """Return `pgha1 ★ leader` or `pgha2 ← pgha1 replica`. A database that is not well comes before the role."""
+    words = [Cell(shorten_name(machine.name, LONGEST_NAME), bold=True), machine.star]
     if link is not None:
-        arrow = Cell(
-            "←" if link.state in ("streaming", "copying") else "⇠", "ok" if link.state == "streaming" else "warn"
-        )
-        name += [Cell(" "), arrow, Cell(f" {shorten_name(link.source, LONGEST_NAME)}")]
-    role, database = machine.role, machine.database
-    for words in ((role, database), (database,), (role,)):
-        line = (*name, *(cell for word in words if word.text for cell in (Cell(" "), word)))
+        arrow = Cell("←", "ok") if link.state in ("streaming", "copying") else Cell("⇠", "warn")
+        words += [arrow, Cell(shorten_name(link.source, LONGEST_NAME))]
+    role = replace(machine.role, text=SHORT_ROLES.get(machine.role.text, machine.role.text))
+    trouble = [machine.database] if machine.database.tone in ("warn", "bad") else []
+    for more in ([role, *trouble], trouble or [role], []):
+        spaced = [cell for word in (*words, *more) if word.text for cell in (Cell(" "), word)]
+        line = (Cell("▌", machine.tone), *spaced[1:])
         if measure_line(line) <= width:
-            return line
-    return tuple(name)
+            break
+    return line
