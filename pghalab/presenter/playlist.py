@@ -10,7 +10,7 @@ from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.places import find_lesson
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.reading.timing import plan_times
-from pghalab.course.steps import EVERY_NODE
+from pghalab.course.steps import EVERY_NODE, is_page
 from pghalab.lab.types import LabError
 
 
@@ -25,6 +25,18 @@ class Playlist:
     def steps(self) -> tuple[Step, ...]:
         """All steps, in order."""
         return tuple(step for lesson in self.lessons for step in lesson.steps)
+
+    @cached_property
+    def _page_ids(self) -> frozenset[str]:
+        return frozenset(step.id for lesson in self.lessons for step in list_pages(lesson))
+
+    def is_page(self, step: Step) -> bool:
+        """Return whether a step of the playlist has a page of its own."""
+        return step.id in self._page_ids
+
+    def find_page(self, at: int) -> Step | None:
+        """Return the first page from this index on; None if only stage work is left."""
+        return next(filter(self.is_page, self.steps[at:]), None)
 
     @cached_property
     def _planned(self) -> dict[str, float]:
@@ -58,6 +70,17 @@ def playlist_from(course: Course, step: Step) -> Playlist:
     """Return the playlist from the lesson of a step to the end of the course."""
     at = course.lessons.index(course.lesson_of(step.id))
     return Playlist(course, course.lessons[at:])
+
+
+def list_pages(lesson: Lesson) -> Sequence[Step]:
+    """Return the steps of a lesson that are pages. A lesson of mere stage work shows all, for its introduction."""
+    return [step for step in lesson.steps if is_page(step)] or lesson.steps
+
+
+def list_texts(lesson: Lesson, step: Step) -> list[str]:
+    """Return the texts before a step's command. The first page of a lesson begins with its introduction."""
+    texts = (lesson.intro if step is list_pages(lesson)[0] else "", step.prose)
+    return [text for text in texts if text.strip()]
 
 
 def has_result(step: Step, status: StepStatus) -> bool:

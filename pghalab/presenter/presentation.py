@@ -113,6 +113,23 @@ class Presentation(PresentationSwitches):
         """The current step."""
         return self.playlist.steps[self.index]
 
+    @property
+    def is_staging(self) -> bool:
+        """Whether the current step is mere stage work: a line of progress on the page that follows it."""
+        return self.phase != "over" and not self.playlist.is_page(self.step)
+
+    @property
+    def page(self) -> Step | None:
+        """The step whose page is due: the current one, or the one to which its stage work leads.
+
+        None if the presentation ends after the stage work, or has to prepare the lab for another lesson first.
+        """
+        page = self.playlist.find_page(self.index)
+        if page is None:
+            return None
+        way = range(self.index + 1, self.playlist.steps.index(page) + 1)
+        return page if all(map(self.playlist.is_consecutive, way)) else None
+
     def close(self) -> None:
         """End the presentation."""
         self._leave_step()
@@ -156,7 +173,7 @@ class Presentation(PresentationSwitches):
 
     @property
     def _is_automatic(self) -> bool:
-        return self.auto or (self._enters_alone and self.phase == "ready")
+        return self.auto or (self._enters_alone and self.phase == "ready") or (self.is_staging and self.phase == "seen")
 
     def _continue_automatically(self) -> None:
         self._repeat() if self.phase == "stopped" else self._continue()
@@ -176,7 +193,9 @@ class Presentation(PresentationSwitches):
 
     def _continue(self) -> None:
         match self.phase:
-            case "say" | "seen" if self.board.next_page():
+            case "running" if self.is_staging:
+                self.board.next_page()
+            case "say" | "seen" if not self.is_staging and self.board.next_page():
                 self._countdown.start_page()
             case "say" if not self.player.preparing:
                 self._begin_step()
@@ -185,12 +204,12 @@ class Presentation(PresentationSwitches):
             case "ready" if not self.player.preparing:
                 self.player.enter(self.step)
             case "seen":
-                self._advance()
+                self._go_on()
             case "stopped" if self.is_preparing:
                 self._open_step(self.index)
             case "stopped":
                 self._leave_step()
-                self._advance()
+                self._go_on()
             case _:
                 pass
 
@@ -216,7 +235,7 @@ class Presentation(PresentationSwitches):
     @property
     def _last_page_is_shown(self) -> bool:
         """The last page of the history is the one on the screen."""
-        return self.phase in ("say", "seen")
+        return self.phase in ("say", "seen") and not self.is_staging
 
     def skip(self) -> None:
         """Go to the next step; while missing steps are running, stop them."""
@@ -321,7 +340,7 @@ class Presentation(PresentationSwitches):
         self._last = self.clock()
         self.began = self._last - elapsed
         position = self._add_to_playlist(step or self._lessons[0].steps[0])
-        self.history = PresentationHistory(self.playlist.steps[:position])
+        self.history = PresentationHistory(filter(self.playlist.is_page, self.playlist.steps[:position]))
         self.player.commands.clear()
         self._prepare_step(position)
 
@@ -369,6 +388,12 @@ class Presentation(PresentationSwitches):
         self.session.auto_snapshots.shell_entered(self.step.id)
         self._set_phase(phase)
 
+    def _go_on(self) -> None:
+        """Open the next step, and start it if it is stage work. Stage work that is only opened waits for a key."""
+        self._advance()
+        if self.is_staging and self.phase == "say":
+            self._begin_step()
+
     def _advance(self) -> None:
         if self._interrupted is not None:
             (position, phase), self._interrupted = self._interrupted, None
@@ -390,7 +415,7 @@ class Presentation(PresentationSwitches):
             self._set_phase("seen")
         elif not step.kind.acts:
             self.session.progress_actions.mark_read(step.id)
-            self._advance()
+            self._go_on()
         else:
             self.player.begin(step, self.typing_speed, again=self._rerun)
 
@@ -403,13 +428,14 @@ class Presentation(PresentationSwitches):
 
     def _set_phase(self, phase: Phase) -> None:
         self.phase, self.stop_reason = phase, ""
-        self.history.at(self.step, phase)
+        if not self.is_staging:
+            self.history.at(self.step, phase)
         self.recorded_playback.set_running_step(self.step if phase == "running" else None)
         if phase == "running":
             self._lost_nodes.begin()
         self._countdown.stop()
         if (wait := phase_seconds(phase, self.step)) is not None:
-            self._countdown.start(0.0 if self.typing_speed.instant else wait)
+            self._countdown.start(0.0 if self.typing_speed.instant or self.is_staging else wait)
         if phase == "say":
             self._ask_audience()
         if phase in ("say", "seen", "over"):
@@ -421,7 +447,7 @@ class Presentation(PresentationSwitches):
         if self._places is None or self._interrupted is not None:
             return
         rest = self.playlist.steps[self.index + (self.phase != "say") :]
-        is_between = bool(rest) and rest[0] is not self._lessons[0].steps[0]
+        is_between = any(map(self.playlist.is_page, rest)) and rest[0] is not self._lessons[0].steps[0]
         self._places.set(self._lessons, SavedPlace(rest[0].id, self.clock() - self.began) if is_between else None)
 
     def _ask_audience(self) -> None:

@@ -8,8 +8,11 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Literal
 
 from pghalab.cluster.alerts import find_alerts
-from pghalab.cluster.tables import fit_line, format_cell
+from pghalab.cluster.tables import Line, fit_line, format_cell, measure_line
+from pghalab.cluster.write_status import describe_writes
+from pghalab.course.goals import list_goals
 from pghalab.course.models import Lesson, Step
+from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import EstimateStep, QuestionStep, WaitStep
 from pghalab.course.templating import find_placeholders
 from pghalab.presenter.playlist import has_result, is_typed
@@ -53,6 +56,14 @@ class CheckStatus:
 
 
 @dataclass(frozen=True, slots=True)
+class GoalStatus:
+    """A goal of a step, with the lab's names."""
+
+    text: str
+    reached: bool
+
+
+@dataclass(frozen=True, slots=True)
 class QuestionStatus:
     """The question on the audience's screen."""
 
@@ -87,7 +98,7 @@ class PresentationStatus:
     command: CommandStatus | None = None
     """The step's command, with placeholders filled in as far as they are known."""
     next_step: str = ""
-    """The id of the next step; empty after the last one."""
+    """The id of the next step that is a page; empty after the last one."""
     next_title: str = ""
     next_command: CommandStatus | None = None
     elapsed: float = 0.0
@@ -126,6 +137,8 @@ class PresentationStatus:
     """Of the audience's page; empty if it is not served."""
     for_step: float = 0.0
     """Planned seconds for the current step."""
+    goals: tuple[GoalStatus, ...] = ()
+    """Empty if the step's author wrote none."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -201,7 +214,7 @@ def build_status(presentation: Presentation) -> PresentationStatus:
     session, playlist, step = presentation.session, presentation.playlist, presentation.step
     state = session.state
     lesson = playlist.course.lesson_of(step.id)
-    next_step = playlist.steps[presentation.index + 1] if presentation.index + 1 < len(playlist.steps) else None
+    next_step = playlist.find_page(presentation.index + 1)
     page = presentation.history.page
     return PresentationStatus(
         lesson=lesson.id, number=lesson.number, lesson_title=state.text(lesson.title), step=step.id,
@@ -226,8 +239,47 @@ def build_status(presentation: Presentation) -> PresentationStatus:
         question=_question(presentation), looking=page[0].id if page is not None else "",
         paused=presentation.paused, black=presentation.black, own_shell=presentation.own_shell, auto=presentation.auto,
         speed=presentation.typing_speed.speed, estimates=len(presentation.estimates.get(step.id, ())),
-        viewers=state.viewers, page_address=state.page_address,
+        viewers=state.viewers, page_address=state.page_address, goals=list_shown_goals(presentation, step),
     )  # fmt: skip
+
+
+def list_shown_goals(presentation: Presentation, step: Step) -> tuple[GoalStatus, ...]:
+    """Return the goals of a step. Those of the current step are reached by this run only, not by an earlier one."""
+    session = presentation.session
+    status, run = session.state.statuses[step.id], session.task_runner.runs.get(step.id)
+    if step is presentation.page and presentation.is_staging:
+        status = StepStatus()
+    elif step is presentation.step and presentation.phase in ("seen", "over"):
+        status = StepStatus("done")
+    elif step is presentation.step:
+        has_run = presentation.phase == "running" or (presentation.phase == "stopped" and not presentation.is_refused)
+        if has_run and run is not None and run.active:
+            status = StepStatus(results=run.results)
+        elif status.done or not has_run:
+            status = StepStatus()
+    return tuple(GoalStatus(session.state.text(goal.text), goal.reached) for goal in list_goals(step, status))
+
+
+def describe_stage_work(presentation: Presentation) -> str:
+    """Return the line of progress of the current step; empty unless it is stage work."""
+    if not presentation.is_staging or presentation.is_preparing or presentation.phase == "moving":
+        return ""
+    title = presentation.session.state.text(presentation.step.title)
+    match presentation.phase:
+        case "say" if not presentation.player.preparing:
+            return f"○ First: {title}"
+        case "seen":
+            return f"✓ {title}"
+        case "stopped":
+            return f"◇ {title}: not done"
+        case _:
+            return f"◐ {title}…"
+
+
+def cannot_write(state: SessionState) -> bool:
+    """Return whether the cluster exists and rejects the shop's writes."""
+    status = describe_writes(state.cluster)
+    return status is not None and status.tone == "bad"
 
 
 def cluster_line(session: Session) -> str:
@@ -235,20 +287,20 @@ def cluster_line(session: Session) -> str:
     return "".join(map(format_cell, session.state.headline(_describe_lab_error(session.state))))
 
 
-def fit_bottom_line(state: SessionState, lesson: Lesson, step: Step, width: int) -> tuple[str, str]:
+def fit_bottom_line(state: SessionState, lesson: Lesson, step: Step, width: int) -> tuple[str, Line]:
     """Return the place in the course and the cluster's state, which together have at most `width` columns.
 
-    The lesson's title yields to the problems of the cluster, and to its leader.
+    The lesson's title yields to the problems of the cluster, and the whole place yields to a text that would be cut.
     """
     line = state.headline(_describe_lab_error(state), has_name=False)
     position = f"{lesson.steps.index(step) + 1}/{len(lesson.steps)}"
     place = f"{lesson.number} {state.text(lesson.title)} · {position}"
     fitted = fit_line(line, width - len(place))
-    is_cut = sum(len(format_cell(cell)) for cell in fitted) > width - len(place)
+    is_cut = measure_line(fitted) > width - len(place)
     if is_cut or any(cell.tone in ("warn", "bad") and cell not in fitted for cell in line):
         place = f"{lesson.number} · {position}"
         fitted = fit_line(line, width - len(place))
-    return place, "".join(map(format_cell, fitted))
+    return (place, fitted) if measure_line(fitted) <= width - len(place) else ("", fit_line(line, width))
 
 
 def _describe_lab_error(state: SessionState) -> str:
@@ -270,6 +322,8 @@ def _next_action(presentation: Presentation) -> str:
     match presentation.phase:
         case "say" if presentation.player.preparing:
             return "nothing until the step is checked"
+        case "say" if presentation.is_staging:
+            return "run the stage work for the page on the screen"
         case "say":
             if not step.kind.acts:
                 return "reveal the answer" if isinstance(step.kind, QuestionStep) else _describe_next_step(presentation)
@@ -287,6 +341,8 @@ def _next_action(presentation: Presentation) -> str:
             return "type the rest at once"
         case "ready":
             return "run the command"
+        case "running" if presentation.is_staging:
+            return "nothing until the stage work ends"
         case "running":
             return "nothing until the command ends"
         case "seen":
@@ -302,7 +358,7 @@ def _next_action(presentation: Presentation) -> str:
 
 
 def _describe_next_step(presentation: Presentation) -> str:
-    return "next step" if presentation.index + 1 < len(presentation.playlist.steps) else "end the presentation"
+    return "next step" if presentation.playlist.find_page(presentation.index + 1) else "end the presentation"
 
 
 def _question(presentation: Presentation) -> QuestionStatus | None:

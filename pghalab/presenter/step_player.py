@@ -8,7 +8,7 @@ from random import Random
 from typing import Protocol
 
 from pghalab.course.models import Step
-from pghalab.course.steps import ActionStep, WaitStep
+from pghalab.course.steps import ActionStep, WaitStep, is_page
 from pghalab.lab.types import ContainerState, LabError, User
 from pghalab.presenter.command_lines import split_commands
 from pghalab.presenter.notices import Notices
@@ -245,7 +245,7 @@ class StepPlayer:
             first = first if is_recorded else self._board.fit_command(first)
             self._typing = TypingSimulator(first, simulate_delays(first, typing_speed.jitter, self._random))
             self._on_phase("typing")
-        elif isinstance(step.kind, WaitStep):
+        elif isinstance(step.kind, WaitStep) or not is_page(step):
             await self._enter(step)
         else:
             self._on_phase("ready")

@@ -5,21 +5,26 @@ import signal
 import subprocess
 import sys
 import threading
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 from playwright import async_api
 from playwright.sync_api import expect, sync_playwright
 
+from pghalab.cluster.models import ClusterState
 from pghalab.course.audience_answers import ValueCount
 from pghalab.presenter.audience import server
 from pghalab.presenter.audience.address import open_socket
 from pghalab.presenter.audience.entries import PageEntry, PageEstimate, PageMeasurement
 from pghalab.presenter.audience.feed import PageStatus
+from pghalab.presenter.audience.page_map import build_map
 from pghalab.presenter.audience.page_state import WAITING, Ballot, PageState
+from pghalab.presenter.audience.redaction import AudienceRedactor
 from pghalab.presenter.audience.server import PageServer
 from tests.browser import chromium
 from tests.terminal import Terminal
+from tests.ui import views
 
 ROOT = Path(__file__).parents[2]
 CONSOLE = [sys.executable, "-m", "tests.fake_lab.console"]
@@ -114,6 +119,38 @@ async def served():
     await page_server.start(listening)
     yield content, ballot, f"http://127.0.0.1:{listening.getsockname()[1]}/abcd2345/"
     await page_server.stop()
+
+
+async def test_map_stays_large_beside_the_current_step(served):
+    content, _, url = served
+    async_api.expect.set_options(timeout=20_000)
+    _, writes = views.writes(1)
+    writes = replace(writes, value=(replace(writes.value[0], name="<b>shop</b>"),))
+    cluster = ClusterState(**dict([views.nodes(), views.etcd(), views.patroni()]), writes=writes)
+    status = PageStatus("pgha", "down", "step-9", alarm=True, map=build_map(cluster, AudienceRedactor((), {})))
+    content.set_status(status)
+    for number in range(10):
+        content.set_entry(PageEntry(f"step-{number}", number, "1 First", f"Step {number}", "Some text. " * 20))
+    async with async_api.async_playwright() as playwright:
+        browser = await playwright.chromium.launch(executable_path=chromium(), args=["--no-sandbox"])
+        for size in (PHONE, {"width": PHONE["height"], "height": PHONE["width"]}, LAPTOP):
+            page = await browser.new_page(viewport=size)
+            await page.goto(url)
+            title, drawing = page.get_by_role("heading", name="Step 9"), page.locator("#map svg:visible")
+            await async_api.expect(title).to_be_in_viewport()
+            await async_api.expect(drawing).to_be_in_viewport(ratio=1)
+            await async_api.expect(drawing).to_contain_text("<b>shop</b>")
+            assert "pgha1: leader" in await page.get_by_role("img").get_attribute("aria-label")
+            assert not set("─│█") & set(await drawing.text_content()), "a font would leave gaps"
+            box, heading = await drawing.bounding_box(), await title.bounding_box()
+            assert heading["x"] >= box["x"] + box["width"] or heading["y"] >= box["y"] + box["height"]
+            assert (await drawing.get_by_text("pgha2").first.bounding_box())["height"] >= 12
+            assert await page.evaluate("document.documentElement.scrollWidth") == size["width"]
+        await drawing.evaluate("(svg) => { svg.dataset.first = 'yes' }")
+        content.set_status(replace(status, stage_work="◐ Open the shop…"))
+        await async_api.expect(page.locator("#stage-work")).to_have_text("◐ Open the shop…")
+        assert await drawing.get_attribute("data-first") == "yes", "the same map is not drawn again"
+        await browser.close()
 
 
 async def test_page_stops_asking_for_an_old_address():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import socket
 from contextlib import asynccontextmanager
 from dataclasses import replace
@@ -17,6 +18,7 @@ from textual.widgets import Static
 from pghalab.course.journal.journal import Versions
 from pghalab.course.recording import RecordingHeader, to_played, write_recording
 from pghalab.course.run import Run
+from pghalab.lab.types import CommandResult, Output
 from pghalab.presenter import recorded_playback, step_player
 from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.screens.audience_widgets import AudienceCard, AudiencePage
@@ -33,7 +35,10 @@ from pghalab.widgets.terminal import TerminalView
 from tests.fake_lab.board import BashTerminal
 from tests.fake_lab.recording import PASSWORD
 from tests.fake_lab.shell import FakeTerminal
+from tests.fake_lab.shop_lesson import SHOP, write_shop
+from tests.fake_lab.staged_lesson import play_on
 from tests.shipped import shipped_course
+from tests.substitution import substitute
 from tests.ui import views
 from tests.ui.console import Console, at_step, opened, until
 from tests.ui.test_home import CONFIGURED
@@ -263,9 +268,11 @@ async def test_keys_for_panes_lessons_and_questions(console):
         await tester.press("L", "D", "T", "B", "exclamation_mark", "ctrl+p", "tab", "H")
         assert console.app.screen is tester.screen and console.app.focused is None, "keys of the console are disabled"
         await tester.press("c")
-        await tester.wait_for_text("Nodes", "etcd", "members 5, majority 3")
+        await tester.wait_for_text("6 Patroni", "members 5, majority 3", "pgha2 ← pgha1")
+        await tester.press("0")
+        await tester.until(lambda: "6 Patroni" not in tester.text and "copies from pgha1" in tester.text)
         await tester.press("5")
-        await tester.until(lambda: "Nodes" not in tester.text)
+        await tester.until(lambda: "copies from" not in tester.text and "members 5, majority 3" in tester.text)
         await tester.press("5")
         await tester.wait_for_text("What is read")
         await tester.press("k", "p", "f1")
@@ -330,7 +337,7 @@ async def test_explanation_keeps_the_output(console, monkeypatch):
 async def test_small_screen_cuts_neither_the_command_nor_the_bottom_line(console):
     async with presentation(console, (80, 24)) as tester:
         await tester.type_command()
-        await tester.wait_for_text("/var/log/etcd/etcd-standalone.log", "★ pgha1 leads, timeline", "streaming")
+        await tester.wait_for_text("/var/log/etcd/etcd-standalone.log", "● pgha1 accepts writes")
         assert "…" not in tester.text.splitlines()[-1]
 
 
@@ -340,6 +347,62 @@ async def test_audience_sees_how_long_the_lease_of_a_dead_leader_lasts(console):
         name, reading = views.patroni()
         console.feed((name, replace(reading, value=replace(reading.value, lease_left=17))))
         await tester.wait_for_text("6 Patroni", "the leader key expires within 17 s")
+
+
+@pytest.fixture
+def shop(folder, tmp_path, monkeypatch):
+    """A console with a lesson that has stage work, and a failure with a goal."""
+    monkeypatch.setenv(DISABLE_VARIABLE, "1")
+    failure = {
+        "command: start haproxy": "command: start haproxy\nwatch: map",
+        "name: haproxy}": "name: haproxy}\n    goal: Another server leads",
+    }
+    made = Console(folder, lessons=write_shop(tmp_path / "shop", substitute(SHOP, failure)))
+    play_on(made.lab)
+
+    def obeys(line):
+        if "start haproxy" not in line:
+            return ""
+        made.lab.nodes["pgha2"].processes["haproxy"] = "postgres"
+        return "it is gone\n"
+
+    monkeypatch.setattr(BashTerminal, "obeys", staticmethod(obeys))
+    monkeypatch.setattr(BashTerminal, "slow", False)
+    for node in made.lab.nodes.values():
+        node.opens = BashTerminal
+    return made
+
+
+@pytest.mark.parametrize(("size", "box"), [((80, 24), 24), ((120, 34), 32)])
+async def test_failure_has_a_large_map_with_its_command_and_goal(shop, size, box):
+    async with presentation(shop, size) as tester:
+        await tester.wait_for("say")
+        await tester.press("right")
+        await tester.wait_for("say", "kill")
+        await tester.wait_for_text("Kill it", "│ pgha1 ")
+        await tester.press("right")
+        await tester.wait_for("ready")
+        await tester.wait_for_text("start haproxy", "○ Another server leads")
+        await tester.press("right")
+        await tester.wait_for("seen")
+        line = tester.screen.query_one("#cluster")
+        assert not line.has_class("-alarm")
+        shop.feed(views.nodes(), views.etcd(), views.patroni(), views.writes(1))
+        frame = f"╭{'─' * (box - 2)}╮"
+        await tester.wait_for_text("start haproxy", "it is gone", "✓ Another server leads", frame, "timeline 1")
+        await tester.until(lambda: re.search(r"cannot write for \d+ s", tester.text.splitlines()[-1]))
+        assert line.has_class("-alarm") and "Checks" not in tester.text
+        await tester.press("b")
+        assert not tester.text.strip()
+
+
+async def test_failed_stage_work_is_readable_on_the_next_page(shop):
+    async with presentation(shop, (80, 24)) as tester:
+        await tester.wait_for("say")
+        shop.lab.nodes["pgha4"].script = lambda *_: [Output("stderr", "no room\n"), CommandResult("exited", 1, 0.1)]
+        await tester.press("right")
+        await tester.wait_for("stopped")
+        await tester.wait_for_text("Kill it", "◇ Open the shop: not done", "no room")
 
 
 async def test_recorded_run_is_marked(console, tmp_path, monkeypatch):

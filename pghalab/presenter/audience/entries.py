@@ -8,9 +8,11 @@ from typing import TYPE_CHECKING, Literal
 
 from pghalab.course.audience_answers import ValueCount, compare_estimates
 from pghalab.course.events import CheckResult, Outcome, explain
+from pghalab.course.goals import list_goals, list_other_failures
 from pghalab.course.models import Step
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.course.steps.types import Unit
+from pghalab.presenter.playlist import list_texts
 from pghalab.text import clean
 
 if TYPE_CHECKING:
@@ -29,7 +31,7 @@ _FAILURES: tuple[Outcome, ...] = ("failed", "stopped", "refused")
 
 @dataclass(frozen=True, slots=True)
 class PageCheck:
-    """The result of one check."""
+    """A goal, or the result of a check."""
 
     text: str
     result: Literal["holds", "fails", "unknown", "pending"]
@@ -118,9 +120,7 @@ def build_entry(
     course = state.course
     assert course is not None
     lesson, card = course.lesson_of(step.id), step.kind.card
-    text = state.text(step.prose)
-    if step is lesson.steps[0] and lesson.intro.strip():
-        text = f"{state.text(lesson.intro)}\n\n{text}"
+    text = "\n\n".join(map(state.text, list_texts(lesson, step)))
     output, status, step_status = "", "", state.statuses[step.id]
     if running is not None:
         output, status = _last_lines(running.read_output().splitlines()), "running"
@@ -139,10 +139,7 @@ def build_entry(
         action=card.text if card is not None and not command.text else "",
         output=output,
         status=status,
-        checks=tuple(
-            _check(state, result, pending=hides_failures or not (status or step_status.done))
-            for result in (() if state.hides_checks(step) else step_status.results)
-        ),
+        checks=_list_checks(state, step, pending=hides_failures or not (status or step_status.done)),
         question=_question(state, step),
         estimate=PageEstimate(state.text(step.kind.text), step.kind.unit)
         if isinstance(step.kind, EstimateStep)
@@ -193,6 +190,25 @@ def add_results(
         ),
         explanation=state.text(step.after)[:MAX_TEXT],
     )
+
+
+def _list_checks(state: SessionState, step: Step, *, pending: bool) -> tuple[PageCheck, ...]:
+    """Return a step's goals and, unless `pending`, why they are open. A step without goals shows its checks."""
+    status = state.statuses[step.id]
+    goals = list_goals(step, status)
+    if not goals:
+        results = () if state.hides_checks(step) else status.results
+        return tuple(_check(state, result, pending=pending) for result in results)
+    checks = [mark_goal(state.text(goal.text), reached=goal.reached) for goal in goals]
+    if not (pending or status.done or state.hides_checks(step)):
+        failures = [*(result for goal in goals for result in goal.failures), *list_other_failures(step, status)]
+        checks += dict.fromkeys(_check(state, result, pending=False) for result in failures)
+    return tuple(checks)
+
+
+def mark_goal(text: str, *, reached: bool) -> PageCheck:
+    """Return a goal as the page lists it."""
+    return PageCheck(text, "holds" if reached else "pending")
 
 
 def _check(state: SessionState, result: CheckResult, *, pending: bool) -> PageCheck:

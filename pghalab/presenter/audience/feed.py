@@ -9,17 +9,26 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
-from pghalab.cluster.models import Writes
-from pghalab.cluster.render import describe_writer
-from pghalab.cluster.tables import Cell, format_cell
+from pghalab.cluster.models import ClusterState
+from pghalab.cluster.tables import format_cell, join_cells
 from pghalab.codec import from_json, to_json
 from pghalab.course.models import Step
+from pghalab.course.steps import is_page
 from pghalab.lab.host.json_lines import JsonLines
-from pghalab.presenter.audience.entries import PageEntry, add_results, build_entry, open_question, redact_entry
+from pghalab.presenter.audience.entries import (
+    PageEntry,
+    add_results,
+    build_entry,
+    mark_goal,
+    open_question,
+    redact_entry,
+)
+from pghalab.presenter.audience.page_map import PageMap, build_map
 from pghalab.presenter.audience.redaction import AudienceRedactor, machine_names
+from pghalab.presenter.status import cannot_write, describe_stage_work, list_shown_goals
 from pghalab.session.events import (
     EstimatesReceived,
     QuestionHidden,
@@ -48,13 +57,18 @@ UPDATE_INTERVAL = 0.2
 
 @dataclass(frozen=True, slots=True)
 class PageStatus:
-    """The line above all entries, and the step that the presenter shows."""
+    """The line and the map above all entries, and the step that the presenter shows."""
 
     lab: str
     cluster: str
     current: str
     recording: str = ""
     """The date and versions of the recording that replaces the lab, if it is one."""
+    alarm: bool = False
+    """The cluster rejects the shop's writes."""
+    map: PageMap | None = None
+    stage_work: str = ""
+    """The line of progress on the way to the current step."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,11 +85,6 @@ class Estimates:
 
     step: str
     values: tuple[float, ...]
-
-
-def _writer_cells(writes: Writes) -> list[Cell]:
-    """Return the facts about each writer, to follow the headline."""
-    return [cell for writer in writes.value or () for cell in (Cell(f" · {writer.name}: "), *describe_writer(writer))]
 
 
 @dataclass(slots=True)
@@ -109,6 +118,8 @@ class PageFeed:
         """Steps to update although the presenter does not show them."""
         self._secrets: tuple[str, ...] | None = None
         self._redactor = AudienceRedactor((), {})
+        self._drawn: tuple[ClusterState, PageMap | None] | None = None
+        """The map, with the state that it was drawn from."""
         session.bus.listen(self._on_event)
 
     async def serve_client(self, server: JsonLines) -> None:
@@ -140,17 +151,14 @@ class PageFeed:
 
     def update(self) -> None:
         """Send what has changed since the last update."""
-        state, active = self._state, self._tasks.active
+        active = self._tasks.active
         self._update_redactor()
         redact = self._redactor.redact
-        trouble = "the lab cannot be reached" if state.lab_error is not None else ""
-        cluster = redact("".join(map(format_cell, [*state.headline(trouble), *_writer_cells(state.cluster.writes)])))
-        current = state.shown or (self._status.current if self._status else "")
-        status = PageStatus(state.lab_name, cluster, current, state.recorded)
+        status = self._build_status()
         if status != self._status:
             self._status = status
             self._send({"page": to_json(status)})
-        changed = {state.shown, active.step if active is not None else "", *self._changed} - {""}
+        changed = {status.current, active.step if active is not None else "", *self._changed} - {""}
         self._changed.clear()
         for step in changed:
             entry = self._build(step)
@@ -159,12 +167,53 @@ class PageFeed:
                 self._entries[step] = redact_entry(entry, redact)
                 self._send({"entry": to_json(self._entries[step])})
 
+    def _build_status(self) -> PageStatus:
+        state, redact = self._state, self._redactor.redact
+        trouble = "the lab cannot be reached" if state.lab_error is not None else ""
+        page_map = None if trouble else self._draw_map()
+        line = state.headline(trouble, has_name=page_map is None)
+        if page_map is not None:
+            # The map has the rest, and a second row would push it down on a phone.
+            first, *others = line[::2]
+            line = join_cells([first, *(cell for cell in others if cell.tone == "bad")])
+        return PageStatus(
+            state.lab_name,
+            redact("".join(map(format_cell, line))),
+            self._find_current() or (self._status.current if self._status else ""),
+            state.recorded,
+            alarm=cannot_write(state),
+            map=page_map,
+            stage_work=redact(self._describe_stage_work()),
+        )
+
+    def _draw_map(self) -> PageMap | None:
+        cluster = self._state.cluster
+        if self._drawn is None or not (cluster is self._drawn[0] or cluster.confirms(self._drawn[0])):
+            self._drawn = cluster, build_map(cluster, self._redactor)
+        return self._drawn[1]
+
+    def _find_current(self) -> str:
+        """Return the id of the step on the presenter's screen; empty if there is none."""
+        presentation = self.presentation
+        if presentation is None or presentation.playlist.is_page(presentation.step):
+            return self._state.shown
+        return presentation.page.id if presentation.page is not None and not presentation.is_preparing else ""
+
+    def _describe_stage_work(self) -> str:
+        if self.presentation is not None:
+            return describe_stage_work(self.presentation)
+        course, running = self._state.course, self._state.running_step
+        if course is None or not course.to_current_ids([running]) or is_page(course.step(running)):
+            return ""
+        return f"◐ {self._state.text(course.step(running).title)}…"
+
     def _update_redactor(self) -> None:
         """Another lab under the same name has another password."""
         backend = self._state.backend
         secrets = () if backend is None else (backend.lab.password,)
         if secrets != self._secrets:
             self._secrets, self._redactor = secrets, AudienceRedactor(secrets, machine_names())
+            self._drawn = None
 
     def _build(self, step_id: str) -> PageEntry | None:
         state = self._state
@@ -172,13 +221,15 @@ class PageFeed:
             step = state.course.step(step_id) if state.course is not None else None
         except KeyError:
             return None
-        if step is None:
+        if step is None or not (is_page(step) or step_id == self._find_current() or step_id in self._built):
             return None
         run = self._tasks.runs.get(step_id)
         hidden = hides_solution(step, run, state.statuses[step_id])
         running = None if hidden else self._session.command_tracker.find_running(step)
         command = StepCommand() if hidden else self._session.get_command(step)
         entry = build_entry(state, step, run, command, running, hides_failures=self.presentation is not None)
+        if self.presentation is not None and (goals := list_shown_goals(self.presentation, step)):
+            entry = replace(entry, checks=tuple(mark_goal(goal.text, reached=goal.reached) for goal in goals))
         if self._question is not None and self._question.step == step_id:
             return open_question(entry, self._question.at)
         if not self._shows_results(step):
@@ -189,7 +240,8 @@ class PageFeed:
         """Whether the audience may know the results: in a presentation not before the projector shows them."""
         if self.presentation is not None and self.presentation.step.id == step.id:
             return self.presentation.phase in ("seen", "over")
-        return self._state.is_done(step.id)
+        is_ahead = self.presentation is not None and step.id == self._find_current()
+        return self._state.is_done(step.id) and not is_ahead
 
     def _send(self, message: dict[str, Any]) -> None:
         for server in self._servers:

@@ -38,7 +38,7 @@ BETWEEN_ANSWERS = 0.3
 """Seconds between two answers of one browser."""
 MAX_ANSWER = 1024
 """Bytes."""
-_FILES = {"": "index.html", **{name: name for name in ("page.css", "page.js", "icon.svg")}}
+_FILES = {"": "index.html", **{name: name for name in ("page.css", "page.js", "map.js", "icon.svg")}}
 _ALIVE = b"event: alive\ndata: 1\n\n"
 
 

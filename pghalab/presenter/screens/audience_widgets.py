@@ -22,6 +22,7 @@ from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.steps import EstimateStep, QuestionStep, ReadStep
 from pghalab.lab.types import LabError, Listener, User
 from pghalab.presenter.command_lines import break_lines, split_commands
+from pghalab.presenter.playlist import list_texts
 from pghalab.presenter.recorded_playback import StepRecording
 from pghalab.presenter.screens.redaction import OutputRedactor
 from pghalab.session.live_run import LiveRun
@@ -206,10 +207,9 @@ def _build_title(lesson: Lesson, step: Step, state: SessionState) -> Static:
 
 def build_text(lesson: Lesson, step: Step, state: SessionState, remark: str = "") -> list[Widget]:
     """Return the text of a step before its command, with an optional remark below its title."""
-    prose = [lesson.intro if step is lesson.steps[0] else "", step.prose]
     parts: list[Widget] = [_build_title(lesson, step, state)]
     parts += [Static(plain(remark, QUIET), classes="head")] if remark else []
-    parts += [LessonText(state.text(text)) for text in prose if text.strip()]
+    parts += [LessonText(state.text(text)) for text in list_texts(lesson, step)]
     if step.widget:
         parts.append(create_widget(step.widget))
     if isinstance(step.kind, EstimateStep):

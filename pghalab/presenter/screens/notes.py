@@ -19,6 +19,7 @@ from textual.widgets import Digits, Static
 from pghalab.advice import complete_commands
 from pghalab.cluster.tables import format_duration
 from pghalab.presenter.notes_server import NotesClient, NotesUpdate
+from pghalab.presenter.screens.goals import render_goals
 from pghalab.presenter.status import CheckStatus, CommandStatus, Phase, PresentationStatus, QuestionStatus
 from pghalab.screens.companion_app import CompanionApp
 from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN
@@ -127,6 +128,12 @@ def _render_answer(question: QuestionStatus) -> Content:
 
 def _letter(number: int) -> str:
     return chr(ord("a") + number % 26)
+
+
+def render_results(status: PresentationStatus) -> Content:
+    """Return the goals of the step. Its checks replace them if it has failed, or has no goals."""
+    has_failed = status.phase == "stopped" and not all(check.ok for check in status.checks)
+    return render_goals(status.goals) if status.goals and not has_failed else render_checks(status.checks)
 
 
 def render_checks(results: Iterable[CheckStatus]) -> Content:
@@ -266,7 +273,7 @@ class NotesScreen(Screen[None]):
         self._show_part("times", Content("\n").join(render_times(status)))
         self._show_part("cluster", plain(status.headline, QUIET))
         self._show_part("words", render_notes(status))
-        self._show_part("checks", render_checks(status.checks))
+        self._show_part("checks", render_results(status))
         self._show_part("onward", render_next_action(status, key(self, "notes.next")))
         self._show_part("following", render_next_step(status))
         if status.step != self._step:

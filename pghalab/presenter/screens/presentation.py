@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import time
 from typing import ClassVar, Literal, cast
 
 from textual import events, on, work
 from textual.app import ComposeResult
 from textual.binding import BindingType
 from textual.containers import Horizontal, Vertical
+from textual.content import Content
 from textual.screen import ModalScreen
 from textual.widget import Widget
 from textual.widgets import Static
 
+from pghalab.cluster.tables import format_cell
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import QuestionStep
@@ -33,8 +36,25 @@ from pghalab.presenter.screens.audience_widgets import (
     build_waiting_page,
 )
 from pghalab.presenter.screens.dialogs import EndPresentation, PresenterWarnings
+from pghalab.presenter.screens.goals import render_goals
+from pghalab.presenter.screens.map_layout import (
+    MAP,
+    PANE_ROWS,
+    TABLES_ROWS,
+    TEXT_ROWS,
+    count_work_rows,
+    fit_map,
+    has_map,
+)
 from pghalab.presenter.screens.redaction import OutputRedactor
-from pghalab.presenter.status import Phase, PresentationChanged, fit_bottom_line
+from pghalab.presenter.status import (
+    Phase,
+    PresentationChanged,
+    cannot_write,
+    describe_stage_work,
+    fit_bottom_line,
+    list_shown_goals,
+)
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.screens.base import ConsoleScreen, SessionMessage, on_session_event
 from pghalab.screens.dialogs import Choose
@@ -45,10 +65,12 @@ from pghalab.session.events import (
     SessionEvent,
     StatesChanged,
 )
-from pghalab.theme import ACCENT, QUIET
+from pghalab.theme import ACCENT, line_content
 from pghalab.widgets.checks import ChecksView
+from pghalab.widgets.cluster_map import MapView
+from pghalab.widgets.common import StableStatic
 from pghalab.widgets.keys import bindings, format_keys
-from pghalab.widgets.live_pane import PANE_ORDER, LivePane, PaneColumn
+from pghalab.widgets.live_pane import PANE_ORDER, STALE_AFTER, LivePane, PaneColumn
 from pghalab.widgets.shell_pane import ShellPane
 from pghalab.widgets.step_card import TaskProgressBar
 from pghalab.widgets.terminal import TerminalView
@@ -67,8 +89,9 @@ again, and **{demo.mend}** repairs the lab first. `pghalab notes` in a second te
 **{demo.why}** shows it here, where the audience can read it too.
 
 **{demo.shell}** opens a shell of your own, **{demo.take}** gives you the shell of the presentation, and
-**{shell.leave}** returns. **{demo.cluster}** shows the live panes, **{panes.nodes} {panes.etcd} {panes.patroni}
-{panes.events} {panes.writes}** one of them. **{demo.recorded}** shows the recorded run of a slow step, marked RECORDED.
+**{shell.leave}** returns. **{demo.cluster}** shows the map with the live panes, **{panes.map}** the map alone, and
+**{panes.nodes} {panes.etcd} {panes.patroni} {panes.events} {panes.writes}** one pane.
+**{demo.recorded}** shows the recorded run of a slow step, marked RECORDED.
 **{demo.by-keys}** types one character of the command with every key.
 The symbols mean ‖ paused, ▸ automatic, ◂ showing an earlier step.
 """
@@ -80,13 +103,19 @@ _TYPES = ("space", "enter")
 ContentKind = Literal["text", "question", "work", "explanation", "waiting", "end", "live"]
 """The kind of content that fills the screen."""
 SMALLEST = (80, 24)
+_BROAD = 160
+"""The columns from which a pane is beside the step."""
+_TABLES = ("patroni", "etcd", "events")
+"""The panes that the view of the cluster has beside the map."""
+_FAILURE_LINES = 3
+"""The last lines that failed stage work shows of its output."""
 
 
 class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     """Shows a `Presentation` to the audience. The console's other keys and notices are disabled."""
 
     CSS_PATH = "demo.tcss"
-    HORIZONTAL_BREAKPOINTS = [(0, "-narrow"), (80, "-wide"), (110, "-roomy"), (160, "-broad")]  # noqa: RUF012
+    HORIZONTAL_BREAKPOINTS = [(0, "-narrow"), (80, "-wide"), (110, "-roomy"), (_BROAD, "-broad")]  # noqa: RUF012
     VERTICAL_BREAKPOINTS = [(0, "-low"), (16, "-short"), (24, "-high")]  # noqa: RUF012
     AUTO_FOCUS = ""
     HELP = HELP
@@ -140,7 +169,10 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
                 yield self.shells
                 yield AudienceCard()
                 yield ChecksView()
+                yield StableStatic("", id="goals")
             yield PaneColumn(id="live")
+        yield StableStatic("", id="stage-work")
+        yield MapView(id="large-map")
         with Horizontal(id="strip"):
             yield Static("", id="place")
             yield Static("", id="cluster")
@@ -209,7 +241,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         self.app.push_screen(PresenterWarnings(self.presentation.warnings))
 
     def _leave(self) -> None:
-        step = self.presentation.step.id
+        step = (self.presentation.page or self.presentation.step).id
         if self._leaves_console:
             self.app.call_later(self.app.action_quit)
         else:
@@ -317,9 +349,15 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
 
     @property
     def step(self) -> Step:
-        """The step that the audience sees, which may be an earlier one."""
+        """The step that the audience sees, which may be an earlier one, or the one after the current stage work."""
         page = self.presentation.history.page
-        return self.presentation.step if page is None else page[0]
+        return self.presentation.page or self.presentation.step if page is None else page[0]
+
+    @property
+    def _is_staging(self) -> bool:
+        """Whether the page on the screen waits for stage work."""
+        presentation = self.presentation
+        return presentation.history.page is None and bool(describe_stage_work(presentation))
 
     @property
     def lesson(self) -> Lesson:
@@ -330,7 +368,9 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     def phase(self) -> Phase:
         """The phase of that step."""
         page = self.presentation.history.page
-        return self.presentation.phase if page is None else page[1]
+        if page is not None:
+            return page[1]
+        return "say" if self._is_staging else self.presentation.phase
 
     @property
     def content(self) -> ContentKind:
@@ -344,6 +384,8 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
             return "waiting"
         if phase == "over":
             return "end"
+        if self._is_staging and presentation.page is None:
+            return "waiting" if presentation.loop or self._next_page is not None else "end"
         if isinstance(self.step.kind, QuestionStep):
             return "question"
         if phase == "say" or (
@@ -354,6 +396,16 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
             # A command that did not run would look as if it had no output.
             return "text"
         return "explanation" if self._explained == self._position else "work"
+
+    @property
+    def _next_page(self) -> Step | None:
+        return self.presentation.playlist.find_page(self.presentation.index)
+
+    @property
+    def _awaited_lesson(self) -> Lesson:
+        """The lesson for which the lab is prepared."""
+        playlist, page = self.presentation.playlist, self._next_page
+        return playlist.lessons[0] if page is None else playlist.course.lesson_of(page.id)
 
     @property
     def _position(self) -> tuple[str, Phase]:
@@ -381,7 +433,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
                 run = self.console.session.task_runner.runs.get(step.id)
                 return build_explanation(lesson, step, state, self.presentation.estimates, run)
             case "waiting":
-                return build_waiting_page(lesson, state)
+                return build_waiting_page(self._awaited_lesson, state)
             case "end":
                 return build_end_page(self._playlist.course)
             case _:
@@ -390,7 +442,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     @property
     def _remark(self) -> str:
         """The remark on the first page of a continued presentation."""
-        if not self.presentation.is_continued or self.step is not self.presentation.step:
+        if not self.presentation.is_continued or self.step is not self.presentation.page:
             return ""
         return format_keys(self, "Continued where the last presentation ended. {demo.restart} restarts it.")
 
@@ -407,9 +459,13 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         content = self.content
         # Set all classes at once: each change restyles every widget.
         front = {"work": "work", "live": "live"}.get(content, "page")
+        is_map_alone = content == "live" and self._enlarged_pane == MAP
         visible = {f"-{name}": name == front for name in ("page", "work", "live")}
-        self.update_classes({**visible, "-watch": bool(self._watched_panes), "-black": self.presentation.black})
+        states = {"-watch": bool(self._watched_panes), "-map": is_map_alone, "-black": self.presentation.black}
+        self.update_classes(visible | states)
+        self._draw_map()
         self._draw_panes()
+        self._draw_stage_work()
         if content == "work":
             self._draw_work()
         elif content != "live":
@@ -420,8 +476,11 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
 
     @property
     def _page_key(self) -> object:
-        """The key of the current page."""
-        return self.content, self.lesson.id if self.content == "waiting" else self.step.id
+        """The key of the current page. Its text can name a value that stage work has kept meanwhile."""
+        content, state = self.content, self.console.session.state
+        if content in ("waiting", "end"):
+            return content, self._awaited_lesson.id
+        return content, self.step.id, dict(state.values)
 
     @work(exclusive=True, group="page", exit_on_error=False)
     async def _draw_page(self, key: object, content: ContentKind) -> None:
@@ -450,19 +509,58 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         run = session.task_runner.runs.get(step.id)
         if not in_shells:
             self.query_one(AudienceCard).show(step, session.get_command(step), run, self._recorded)
+        goals, goals_view = list_shown_goals(self.presentation, step), self.query_one("#goals", StableStatic)
+        goals_view.display = bool(goals) and not self.presentation.own_shell
+        goals_view.set_text(render_goals(goals))
         checks = self.query_one(ChecksView)
         is_running = self.phase == "running" and not in_shells
-        if (self.phase == "seen" or is_running) and not self.presentation.own_shell:
+        if (self.phase == "seen" or is_running) and not self.presentation.own_shell and not goals:
             status = StepStatus(results=run.results) if run is not None and run.active else state.statuses[step.id]
             checks.show(status, expected=len(step.checks), running=is_running, brief=state.hides_checks(step))
         else:
             checks.display = False
 
+    def _draw_stage_work(self) -> None:
+        presentation, line = self.presentation, self.query_one("#stage-work", StableStatic)
+        line.display = self._is_staging and self.content not in ("work", "live")
+        if not line.display:
+            return
+        lines = [plain(describe_stage_work(presentation), ACCENT)]
+        run = self.console.session.task_runner.runs.get(presentation.step.id)
+        if presentation.phase == "stopped" and not presentation.is_refused and run is not None:
+            printed = [text for text in run.buffer.lines if text.strip()]
+            lines += [plain(f"  {text}") for text in printed[-_FAILURE_LINES:]]
+        line.set_text(Content("\n").join(lines))
+
+    @property
+    def _shows_step(self) -> bool:
+        return self.content in ("text", "question", "work", "explanation") and not self.presentation.own_shell
+
     @property
     def _watched_panes(self) -> tuple[str, ...]:
-        """The live panes beside the step."""
-        shows_step = self.content in ("text", "question", "work", "explanation") and not self.presentation.own_shell
-        return self.step.watch if shows_step else ()
+        """The live panes beside the step. The map has a place of its own."""
+        return tuple(name for name in self.step.watch if name != MAP) if self._shows_step else ()
+
+    @property
+    def _map_rows(self) -> int:
+        """The height of the map; 0 if it is not shown."""
+        content, (width, height) = self.content, self.size
+        height -= 1  # the bottom line
+        if content == "live" and self._enlarged_pane:
+            return height if self._enlarged_pane == MAP else 0
+        if content not in ("live", "waiting") and not (self._shows_step and has_map(self.step)):
+            return 0
+        needed = TABLES_ROWS if content == "live" else TEXT_ROWS
+        if content == "work":
+            needed = count_work_rows(self.step, self.console.session.get_command(self.step).text, width)
+        return fit_map(height, needed + (PANE_ROWS * len(self._watched_panes) if width < _BROAD else 0))
+
+    def _draw_map(self) -> None:
+        view, rows = self.query_one("#large-map", MapView), self._map_rows
+        view.display = bool(rows)
+        if rows:
+            view.styles.height = rows
+            view.show(self.console.session.state.cluster)
 
     def _draw_panes(self) -> None:
         """Update the live panes, if any are visible."""
@@ -472,7 +570,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         panes.show(self.console.session.state.cluster)
         if self._enlarged_pane and not panes.query_one(f"#{self._enlarged_pane}", LivePane).available:
             self._enlarged_pane = ""
-        visible = self._watched_panes or (self._enlarged_pane and [self._enlarged_pane]) or PANE_ORDER
+        visible = self._watched_panes or (self._enlarged_pane and [self._enlarged_pane]) or _TABLES
         panes.hide(set(PANE_ORDER).difference(visible))
         panes.query_one("#hidden").display = False
 
@@ -484,7 +582,10 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
             self.console.session.state, self.lesson, self.step, self.size.width - len(signs) - 6
         )
         self.query_one("#place", Static).update(plain(place))
-        self.query_one("#cluster", Static).update(plain(cluster, QUIET))
+        is_alarm, line = cannot_write(self.console.session.state), self.query_one("#cluster", Static)
+        line.set_class(is_alarm, "-alarm")
+        # The colours of the cells cannot be read on a coloured line.
+        line.update(plain("".join(map(format_cell, cluster))) if is_alarm or stopped else line_content(cluster))
         self.query_one("#sign", Static).update(plain(signs, "bold" if stopped else ACCENT))
         # The presenter notices another colour from afar. To the audience, it means nothing.
         self.query_one("#strip").set_class(stopped, "-stopped")
@@ -502,10 +603,14 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
 
     @on_session_event(ClusterSeen)
     def _seen(self) -> None:
+        self._draw_map()
         self._draw_panes()
         self._draw_strip()
 
     def _tick(self) -> None:
+        cluster = self.console.session.state.cluster
+        is_stale = time.monotonic() - cluster.nodes.taken_at > STALE_AFTER and not cluster.recorded
+        self.query_one("#large-map").set_class(is_stale, "-stale")
         if self.presentation.cluster or self._watched_panes:
             self.query_one(PaneColumn).tick()
         if self.content == "waiting":
@@ -514,8 +619,9 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
             self._draw_work()
 
     def on_resize(self, event: events.Resize) -> None:
-        """Fit the bottom line, and warn the presenter if the terminal is too small."""
+        """Fit the map and the bottom line, and warn the presenter if the terminal is too small."""
         if self.is_mounted:
+            self._draw_map()
             self._draw_strip()
         if self.is_mounted and (event.size.width < SMALLEST[0] or event.size.height < SMALLEST[1]):
             size = f"{event.size.width}x{event.size.height}"

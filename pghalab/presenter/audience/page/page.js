@@ -1,4 +1,6 @@
 // Shows the presenter's steps. Text is only ever set as text, never as HTML.
+import { drawMap } from "./map.js";
+
 const byId = (id) => document.getElementById(id);
 const entries = new Map(); // step id -> {data, element}
 const answers = new Map(); // step id -> {answer, at}: the viewer's own
@@ -14,6 +16,7 @@ let consoleId = null;
 let current = "";
 let reached = ""; // the step that the page scrolled to last
 let following = true;
+let drawnMap = "";
 
 // The connection
 
@@ -59,8 +62,26 @@ async function addressHasChanged() {
 }
 
 function notify(text) {
-  byId("notice").textContent = text;
-  byId("notice").hidden = !text;
+  setText("notice", text);
+  // Without a connection, the map is no longer live.
+  byId("map").classList.toggle("stale", Boolean(text));
+}
+
+// A screen reader repeats a status whenever it is set.
+function setText(id, text) {
+  const element = byId(id);
+  if (element.textContent !== text) element.textContent = text;
+  element.toggleAttribute("hidden", !text);
+}
+
+function showMap(map) {
+  const key = JSON.stringify(map);
+  if (key === drawnMap) return;
+  drawnMap = key;
+  document.body.classList.toggle("with-map", Boolean(map));
+  byId("map").hidden = !map;
+  byId("map").setAttribute("aria-label", map ? `Map of the cluster: ${map.description}` : "");
+  byId("map").replaceChildren(...(map ? [drawMap(map.small, "small"), drawMap(map.large, "large")] : []));
 }
 
 function showStatus(status) {
@@ -71,9 +92,11 @@ function showStatus(status) {
     byId("steps").replaceChildren();
   }
   notify(status.notice);
-  byId("recording").textContent = status.recording;
-  byId("recording").hidden = !status.recording;
-  byId("cluster").textContent = status.cluster || "pghalab";
+  setText("recording", status.recording);
+  setText("cluster", status.cluster || "pghalab");
+  byId("cluster").classList.toggle("alarm", status.alarm);
+  setText("stage-work", status.stage_work);
+  showMap(status.map);
   if (current !== status.current) {
     current = status.current;
     markCurrent();
@@ -295,7 +318,9 @@ function distance() {
   const { explanation } = entry.parts;
   const { top, bottom } = entry.element.getBoundingClientRect();
   const end = explanation.hidden ? bottom : explanation.getBoundingClientRect().top;
-  const header = document.querySelector("header").offsetHeight + 8;
+  const above = document.querySelector("header").getBoundingClientRect();
+  const isBeside = above.right <= byId("steps").getBoundingClientRect().left;
+  const header = (isBeside ? 0 : above.height) + 8;
   // If an entry with output does not fit, the end of its results is shown, where output arrives.
   const atEnd = entry.data.output && end - top > innerHeight - header;
   const wanted = atEnd ? end - innerHeight + 16 : top - header;

@@ -6,11 +6,15 @@ from contextlib import asynccontextmanager
 
 import pytest
 
+from pghalab.cluster.map.drawing import draw_map
 from pghalab.cluster.models import ClusterState
 from pghalab.lab.host import ipc
 from pghalab.presenter.audience.feed import NAME, PageFeed
 from pghalab.presenter.audience.feed_client import FeedClient
+from pghalab.presenter.audience.page_map import SMALL_COLUMNS, build_map
 from pghalab.presenter.audience.page_state import PageState
+from pghalab.presenter.audience.redaction import AudienceRedactor
+from pghalab.presenter.status import GoalStatus
 from pghalab.session.events import QuestionHidden, QuestionShown, VotesCounted
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.board import BashTerminal
@@ -102,10 +106,53 @@ async def test_step_is_an_entry_with_command_output_and_checks(bench):
         await page.until(lambda: page.entry("start", command="start etcd as it ran", where="postgres@pgha1"))
 
 
-async def test_page_shows_the_writers_after_the_headline(bench):
-    async with opened(bench, START) as (session, _), following(session, bench) as page:
-        session.state.cluster = ClusterState(writes=views.writes()[1])
-        await page.until(lambda: " · writer: ● pgha2 accepts rows · ✗ 471 rows lost" in page.page.get("cluster", ""))
+def observe(writes):
+    """Return a cluster with a writer before, during or after a failover."""
+    return ClusterState(**dict([views.nodes(), views.etcd(), views.patroni(), views.writes(writes)]))
+
+
+def read_lines(lines):
+    return ["".join(cell.text for cell in line) for line in lines]
+
+
+async def test_page_has_the_map_of_the_console_and_an_alarm_while_the_shop_is_down(bench):
+    async with opened(bench, START) as (session, _):
+        feed = PageFeed(session)
+        session.state.cluster = cluster = observe(2)
+        status = feed._build_status()
+        assert status.map.small == draw_map(cluster, SMALL_COLUMNS) and "471 lost" in read_lines(status.map.large)[0]
+        assert "pgha1: leader" in status.map.description and "key ★ pgha1" in status.map.description
+        assert "the shop writes to pgha2" in status.cluster and not status.alarm
+        assert "nodes up" not in status.cluster, "the map shows that"
+        session.state.cluster = observe(2)
+        assert feed._build_status() == status, "a quiet cluster sends nothing"
+        session.state.cluster = observe(1)
+        status = feed._build_status()
+        assert status.alarm and status.cluster.startswith("✗ the shop cannot write for")
+
+
+def test_map_covers_private_names_and_keeps_its_columns():
+    cluster = observe(2)
+    covered = build_map(cluster, AudienceRedactor((), {"pgha3": "(this machine)"}))
+    assert "pgha3" not in repr(covered)
+    expected = [line.replace("pgha3", "•••••") for line in read_lines(draw_map(cluster, SMALL_COLUMNS))]
+    assert read_lines(covered.small) == expected
+
+
+async def test_goal_replaces_the_checks_and_is_reached_by_this_run_only(bench_with_shells):
+    bench, goal = bench_with_shells, "pgha1 has its etcd"
+    async with presentation(bench, f"{START}\n    goal: {goal}") as tester:
+        serve_page(tester.session).presentation = tester.show
+        async with connected(bench) as page:
+            await tester.wait_for("say")
+            await page.until(lambda: page.entry("start", checks=[{"text": goal, "result": "pending"}]))
+            await tester.run_command()
+            await tester.wait_for("seen")
+            await page.until(lambda: page.entry("start", checks=[{"text": goal, "result": "holds"}]))
+            assert tester.status.goals == (GoalStatus(goal, reached=True),)
+            tester.show.restart()
+            await tester.wait_for("say")
+            await page.until(lambda: page.entry("start", checks=[{"text": goal, "result": "pending"}]))
 
 
 async def test_server_that_starts_later_shows_earlier_steps(bench):

@@ -70,7 +70,7 @@ async def status(client, url, **options):
 async def test_page_and_its_files_are_served_under_the_code(served, client):
     async with client.get(served.url) as answer:
         assert answer.status == 200 and "default-src 'none'" in answer.headers["Content-Security-Policy"]
-    for name in ("page.js", "page.css", "icon.svg"):
+    for name in ("page.js", "map.js", "page.css", "icon.svg"):
         assert await status(client, served.url + name) == 200
     assert await status(client, served.url.rstrip("/")) == 200
     assert await status(client, served.url.upper().replace("HTTP", "http")) == 200

@@ -1,0 +1,70 @@
+"""The map for the audience's page: the console's drawing in two sizes, and the same facts in words."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+
+from pghalab.cluster.map import legend
+from pghalab.cluster.map.drawing import describe_missing, draw_map
+from pghalab.cluster.map.machines import list_links, list_rows
+from pghalab.cluster.models import ClusterState
+from pghalab.cluster.tables import Cell, Line, format_cell
+from pghalab.cluster.write_status import describe_writes
+from pghalab.presenter.audience.redaction import COVER, AudienceRedactor
+
+SMALL_COLUMNS = 47
+"""For a phone, on which more columns would be too small to read."""
+LARGE_COLUMNS, LARGE_ROWS = 72, 25
+_LINKS = {
+    "streaming": "copies from",
+    "copying": "gets a first copy from",
+    "stalled": "receives nothing from",
+    "doubtful": "may still copy from",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class PageMap:
+    """The map. Each character of a line has one column."""
+
+    small: tuple[Line, ...]
+    large: tuple[Line, ...]
+    description: str
+    """For screen readers."""
+
+
+def build_map(cluster: ClusterState, redactor: AudienceRedactor) -> PageMap | None:
+    """Return the map without private data; None if there are no machines to draw."""
+    if describe_missing(cluster) is not None:
+        return None
+    return PageMap(
+        tuple(_cover(line, redactor) for line in draw_map(cluster, SMALL_COLUMNS)),
+        tuple(_cover(line, redactor) for line in draw_map(cluster, LARGE_COLUMNS, LARGE_ROWS)),
+        redactor.redact(" ".join(f"{sentence}." for sentence in _describe(cluster))),
+    )
+
+
+def _cover(line: Line, redactor: AudienceRedactor) -> Line:
+    """Return a line of the same length in which private data is covered."""
+    characters = list("".join(cell.text for cell in line))
+    for start, end in redactor.spans("".join(characters)):
+        characters[start:end] = COVER * (end - start)
+    cells: list[Cell] = []
+    for cell in line:
+        cells.append(replace(cell, text="".join(characters[: len(cell.text)])))
+        del characters[: len(cell.text)]
+    return tuple(cells)
+
+
+def _describe(cluster: ClusterState) -> Iterator[str]:
+    if (writes := describe_writes(cluster)) is not None:
+        yield writes.text
+    links = {link.target: f"{_LINKS[link.state]} {link.source}" for link in list_links(cluster)}
+    for machine in (machine for row in list_rows(cluster) for machine in row):
+        facts = (machine.role.text, machine.database.text, links.get(machine.name, ""))
+        yield f"{machine.name}: {', '.join(filter(None, facts))}"
+    # Without room, the key has no bar.
+    for line in (legend.draw_etcd(cluster), legend.draw_key(cluster, 0), *legend.list_notes(cluster)):
+        if line:
+            yield " ".join("".join(map(format_cell, line)).split())

@@ -1,0 +1,115 @@
+"""Stage work in a presentation: a line of progress on the next page."""
+
+from __future__ import annotations
+
+from contextlib import asynccontextmanager
+
+import pytest
+
+from pghalab.lab.types import CommandResult, Output
+from pghalab.presenter.status import describe_stage_work
+from pghalab.presenter.typing_simulator import TypingSpeed
+from pghalab.session.session import Session
+from tests.fake_lab.backend import Bench
+from tests.fake_lab.board import BashTerminal
+from tests.fake_lab.shop_lesson import write_shop
+from tests.fake_lab.staged_lesson import play_on
+from tests.unit.presenter.audience.test_feed import connected, serve_page
+from tests.unit.presenter.test_presentation import PresentationTester
+from tests.unit.session.test_session import PublishedEvents
+
+
+@pytest.fixture
+def bench(tmp_path, lab, sources, monkeypatch):
+    def obeys(line):
+        if "start haproxy" in line:
+            lab.nodes["pgha2"].processes["haproxy"] = "postgres"
+        return ""
+
+    play_on(lab)
+    monkeypatch.setattr(BashTerminal, "obeys", staticmethod(obeys))
+    monkeypatch.setattr(BashTerminal, "slow", False)
+    for node in lab.nodes.values():
+        node.opens = BashTerminal
+    write_shop(tmp_path / "lessons")
+    return Bench(tmp_path / "state", lab, sources)
+
+
+@asynccontextmanager
+async def presentation(bench, **options):
+    session = Session("pgha", connect=bench.connect, lessons=bench.folder.parent / "lessons")
+    published = PublishedEvents(session)
+    await session.open()
+    await published.until(lambda: bench.opened)
+    tester = PresentationTester(bench, session, published, **options)
+    tester.show.open()
+    try:
+        await tester.wait_for("say")
+        yield tester
+    finally:
+        tester.show.close()
+        await session.close()
+
+
+def has_shop(bench):
+    return "pgbouncer" in bench.lab.nodes["pgha4"].processes
+
+
+async def test_one_key_shows_the_next_page_and_runs_its_stage_work(bench):
+    async with presentation(bench) as tester:
+        assert tester.status.next_title == "Kill it"
+        tester.show.next()
+        assert tester.show.page.id == "kill" and describe_stage_work(tester.show) == "◐ Open the shop…"
+        await tester.wait_for("say", "kill")
+        assert has_shop(bench) and tester.status.command.who == "postgres@pgha2"
+        tester.advance(600)
+        assert tester.is_at("say") and not tester.show.player.preparing, "the page waits for a key"
+        tester.show.back()
+        assert tester.show.history.page[0].title == "Begin"
+
+
+async def test_stage_work_that_was_only_opened_waits_for_a_key(bench):
+    async with presentation(bench) as tester:
+        tester.show.skip()
+        tester.advance(600)
+        assert tester.show.page.id == "kill" and describe_stage_work(tester.show) == "○ First: Open the shop"
+        assert not tester.show.player.preparing
+    async with presentation(bench) as tester:
+        assert tester.show.is_continued and tester.show.step.id == "open"
+        assert not tester.show.player.preparing and not has_shop(bench)
+        tester.show.next()
+        await tester.wait_for("say", "kill")
+        assert has_shop(bench)
+
+
+async def test_failed_stage_work_keeps_the_page_and_can_run_again(bench):
+    async with presentation(bench) as tester:
+        bench.lab.nodes["pgha4"].script = lambda *_: [Output("stderr", "no room\n"), CommandResult("exited", 0, 0.1)]
+        tester.show.next()
+        await tester.wait_for("stopped", "open")
+        assert tester.show.page.id == "kill" and describe_stage_work(tester.show) == "◇ Open the shop: not done"
+        assert "The shop is closed." in tester.status.warnings[0]
+        play_on(bench.lab)
+        tester.show.again()
+        await tester.wait_for("say", "kill")
+        assert has_shop(bench)
+
+
+async def test_automatic_presentation_runs_all_stage_work(bench):
+    async with presentation(bench, auto=True, tempo=TypingSpeed(20.0, 0.0)) as tester:
+        await tester.until(lambda: tester.is_at("over"), times=5)
+        assert [command.step for command in tester.status.commands] == ["open", "fill", "kill", "close"]
+        assert not has_shop(bench)
+
+
+async def test_audience_page_has_a_line_and_no_entry_for_stage_work(bench):
+    async with presentation(bench) as tester:
+        serve_page(tester.session).presentation = tester.show
+        async with connected(bench) as page:
+            tester.show.skip()
+            await page.until(lambda: page.page.get("stage_work") == "○ First: Open the shop" and page.entry("kill"))
+            assert page.page["current"] == "kill"
+            tester.show.next()
+            await tester.wait_for("say", "kill")
+            await page.until(lambda: not page.page["stage_work"] and page.entry("kill", where="postgres@pgha2"))
+            assert not {"open", "fill"} & page.entries.keys()
