@@ -80,7 +80,7 @@ class Typist(Drawn):
             self.until(lambda screen: "You said 30" in screen, f"the answer to “{step.id}”")
         elif step.kind.target.node == EVERY_NODE:
             self.press("r")
-            self.until(lambda screen: "✓ done · exit status" in screen, f"“{step.id}” done", _patience(step))
+            self.until(lambda screen: re.search(r"✓ done · [\d.]+ s", screen), f"“{step.id}” done", _patience(step))
         elif step.kind.card is not None and step.kind.card.copyable:
             self._command(step, who, then)
         elif not isinstance(step.kind, ReadStep):

@@ -15,7 +15,6 @@ from textual.widget import Widget
 from textual.widgets import Static
 from textual.worker import Worker
 
-from pghalab import theme
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.tables import Line
 from pghalab.keymap import format_key
@@ -146,10 +145,6 @@ class ConsoleScreen(Screen[None]):
             if active_binding.binding.id is None or policy.allows(active_binding.binding.id)
         }
         return sort_bindings(active)
-
-    def render_headline(self) -> Content:
-        """Return the lab's condition in one line."""
-        return theme.line_content(self.build_headline())
 
     def build_headline(self) -> Line:
         """Return the lab's condition in one line."""

@@ -252,7 +252,7 @@ class LessonScreen(PaneScreen):
 
     def _show_head(self) -> None:
         session = self.console.session
-        self.query_one(LessonHead).show(self.render_headline(), session.state)
+        self.query_one(LessonHead).show(self.build_headline(), session.state)
         self.query_one(MisplacedNotice).show(session.command_tracker.find_misplaced(self._step_id))
 
     @on_session_event(ClusterSeen)
@@ -288,6 +288,7 @@ class LessonScreen(PaneScreen):
 
     @on_session_event(CommandTyped)
     def _command_typed(self) -> None:
+        self.step_view.note_command()
         self._show_state()
         self.hint_controller.repeat_diagnosis()
 

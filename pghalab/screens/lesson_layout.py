@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import cast
-
 from textual.app import ComposeResult
 from textual.containers import Vertical
 from textual.content import Content
@@ -11,9 +9,8 @@ from textual.screen import Screen
 from textual.widget import Widget
 from textual.widgets import OptionList, Static
 
-from pghalab.cluster.tables import Cell, join_cells
+from pghalab.cluster.tables import Cell, Line, join_cells
 from pghalab.course.models import Step
-from pghalab.screens.base import ConsoleScreen
 from pghalab.screens.text_viewer import Page
 from pghalab.session.repair import find_repair
 from pghalab.session.session import Session
@@ -58,9 +55,8 @@ class LessonHead(Vertical):
         )
         self.query_one("#tabs", Static).update(tabs)
 
-    def show(self, condition: Content, state: SessionState) -> None:
+    def show(self, headline: Line, state: SessionState) -> None:
         """Show the lab's condition and the most severe problem."""
-        headline = cast("ConsoleScreen", self.screen).build_headline()
         prefix = Content("")
         if state.paused:
             prefix += link_keys(self, "‖ PAUSED, {lesson.pause} continues  ", f"bold {WARN}")
@@ -68,13 +64,10 @@ class LessonHead(Vertical):
             prefix += Content.assemble(("‖ READ-ONLY  ", f"bold {WARN}"), plain(state.read_only_reason, WARN), "  ")
         # The map has the good news.
         parts = [cell for cell in headline[::2] if cell.bold or cell.tone != "ok" or not state.cluster.patroni.value]
-        repair = find_repair(state)
-        # A banner would move the map in the moment that the lesson is about.
-        is_planned = repair is not None and repair.by == "lesson"
-        if is_planned:
+        if (repair := find_repair(state)) is not None and repair.by == "lesson":
             parts.append(Cell("this lesson has caused it", "warn"))
         self.query_one(Headline).show(join_cells(parts), prefix)
-        problem = Content("") if is_planned else describe_problem(self, state)
+        problem = describe_problem(self, state)
         banner = self.query_one("#banner", StableStatic)
         banner.display = bool(problem.plain)
         banner.set_text(problem)

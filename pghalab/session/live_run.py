@@ -151,13 +151,11 @@ class LiveRun(Run):
         that can change after the run."""
         parts = [f"typed in {self.who}"] if self.typed else []
         if self.failed_as_expected:
-            parts.append(f"the command failed, as expected · status {self.status}")
-        elif self.status is not None:
-            parts.append(f"exit status {self.status}")
-        elif self.how is not None and self.typed:
-            parts.append("exit status unknown")
-        elif self.how is not None and self.how != "exited":
-            parts.append({"timeout": "timed out", "stopped": "stopped", "lost": "connection lost"}[self.how])
+            parts.append("the command failed, as expected")
+        elif self.status:
+            parts.append(f"the command ended with an error (status {self.status})")
+        elif self.status is None and self.how not in (None, "exited") and not self.typed:
+            parts.append({"timeout": "timed out", "stopped": "stopped", "lost": "connection lost"}[str(self.how)])
         took = self.elapsed if self.how is None else self.seconds
         # A run that ended with a crash of its console has no duration.
         parts.append(f"{took:.1f} s" if self.ended or self.outcome is None else "duration unknown")

@@ -20,15 +20,17 @@ MARGIN = 2
 
 
 def describe_problem(node: DOMNode, state: SessionState) -> Content:
-    """Return the banner for the lab's most severe problem; empty if there is none, or if the user looks for it."""
-    if (repair := find_repair(state)) is None:
+    """Return the banner for the lab's most severe problem; empty if there is none, or if the user looks for it.
+
+    A problem that the lesson has caused needs no key, and a banner would move the map while the user watches it.
+    """
+    if (repair := find_repair(state)) is None or repair.by == "lesson":
         return Content("")
     keys = {
         "prepare": "Press {app.repair} to prepare this lesson.",
         "continue": f"Press {{app.repair}} to continue lesson {repair.lesson}.",
         "start": "Press {app.repair} to start what has stopped.",
         "doctor": "Press {app.doctor} for details.",
-        "lesson": "This lesson has caused it.",
     }
     key = link_keys(node, keys[repair.by])
     # The first problem is enough, without what was expected.

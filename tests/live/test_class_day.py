@@ -199,7 +199,7 @@ async def test_class_from_morning_to_handouts(class_addresses, instructor_lab, e
         await asyncio.to_thread(run_class, "--json")
         for page, shown in teams.values():
             await expect(page.locator("#notice")).to_be_hidden()
-            await shown.until_shown("etcd 5 of 5, quorum", 300)
+            await shown.until_shown("quorum, can lose 2", 300)
 
         own = {lab for lab in await list_class_labs(None) if re.fullmatch(r"class-[a-z]\d", lab)}
         with monkeypatch.context() as other:

@@ -102,7 +102,7 @@ async def test_class_continues_after_its_server_was_killed(classroom):
         async with asyncio.timeout(30):
             while not (await ada.request.get(f"{ada.url}runbook")).ok:
                 await asyncio.sleep(0.2)
-        await expect(instructor.locator("#cluster")).to_have_text("checking…")
+        await expect(instructor.locator("#cluster")).to_have_text("reading…")
         await ada.keyboard.press("?")
         await ada.keyboard.press("a")
         await expect(instructor.get_by_role("button", name="? Ada")).to_be_visible()

@@ -109,7 +109,7 @@ async def test_solution_runs_after_a_question(console):
             await pilot.press(answer)
             await until(pilot, lambda: not isinstance(console.app.screen, Confirm))
             assert console.runner.ran == runs
-        await until(pilot, lambda: "✓ done · exit status 0" in shown(console))
+        await until(pilot, lambda: "✓ done · 0." in shown(console))
         assert SOLUTION in shown(console) and "hint" not in console.app.session.state.describe_completion(
             "third-repair"
         )

@@ -116,6 +116,18 @@ async def test_title_and_goal_stay_beside_the_shell_and_output_stands_once(conso
         await until(pilot, lambda: output.display)
 
 
+async def test_another_typed_command_counts_as_an_attempt(console):
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        screen = await at_step(console, pilot, "one-start")
+        view = screen.query_one(ChecksView)
+        terminal = await entered(console, pilot)
+        assert str(view.content) == "○ The first member is up"
+        terminal.begin("begin etcd")
+        terminal.finish()
+        await until(pilot, lambda: "etcd is not running on pgha1" in str(view.content))
+        assert "pgha2" not in str(view.content)
+
+
 async def test_letter_answers_a_question_while_the_text_has_the_focus(console):
     async with console.app.run_test(size=(120, 40)) as pilot:
         screen = await at_step(console, pilot, "one-question")

@@ -146,7 +146,7 @@ async def test_enter_walks_through_a_lesson(folder):
         await until(pilot, lambda: "○ not yet  etcd runs" in shown(console))
         assert "postgres@pgha1 $ nohup etcd" in shown(console)
         await pilot.press("enter")
-        await until(pilot, lambda: "✓ done · exit status 0" in shown(console))
+        await until(pilot, lambda: "✓ done · 0." in shown(console))
         assert "✓ ok  etcd runs  pgha1-3" in shown(console)
         assert f"l opens the log: {next(folder.rglob('*.log')).name}" in shown(console)
         assert screen.query_one(OutputView).text == "started"
@@ -320,13 +320,13 @@ async def test_failures_name_their_reason(folder):
         await until(pilot, lambda: "pgha1: the connection was lost.\nStart the node." in shown(console))
         node.script = lambda node, command: [Output("stderr", "denied [13]\n"), CommandResult("exited", 1, 0.1)]
         await pilot.press("r")
-        await until(pilot, lambda: "✗ failed · exit status 1" in shown(console))
+        await until(pilot, lambda: "✗ failed · the command ended with an error (status 1)" in shown(console))
         assert "✗ failed  etcd runs  passes on pgha1, pgha3" in shown(console)
         assert "     etcd is not running on pgha2; expected: running as postgres" in shown(console)
         assert "denied [13]" in screen.query_one(OutputView).text
         console.start_etcd()
         console.app.session.step_watcher.check_soon()
-        await until(pilot, lambda: "✓ done · last run: failed · exit status 1" in shown(console))
+        await until(pilot, lambda: "✓ done · last run: failed · the command ended with an error (status 1)" in shown(console))
         assert "✗ failed" not in shown(console) and screen.query_one(StepCard).has_class("-done")
 
 
@@ -508,7 +508,7 @@ async def test_enter_continues_after_a_click_on_run(folder):
     async with console.app.run_test(size=(120, 40)) as pilot:
         screen = await at_step(console, pilot, "second-start")
         await pilot.click("#run")
-        await until(pilot, lambda: "✓ done · exit status 0" in shown(console))
+        await until(pilot, lambda: "✓ done · 0." in shown(console))
         await pilot.press("enter")
         await until(pilot, lambda: screen.step.id == "second-edit")
         assert not any(node.shells for node in console.lab.nodes.values())

@@ -83,7 +83,7 @@ async def test_player_wins_with_hints_and_tries_the_solution(player):
         await pilot.press("enter")
         await see(
             app, "You won the night · new best", "0 orders lost, 31 s without the shop, 2 hints",
-            "✗ pgha4  patronictl list  exit status 1", "↳ Here you could see who leads.", "◆ You go to bed.",
+            "✗ pgha4  patronictl list  error (status 1)", "↳ Here you could see who leads.", "◆ You go to bed.",
             "into a runbook.",
         )  # fmt: skip
         assert [command.command for command in player.attempt.commands] == ["patronictl list"] * 2

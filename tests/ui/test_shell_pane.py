@@ -17,7 +17,7 @@ from pghalab.lab.types import LabError, LinkChanged
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.lesson_shells import ShellArea
 from pghalab.widgets.keys import KeyLine
-from pghalab.widgets.live_pane import NodesPane
+from pghalab.widgets.live_pane import MapPane
 from pghalab.widgets.shell_pane import Tab
 from pghalab.widgets.terminal import TerminalView
 from tests.fake_lab.shell import mark
@@ -370,8 +370,8 @@ async def test_shell_fills_a_small_terminal(folder):
         await pilot.resize_terminal(80, 24)
         await until(pilot, lambda: terminal.sizes[-1][0] == 80)
         await pilot.press("alt+2")
-        nodes = screen.query_one(NodesPane)
-        await until(pilot, lambda: nodes.has_focus and nodes.size.width)
+        pane = screen.query_one(MapPane)
+        await until(pilot, lambda: pane.has_focus and pane.size.width)
         assert terminal.typed == b"" and not terminal.closed
         await pilot.press("s")
         await until(pilot, lambda: isinstance(console.app.focused, TerminalView))

@@ -61,7 +61,7 @@ def build_timeline(attempt: Attempt, adapt: Callable[[str], str]) -> list[Entry]
     for command in attempt.commands:
         pattern = next((pattern for pattern in moments if re.search(pattern, command.command)), None)
         comment = moments.pop(pattern) if pattern is not None and command.status == 0 else ""
-        problem = f"exit status {command.status}" if command.status else ""
+        problem = f"error (status {command.status})" if command.status else ""
         entry = Entry(since_alert(command.at), one_line(command.command), command.node, problem, comment)
         entries.append((command.at, entry))
     return [entry for _, entry in sorted(entries, key=lambda pair: pair[0])]
