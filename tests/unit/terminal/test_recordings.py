@@ -15,7 +15,7 @@ NAMES = ("edit-config", "less", "psql", "top", "vim")
 
 
 def recording(name: str) -> dict[str, Any]:
-    """Read a recording of `python -m tests.record_terminal`."""
+    """Read a recording of `python -m tests.recorders.terminal`."""
     found: dict[str, Any] = json.loads((FOLDER / f"{name}.json").read_text(encoding="utf-8"))
     return found
 

@@ -1,6 +1,6 @@
 """Record the output of terminal programs on a real node, and the screen that tmux shows for it.
 
-`python -m tests.record_terminal --lab NAME` writes `tests/recordings/terminal/*.json`. It needs tmux, and a lab on
+`python -m tests.recorders.terminal --lab NAME` writes `tests/recordings/terminal/*.json`. It needs tmux, and a lab on
 which the course was run up to `leader-bootstrapped`. The lab is not changed.
 """
 
@@ -21,7 +21,7 @@ from pghalab.lab.settings import load_settings
 from pghalab.lab.ssh.node import SshNode
 from pghalab.lab.types import User
 
-FOLDER = Path(__file__).parent / "recordings" / "terminal"
+FOLDER = Path(__file__).parents[1] / "recordings" / "terminal"
 COLUMNS, ROWS = 80, 24
 QUIET = 0.6
 """Seconds without output after which a moment is over."""

@@ -1,7 +1,7 @@
 """Take the manual's pictures of a presentation, on a real lab.
 
-`python -m tests.record_presentation_pictures --lab NAME` writes `notes.png` and `room.png` in `docs`. It needs a lab on
-which `pghalab goto failover` was run, Chromium and Pillow (`pip install pillow`). It presents the lesson "Your first
+`python -m tests.recorders.presentation_pictures --lab NAME` writes `notes.png` and `room.png` in `docs`. It needs a lab
+on which `pghalab goto failover` was run, Chromium and Pillow (`pip install pillow`). It presents the lesson "Your first
 failure", which kills the leader and starts it again.
 """
 
@@ -14,7 +14,7 @@ from pghalab.presenter.playlist import create_playlist
 from pghalab.presenter.screens.notes import NotesApp
 from tests.bench.console import open_console
 from tests.browser import chromium
-from tests.record_pictures import draw, parse_lab, write_png
+from tests.recorders.console_pictures import draw, parse_lab, write_png
 from tests.ui.night import see
 from tests.waiting import until
 

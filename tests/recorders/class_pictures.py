@@ -1,4 +1,4 @@
-"""Take the manual's pictures of a class: `python -m tests.record_class_pictures`.
+"""Take the manual's pictures of a class: `python -m tests.recorders.class_pictures`.
 
 It writes `class.png` and `participant.png` in `docs`. The board shows the participants of the tests, and the console
 the recorded course. It needs Chromium and Pillow (`pip install pillow`), but no lab.
@@ -11,8 +11,8 @@ from pathlib import Path
 from playwright.async_api import async_playwright
 
 from tests.browser import chromium
-from tests.record_pictures import draw, write_png
 from tests.recorded_class import JOIN, RecordedClass
+from tests.recorders.console_pictures import draw, write_png
 from tests.ui.console import until
 from tests.ui.test_class_board import board_app, served, shown
 

@@ -1,7 +1,7 @@
 """Take the manual's pictures of the console, and the recording of a failover, on a real lab.
 
-`python -m tests.record_pictures --lab NAME` writes `home.png`, `console.png` and `failover.gif` in `docs`. It needs a
-lab on which `pghalab goto failover-kill` was run, Chromium and Pillow (`pip install pillow`). It kills the
+`python -m tests.recorders.console_pictures --lab NAME` writes `home.png`, `console.png` and `failover.gif` in `docs`.
+It needs a lab on which `pghalab goto failover-kill` was run, Chromium and Pillow (`pip install pillow`). It kills the
 leader. The README promises a failover in under half a minute, so check the gap in the last frame.
 """
 
@@ -22,7 +22,7 @@ from tests.browser import chromium
 from tests.ui.night import see
 from tests.waiting import until
 
-DOCS = Path(__file__).parents[1] / "docs"
+DOCS = Path(__file__).parents[2] / "docs"
 STEP = "failover-kill"
 COLUMNS, ROWS = 120, 41
 FRAME_SECONDS = 0.8

@@ -1,8 +1,8 @@
 """Record the shipped course again, which needs an engine.
 
-    python -m tests.record_course             the whole course, in about an hour
-    python -m tests.record_course 23 29       these lessons, if their commands or outputs have changed
-    python -m tests.record_course FILE.gz     the same, from a recording that `pghalab journal export` wrote
+    python -m tests.recorders.course             the whole course, in about an hour
+    python -m tests.recorders.course 23 29       these lessons, if their commands or outputs have changed
+    python -m tests.recorders.course FILE.gz     the same, from a recording that `pghalab journal export` wrote
 
 It builds the image without the cache and runs the lessons on a new lab, whose names are as long as in the lessons.
 The lab is removed afterwards.

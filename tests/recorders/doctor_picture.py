@@ -1,6 +1,6 @@
 """Take the manual's picture of the doctor, on a real lab.
 
-`python -m tests.record_doctor_picture --lab NAME` writes `docs/doctor.png`. It needs a lab on which
+`python -m tests.recorders.doctor_picture --lab NAME` writes `docs/doctor.png`. It needs a lab on which
 `pghalab goto failover` was run, Chromium and Pillow (`pip install pillow`). It stops Patroni on a replica, and starts
 it again.
 """
@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from pghalab.lab.host.paths import state_root
 from tests.bench.console import open_console
-from tests.record_pictures import COLUMNS, draw, parse_lab, write_png
+from tests.recorders.console_pictures import COLUMNS, draw, parse_lab, write_png
 from tests.ui.night import see
 
 DEFAULT_STATE_ROOT = "~/.local/state/pghalab"

@@ -1,6 +1,6 @@
 """Take the manual's picture of a night, on the lab of the nights.
 
-`python -m tests.record_night_picture` writes `docs/night.png`. It needs Chromium and Pillow (`pip install pillow`).
+`python -m tests.recorders.night_picture` writes `docs/night.png`. It needs Chromium and Pillow (`pip install pillow`).
 """
 
 import asyncio
@@ -11,7 +11,7 @@ from textual import events
 from pghalab.advice import NIGHT_LAB, use_lab
 from pghalab.commands.night_access import find_night, open_night_lab, use_nights
 from pghalab.screens.night.app import NightApp
-from tests.record_pictures import draw, write_png
+from tests.recorders.console_pictures import draw, write_png
 from tests.ui.night import see
 from tests.waiting import until
 

@@ -1,0 +1,1 @@
+"""Programs that make the recordings and the pictures of the manual."""
