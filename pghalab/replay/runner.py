@@ -41,6 +41,11 @@ from pghalab.replay.lab import NAME, PlaybackPosition, RecordedLab, RecordedMoni
 from pghalab.replay.shell import MAX_SECONDS, split_output
 from pghalab.session.backend import Backend, Connect
 
+SETTLE_SECONDS = 3.0
+"""Seconds after a lesson's last command that still belong to it: the monitor sees a change only at its next poll."""
+_INSTANT = 0.001
+"""The precision of the times in a recording, in seconds."""
+
 
 class RecordedRunner(Runner):
     """Runs the course on a recording."""
@@ -67,23 +72,35 @@ class RecordedRunner(Runner):
         self.statuses.update({step.id: self._status(step) for step in self.course.steps})
 
     def set_last_step(self, step_id: str) -> None:
-        """Go to the moment after the step if it is done, else to the moment before it.
-
-        For a step without a command, go to the moment before the next step that has one.
-        """
+        """Go to the moment after the step if it is done, else to the moment before it."""
         super().set_last_step(step_id)
-        played = self._recorded_step(self.course.step(step_id))
-        if played is not None and played.ended <= self.position.at:
-            self.position.move(played.ended)
-        elif (upcoming := played or self._next_recorded_step(step_id)) is not None:
-            self.position.move(max(self.position.at, upcoming.at - 0.001))
+        self.position.move(self._find_moment(self.course.step(step_id)))
         self._update_states()
 
-    def _next_recorded_step(self, step_id: str) -> Run | None:
-        """Return the next recorded step after this one."""
-        steps = self.course.steps
-        following = steps[steps.index(self.course.step(step_id)) + 1 :]
-        return next((played for step in following if (played := self._recorded_step(step)) is not None), None)
+    def _find_moment(self, step: Step) -> float:
+        """Return the moment to show for a step. It is within its lesson: others may be from another lab.
+
+        A step without a command goes to the moment before the next command, but never back within its lesson.
+        """
+        now, played = self.position.at, self._recorded_step(step)
+        if played is not None and played.ended <= now:
+            return played.ended
+        steps = self.course.lesson_of(step.id).steps
+        if not (runs := self._list_runs(steps)):
+            return now
+        end = self._find_end(runs)
+        upcoming = self._list_runs(steps[steps.index(step) :])
+        moment = upcoming[0].at - _INSTANT if upcoming else end
+        return max(now, moment) if now <= end else moment
+
+    def _list_runs(self, steps: Iterable[Step]) -> list[Run]:
+        return [played for step in steps if (played := self._recorded_step(step)) is not None]
+
+    def _find_end(self, runs: Iterable[Run]) -> float:
+        """Return the moment at which the cluster has settled after some runs, and the next one has not begun."""
+        ended = max(run.ended for run in runs)
+        later = (max(ended, run.at - _INSTANT) for run in self._recorded_steps.values() if run.at >= ended)
+        return min([ended + SETTLE_SECONDS, *later])
 
     async def check(self, step_ids: Iterable[str]) -> dict[str, tuple[CheckResult, ...]]:
         """Return the recorded results of these steps."""
