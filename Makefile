@@ -7,6 +7,8 @@
 #   make soak                     kill runs, disturb labs, load shells, and take the lessons in any order, for hours
 #                                 (PGHALAB_SOAK_SEED=N repeats a run, PGHALAB_SOAK_MINUTES=N limits the shells)
 #   make bench                    measure performance (ARGS="--json" prints JSON)
+#   make record                   record the course for `replay`, and take the manual's pictures, on real labs
+#                                 (ARGS="course 23 29" or ARGS="pictures home" limits them)
 #   make mutants                  change the code and count the changes that unit tests detect
 #                                 (ARGS="checks --sample 50" limits them)
 
@@ -17,7 +19,7 @@ PYTEST := $(PY) -m pytest -n logical --maxprocesses 6 --dist loadgroup --no-load
 # Without cached bytecode, every start recompiles pghalab and is slow.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: lab unit test prove check soak bench mutants lock clean
+.PHONY: lab unit test prove check soak bench record mutants lock clean
 
 lab:
 	@sh scripts/setup.sh run
@@ -62,6 +64,12 @@ bench:
 	@sh scripts/engine.sh
 	@sh scripts/browser.sh
 	@$(PY) -m tests.bench $(ARGS)
+
+record:
+	@sh scripts/setup.sh dev
+	@sh scripts/engine.sh
+	@sh scripts/browser.sh
+	@$(PY) -m tests.recorders $(ARGS)
 
 mutants:
 	@sh scripts/setup.sh dev

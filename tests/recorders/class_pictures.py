@@ -1,61 +1,100 @@
-"""Take the manual's pictures of a class: `python -m tests.recorders.class_pictures`.
+"""The manual's pictures of a class."""
 
-It writes `class.png` and `participant.png` in `docs`. The board shows the participants of the tests, and the console
-the recorded course. It needs Chromium and Pillow (`pip install pillow`), but no lab.
-"""
-
-import asyncio
+import sys
 import tempfile
+from dataclasses import replace
 from pathlib import Path
 
-from playwright.async_api import async_playwright
+from pghalab.classroom.board import Board, LabState, build_rows, count_lessons
+from pghalab.classroom.models import Classroom, Participant
+from pghalab.classroom.status import ParticipantStatus, UndoneStep
+from pghalab.cluster.alerts import judge_health
+from pghalab.cluster.render import build_headline
+from pghalab.cluster.tables import format_cell
+from pghalab.course.recording import SHIPPED, read_recording
+from tests.browser import Browser
+from tests.recorded_class import BOARD, JOIN, RecordedClass
+from tests.recorders.console_pictures import KILL
+from tests.recorders.drawing import WIDTH, open_browser, shrink, to_png
+from tests.recorders.labs import run_pghalab
+from tests.recorders.screens import PATIENCE, settle
+from tests.shipped import shipped_course
+from tests.ui.night import see
+from tests.ui.test_class_board import ADDRESS, board_app, served
 
-from tests.browser import chromium
-from tests.recorded_class import JOIN, RecordedClass
-from tests.recorders.console_pictures import draw, write_png
-from tests.ui.console import until
-from tests.ui.test_class_board import board_app, served, shown
+BOARD_SIZE = (120, 20)
+NOW = 10_000.0
+PLANNED = 120.0
+TEAMS = (
+    ("Team Lisbon", "etcd-start-pgha3", 14),
+    ("Team Malmö", "etcd-status", 9),
+    ("Team Oslo", "patroni-yaml-pgha1", 1),
+    ("Team Paris", "patroni-read-bootstrap", 2),
+    ("Team Rome", "leader-list", 0),
+    ("Team Bern", "leader-log", 1),
+)
+"""A name, the open step, and the minutes in it."""
 
-STEP = ("Escape", "Tab", "G", "Enter")
-"""The keys that open the last lesson."""
+
+def build_status(course, recorded, step_id, minutes):
+    """Return the status of a participant at a step, with the cluster that was recorded there."""
+    step, lesson = course.step(step_id), course.lesson_of(step_id)
+    cluster = recorded.timeline.at(recorded.steps[step_id].at)
+    return ParticipantStatus(
+        lesson=lesson.id, number=lesson.number, lesson_title=lesson.title, step=step.id, title=step.title,
+        at=lesson.steps.index(step) + 1, of=len(lesson.steps), since=NOW - 60 * minutes, planned=PLANNED,
+        headline="".join(map(format_cell, build_headline("", cluster))), health=judge_health(cluster),
+    )  # fmt: skip
 
 
-async def take_board():
-    """Return a picture of the board in the terminal, as SVG."""
+def build_board():
+    """Return an example class: one team has asked for help, one is late, and one has left two steps undone."""
+    course, recorded = shipped_course(), read_recording(SHIPPED)
+    teams = [Participant(number, f"class-a{number}", "", name) for number, (name, _, _) in enumerate(TEAMS, 1)]
+    statuses = {
+        team.lab: build_status(course, recorded, *place) for team, (_, *place) in zip(teams, TEAMS, strict=True)
+    }
+    undone = tuple(
+        UndoneStep(name, f"{course.lesson_of(name).number} {course.step(name).title}")
+        for name in ("etcd-log", "etcd-member-list")
+    )
+    teams[0] = replace(teams[0], help_since=NOW - 180)
+    statuses[teams[2].lab] = replace(statuses[teams[2].lab], undone=undone)
+    classroom = Classroom(tuple(teams), "", 0, "127.0.0.1", JOIN, BOARD)
+    rows = build_rows(classroom, statuses, dict.fromkeys(statuses, LabState("here")), NOW)
+    return Board(ADDRESS, 2, rows, count_lessons(classroom, statuses, course))
+
+
+async def take_board(_):
+    """The board in the terminal."""
     with tempfile.TemporaryDirectory() as name:
         app = board_app(Path(name))
-        async with served(Path(name)), app.run_test(size=(120, 26)) as pilot:
-            await until(pilot, lambda: "Team Lisbon" in shown(app))
-            return app.export_screenshot(title="pghalab class")
+        async with served(Path(name)) as server:
+            server.board = build_board()
+            async with app.run_test(size=BOARD_SIZE):
+                await see(app, TEAMS[0][0], seconds=PATIENCE)
+                await settle(app)
+                screen = app.export_screenshot(title="pghalab class")
+    return {"class.png": await to_png(screen)}
 
 
-async def take_participant():
-    """Return a picture of a participant's browser, as PNG."""
-    recorded = RecordedClass(places=1)
-    recorded.title = "PostgreSQL high availability"
-    base = await recorded.start()
-    async with async_playwright() as playwright:
-        browser = await playwright.chromium.launch(executable_path=chromium(), args=["--no-sandbox"])
-        page = await browser.new_page(viewport={"width": 1300, "height": 800})
-        await page.goto(f"{base}/{JOIN}/")
-        await page.get_by_label("Your name").fill("Team Oslo")
-        await page.get_by_role("button", name="Join").click()
-        await asyncio.sleep(8)
-        for key in STEP:
-            await page.keyboard.press(key)
-            await asyncio.sleep(1)
-        await asyncio.sleep(3)
-        picture = await page.screenshot()
-        await browser.close()
-    await recorded.stop()
-    return picture
-
-
-async def main():
-    (board,) = await draw([await take_board()], 1300)
-    for name, picture in (("class", board), ("participant", await take_participant())):
-        write_png(name, picture)
-
-
-if __name__ == "__main__":
-    asyncio.run(main())
+async def take_participant(lab):
+    """A participant's browser, with a lesson on the real lab."""
+    await run_pghalab(lab, "goto", KILL)
+    service = RecordedClass(places=1, command=(sys.executable, "-m", "pghalab.classroom.participant"))
+    service.title = "PostgreSQL high availability"
+    (place,) = service.classroom.participants
+    service.classroom = service.classroom.with_participant(replace(place, lab=lab))
+    base = await service.start()
+    try:
+        async with open_browser() as browser:
+            context = await browser.new_context(viewport={"width": WIDTH, "height": 800})
+            page, shown = await Browser(context, []).open(f"{base}/{JOIN}/")
+            await page.get_by_label("Your name").fill("Team Oslo")
+            await page.get_by_role("button", name="Join").click()
+            await shown.until_shown(shipped_course().step(KILL).title, PATIENCE)
+            await shown.until(lambda: "rows/s" in shown.text and shown.text.count("streaming") >= 2, PATIENCE)
+            picture = await page.screenshot()
+    finally:
+        await service.stop()
+    return {"participant.png": shrink(picture)}

@@ -1,47 +1,51 @@
-"""Take the manual's picture of a night, on the lab of the nights.
+"""The manual's picture of a night."""
 
-`python -m tests.recorders.night_picture` writes `docs/night.png`. It needs Chromium and Pillow (`pip install pillow`).
-"""
-
-import asyncio
-from functools import partial
-
-from textual import events
+from contextlib import asynccontextmanager
 
 from pghalab.advice import NIGHT_LAB, use_lab
-from pghalab.commands.night_access import find_night, open_night_lab, use_nights
+from pghalab.commands.lab_access import open_lab_for_course
+from pghalab.commands.night_access import find_night, use_nights
+from pghalab.course.running.runner import Runner
+from pghalab.lab.host.paths import state_dir
 from pghalab.screens.night.app import NightApp
-from tests.recorders.console_pictures import draw, write_png
+from tests.recorders.drawing import to_png
+from tests.recorders.labs import Labs
+from tests.recorders.screens import PATIENCE, enter_command, settle
 from tests.ui.night import see
 from tests.waiting import until
 
-COMMANDS = ("patronictl list",)
-SECONDS = 600.0
+NIGHT, COMMAND = "gitlab", "patronictl list"
+SIZE = (160, 34)
+FIRST_START = 600.0
+"""The most seconds until the night's lab is built."""
+SOLD_FOR = 25
+"""Seconds for which the shop has sold before the picture."""
 
 
-async def take_picture():
-    """Return the screen of `gitlab` after the first commands, as SVG."""
-    with use_nights() as course, use_lab(NIGHT_LAB):
-        app = NightApp(find_night(course, "gitlab"), partial(open_night_lab, course))
-        async with app.run_test(size=(160, 34)) as pilot:
-            await see(app, "The shop sells: ", seconds=SECONDS)
-            attempt, parser = app.session.attempt, app.session.shell.parser
-            await until(lambda: attempt.shop is not None and len(attempt.shop.per_second) >= 25, SECONDS)
-            for command in COMMANDS:
-                app.focused.post_message(events.Paste(command))
-                await pilot.press("enter")
-                await until(lambda: parser.is_idle, SECONDS)
-            await pilot.pause(1)
-            picture = app.export_screenshot(title="pghalab night gitlab")
-            await pilot.press("f8", "y")
-            await until(lambda: app.return_code is not None, SECONDS)
-    return picture
+async def take_night(_):
+    """A night after its first command. Nights change their lab, so this one has its own."""
+    async with Labs().reserve(prefix=NIGHT_LAB) as name:
+        with use_nights() as course, use_lab(name):
+
+            @asynccontextmanager
+            async def open_lab():
+                async with open_lab_for_course(name) as lab:
+                    yield lab, Runner.open(lab, state_dir(name), course=course)
+
+            screen = await play(NightApp(find_night(course, NIGHT), open_lab))
+    return {"night.png": await to_png(screen)}
 
 
-async def main():
-    (picture,) = await draw([await take_picture()], 1300)
-    write_png("night", picture)
-
-
-if __name__ == "__main__":
-    asyncio.run(main())
+async def play(app):
+    """Return the night's screen after the first command, as SVG."""
+    async with app.run_test(size=SIZE) as pilot:
+        await see(app, "The shop sells: ", seconds=FIRST_START)
+        attempt, parser = app.session.attempt, app.session.shell.parser
+        await until(lambda: attempt.shop is not None and len(attempt.shop.per_second) >= SOLD_FOR, PATIENCE)
+        await enter_command(app, pilot, COMMAND)
+        await until(lambda: parser.is_idle, PATIENCE)
+        await settle(app)
+        screen = app.export_screenshot(title=f"pghalab night {NIGHT}")
+        await pilot.press("f8", "y")
+        await until(lambda: app.return_code is not None, PATIENCE)
+    return screen

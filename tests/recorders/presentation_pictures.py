@@ -1,20 +1,16 @@
-"""Take the manual's pictures of a presentation, on a real lab.
-
-`python -m tests.recorders.presentation_pictures --lab NAME` writes `notes.png` and `room.png` in `docs`. It needs a lab
-on which `pghalab goto failover` was run, Chromium and Pillow (`pip install pillow`). It presents the lesson "Your first
-failure", which kills the leader and starts it again.
-"""
+"""The manual's pictures of a presentation."""
 
 import asyncio
 
-from playwright.async_api import async_playwright, expect
+from playwright.async_api import expect
 
 from pghalab.lab.host.paths import lab_folder
 from pghalab.presenter.playlist import create_playlist
 from pghalab.presenter.screens.notes import NotesApp
 from tests.bench.console import open_console
-from tests.browser import chromium
-from tests.recorders.console_pictures import draw, parse_lab, write_png
+from tests.recorders.drawing import open_browser, shrink, to_png
+from tests.recorders.labs import RecordingFailed, run_pghalab
+from tests.recorders.screens import export_screen
 from tests.ui.night import see
 from tests.waiting import until
 
@@ -27,11 +23,11 @@ SECONDS = 300.0
 
 
 async def continue_to(presentation, step, phase):
-    """Continue a presentation until a step is in this phase; raises RuntimeError if it ends before."""
+    """Continue a presentation until a step is in this phase; raises RecordingFailed if it ends before."""
     async with asyncio.timeout(SECONDS):
         while (presentation.step.id, presentation.phase) != (step, phase):
             if presentation.phase in ("stopped", "over"):
-                raise RuntimeError(f"The presentation has not reached {step}. {presentation.stop_reason}")
+                raise RecordingFailed(f"The presentation has not reached {step}. {presentation.stop_reason}")
             presentation.next()
             await asyncio.sleep(0.2)
 
@@ -52,7 +48,7 @@ async def take_notes(lab):
     async with app.run_test(size=(100, 40)) as pilot:
         await see(app, "holds the leader key", seconds=30)
         await pilot.pause(3)
-        return app.export_screenshot(title="pghalab notes")
+        return export_screen(app, lab, "pghalab notes")
 
 
 async def take_page(page):
@@ -66,33 +62,22 @@ async def take_page(page):
     return await page.screenshot()
 
 
-async def take_pictures(lab):
-    """Present the lesson to a few viewers; return the notes as SVG, and the audience's page as PNG."""
-    async with open_console(lab, (120, 40)) as (app, _), async_playwright() as playwright:
+async def take_presentation(lab):
+    """The notes and the audience's page, while a lesson is presented to a few viewers."""
+    await run_pghalab(lab, "goto", LESSON)
+    async with open_console(lab, (120, 40)) as (app, _), open_browser() as browser:
         playlist = create_playlist(app.session.state.course, [LESSON])
         app.present(playlist, start=playlist.steps[0])
         await until(lambda: app.presentation is not None)
         presentation = app.presentation
         await continue_to(presentation, "first-estimate", "say")
         url, *_ = await app.page_process.start("127.0.0.1")
-        browser = await playwright.chromium.launch(executable_path=chromium(), args=["--no-sandbox"])
         pages = [await send_estimate(browser, url, estimate) for estimate in ESTIMATES]
         await until(lambda: len(presentation.estimates.get("first-estimate", ())) == len(ESTIMATES))
         await continue_to(presentation, "first-kill", "running")
         notes = await take_notes(lab)
         await continue_to(presentation, "first-measure", "seen")
         room = await take_page(pages[0])
-        await browser.close()
         await app.page_process.stop()
         await continue_to(presentation, "first-onward", "say")
-    return notes, room
-
-
-async def main():
-    notes, room = await take_pictures(parse_lab(__doc__))
-    write_png("notes", *await draw([notes], 1300))
-    write_png("room", room)
-
-
-if __name__ == "__main__":
-    asyncio.run(main())
+    return {"notes.png": await to_png(notes), "room.png": shrink(room)}

@@ -40,7 +40,7 @@ from tests.unit.course.journal.test_export import OWN, ran
 from tests.unit.moments import moment
 
 COURSE = shipped_course()
-AGAIN = "record it anew: python -m tests.recorders.course"
+AGAIN = "record it again: make record ARGS=course"
 
 
 @pytest.fixture(scope="module")
