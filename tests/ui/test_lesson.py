@@ -500,7 +500,7 @@ async def test_steps_of_a_lesson_with_needs_notes_and_an_expected_failure(folder
         await pilot.press("n")
         await until(pilot, lambda: screen.step.id == "third-refused" and "postgres@pgha1 $ psql" in shown(console))
         await pilot.press("r")
-        await until(pilot, lambda: "✓ done · the command failed, as expected · status 2" in shown(console))
+        await until(pilot, lambda: "✓ done · the command failed, as expected" in shown(console))
 
 
 async def test_enter_continues_after_a_click_on_run(folder):

@@ -154,7 +154,7 @@ async def test_failed_step_has_a_reason(bench):
         assert await finished(session, published, "start") == RunFinished("start", "failed")
         run = session.task_runner.runs["start"]
         assert "etcd is not running on pgha1" in run.reason and "status 1" in run.reason
-        assert run.buffer.lines == ["permission denied"] and "exit status 1" in run.facts
+        assert run.buffer.lines == ["permission denied"] and "an error (status 1)" in run.facts
         assert session.state.steps["start"] == "todo"
         # The same step can be run again.
         bench.lab.nodes["pgha1"].script = starts_etcd

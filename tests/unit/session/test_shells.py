@@ -287,7 +287,7 @@ async def test_typed_command_completes_the_step(bench):
         assert words.startswith("done by your command in postgres@pgha1, ") and words.count(":") == 2
         run = tester.session.task_runner.runs["start"]
         assert run.outcome == "done" and run.command == "nohup etcd &"
-        assert run.facts.startswith("typed in postgres@pgha1 · exit status 0")
+        assert run.facts.startswith("typed in postgres@pgha1 · 0.")
     again = Bench(bench.folder, bench.lab, bench.sources)
     async with shell_tester(again, START) as later:
         assert later.session.state.describe_completion("start") == words
@@ -301,7 +301,7 @@ async def test_effect_of_a_typed_command_is_awaited(bench):
         await tester.published.until(lambda: "start" in tester.session.task_runner.runs)
         run = tester.session.task_runner.runs["start"]
         assert run.awaits_effect and not run.active
-        assert run.activity.startswith("checking · typed in postgres@pgha1 · exit status 0")
+        assert run.activity.startswith("checking · typed in postgres@pgha1 · 0.")
         bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         tester.session.step_watcher.check_soon()
         await tester.published.until(lambda: tester.session.task_runner.runs["start"].outcome == "done")
@@ -519,7 +519,7 @@ async def test_lines_of_a_step_typed_one_by_one(bench):
         run = tester.session.task_runner.runs["prints"]
         assert run.command == "hostname\necho started" and run.buffer.lines == ["pgha1", "started"]
         assert bench.runner.progress.record("prints").output == "pgha1\nstarted\n"
-        assert "exit status 1" in run.facts and tester.session.state.describe_completion("prints")
+        assert "an error (status 1)" in run.facts and tester.session.state.describe_completion("prints")
 
 
 async def test_shell_without_marks_is_reported(bench):

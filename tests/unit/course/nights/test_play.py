@@ -195,7 +195,7 @@ def test_comment_follows_the_first_command_that_succeeded(game):
     ]
     entries = build_timeline(attempt, lambda text: text.replace("pgha", "shop"))
     assert [(entry.clock, entry.node, entry.problem, entry.comment) for entry in entries] == [
-        ("0:00", "shop4", "exit status 1", ""),
+        ("0:00", "shop4", "error (status 1)", ""),
         ("1:01", "shop4", "", ""),
         ("1:10", "", "", ""),
         ("2:02", "shop4", "", "Here you could see that shop1 leads."),

@@ -139,7 +139,7 @@ async def test_lines_of_a_step_without_an_output_check_are_compared_together(ben
         terminal.finish()
         await tester.published.until(lambda: tester.session.task_runner.runs["list"].comparison is not None)
         run = tester.session.task_runner.runs["list"]
-        assert run.facts.startswith("typed in postgres@pgha2 · exit status 0")
+        assert run.facts.startswith("typed in postgres@pgha2 · 0.")
         assert run.command == "line=4\netcdctl member list" and run.comparison is not None
         assert summarize(run.comparison) == "as expected; 1 value differs, as allowed"
 
