@@ -35,7 +35,9 @@ def describe_writes(cluster: ClusterState) -> Cell | None:
         names = "the shop" if len(running) == 1 else join_words([name_writer(writer) for writer in down])
         seconds = min(writer.silent for writer in down)
         return Cell(f"{names} cannot write for {seconds:.0f} s", "bad", "bad", bold=True)
-    if servers := sorted({writer.server for writer in running} - {""}):
+    # The shop notices a dead server only after a while.
+    alive = {row.name for row in cluster.nodes.value or () if row.postgres == "running"}
+    if servers := sorted({writer.server for writer in running} & alive):
         subject = "the shop writes" if len(running) == 1 else f"{len(running)} programs write"
         return Cell(f"{subject} to {join_words(servers)}", "ok", "on", bold=True)
     return _describe_servers(cluster)

@@ -94,7 +94,7 @@ class _Drawing:
     def draw(self) -> tuple[Line, ...]:
         if (missing := describe_missing(self._cluster)) is not None:
             return ((missing,),)
-        writers = self._cluster.writes.value or ()
+        writers = legend.list_writers(self._cluster)
         below = [writer for writer in writers if writer.server in self._lower]
         above = [writer for writer in writers if writer not in below]
         shop = legend.draw_shop(self._cluster, above, self._size.total) if above or not below else []

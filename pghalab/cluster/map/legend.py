@@ -12,7 +12,7 @@ from pghalab.cluster.render import draw_seconds
 from pghalab.cluster.tables import Cell, Line, measure_line
 from pghalab.cluster.write_status import describe_writes, is_down, name_writer
 from pghalab.cluster.writers import HISTORY_SECONDS
-from pghalab.text import join_words, truncate
+from pghalab.text import truncate
 
 LABEL: Final = 5
 """The columns of `shop`, `etcd` and `key`, with the space after them."""
@@ -20,6 +20,12 @@ LONGEST_NAME: Final = 12
 LONGEST_BAR: Final = 30
 DEFAULT_TTL: Final = 30
 """Patroni's default."""
+
+
+def list_writers(cluster: ClusterState) -> Sequence[WriterStatus]:
+    """Return the writers that run, or else those that have just ended."""
+    writers = cluster.writes.value or ()
+    return [writer for writer in writers if writer.runs] or writers
 
 
 def draw_shop(
@@ -115,7 +121,9 @@ def list_notes(cluster: ClusterState) -> list[Line]:
     """Return the states that no box has room for."""
     notes: list[Line] = []
     if names := [row.name for row in cluster.nodes.value or () if row.firewall]:
-        notes.append((Cell(f"a firewall rule cuts off {join_words(names)}", "bad", "bad"),))
+        # Several names would not fit. Their boxes are dashed.
+        nodes = names[0] if len(names) == 1 else f"{len(names)} nodes"
+        notes.append((Cell(f"a firewall rule cuts off {nodes}", "bad", "bad"),))
     if cluster.patroni.value is not None and cluster.patroni.value.paused:
         notes.append((Cell("maintenance mode: no failover", "warn", "paused"),))
     return notes

@@ -78,7 +78,8 @@ def list_links(cluster: ClusterState) -> list[Link]:
     rows = {row.name: row for row in cluster.nodes.value or ()}
     links = {link.target: link for link in _list_sent(rows)}
     for row in rows.values():
-        if row.source:
+        # Patroni can report a promotion before the server itself was asked again.
+        if row.source and not row.writes:
             links[row.name] = _build_link(row, row.source, cluster)
     return [link for link in links.values() if link.source in rows and link.source != link.target]
 

@@ -19,7 +19,7 @@ def draw_strip(cluster: ClusterState, width: int) -> tuple[Line, ...]:
     if (missing := describe_missing(cluster)) is not None:
         return ((missing,),)
     canvas, column = Canvas(width), width // DATA_NODES
-    writers = cluster.writes.value or ()
+    writers = legend.list_writers(cluster)
     share = width // max(1, len(writers))
     shops = [legend.draw_shop(cluster, [writer], share - 2, names_server=True)[0] for writer in writers]
     shops = shops or legend.draw_shop(cluster, (), width)

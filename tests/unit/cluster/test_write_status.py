@@ -61,3 +61,9 @@ def test_running_shop_decides():
 def test_nothing_is_claimed_before_the_cluster_exists_or_was_read():
     assert describe_writes(ClusterState()) is None
     assert describe_writes(ClusterState(nodes=views.nodes(patroni=0)[1], etcd=views.etcd()[1])) is None
+
+
+def test_shop_does_not_write_to_a_dead_server():
+    writes = views.writes(0)[1]
+    assert writes.value[0].server == "pgha1" and judge(shop=0) == ("ok", "the shop writes to pgha1")
+    assert judge(shop=0, writes=None, postgres="stopped") == ("bad", "no server accepts writes")
