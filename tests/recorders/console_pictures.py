@@ -16,7 +16,7 @@ from tests.ui.night import see
 from tests.waiting import until
 
 LESSON, KILL = "first-failure", "first-kill"
-HOME_SIZE, CONSOLE_SIZE, FILM_SIZE, DOCTOR_SIZE = (100, 24), (120, 40), (120, 30), (120, 22)
+HOME_SIZE, CONSOLE_SIZE, FILM_SIZE, DOCTOR_SIZE = (100, 24), (120, 40), (120, 33), (120, 22)
 FRAME_SECONDS = 1.0
 FRAMES_BEFORE, FRAMES_AFTER = 3, 6
 LAST_FRAME = 4.0
