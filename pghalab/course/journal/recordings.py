@@ -137,6 +137,8 @@ def _read_states(export: JournalExport, begin: float, end: float) -> tuple[list[
     states, recorder, lines, nodes = ClusterStateReader(), ClusterStateRecorder(), list[bytes](), 0
 
     def add_states(at: float) -> None:
+        nonlocal nodes
+        nodes = max(nodes, len(states.get_reading("nodes").value or ()))
         for source in SOURCES:
             reading = states.get_reading(source)
             change = None if reading is NOT_READ else recorder.record(source, reading, at)
@@ -156,7 +158,9 @@ def _read_states(export: JournalExport, begin: float, end: float) -> tuple[list[
             lines.append(_to_line(export, entry))
         elif states.apply(entry, at) and at >= begin:
             add_states(at)
-            nodes = max(nodes, len(states.get_reading("nodes").value or ()))
+    if before:
+        # The cluster has not changed during the commands.
+        add_states(begin)
     return lines, nodes
 
 

@@ -136,6 +136,16 @@ def test_recording_has_the_last_successful_run_of_each_step(journal):
     assert [row.container for row in nodes.value] == [row.container for row in seen.nodes.value]
 
 
+def test_recording_of_a_quiet_cluster_has_its_state(journal):
+    seen = moment("read-only")
+    journal.record(*apply(("nodes", seen.nodes)))
+    # Times in the journal are rounded to milliseconds.
+    time.sleep(0.002)
+    ran(journal, "names-dns", "getent hosts pghr1", "x\n")
+    found = made(journal)
+    assert found.head.nodes == 5 and found.timeline.at(time.time()).nodes.value
+
+
 def test_recording_needs_names_of_the_same_length(journal):
     ran(journal, "names-dns", "ls")
     with pytest.raises(LabError, match="must be as long as"):
