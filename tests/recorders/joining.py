@@ -115,6 +115,6 @@ def _write_history(history):
             number, before = written.get(entry["source"], (-1, None))
             written[entry["source"]] = number + 1, entry["seen"]
             entry = {"at": entry["at"], "event": "ClusterStood", "number": number + 1, **entry}
-            if (number + 1) % COMPLETE_EVERY:
+            if before is not None and (number + 1) % COMPLETE_EVERY:
                 entry |= {"event": "ClusterMoved", "change": diff_values(before, entry.pop("seen"))}
         yield json.dumps(entry).encode()
