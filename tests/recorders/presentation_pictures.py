@@ -10,7 +10,7 @@ from pghalab.presenter.screens.notes import NotesApp
 from tests.bench.console import open_console
 from tests.recorders.drawing import open_browser, shrink, to_png
 from tests.recorders.labs import RecordingFailed, run_pghalab
-from tests.recorders.screens import export_screen
+from tests.recorders.screens import PATIENCE, export_screen, settle
 from tests.ui.night import see
 from tests.waiting import until
 
@@ -19,6 +19,8 @@ ESTIMATES = ("10", "5", "5", "60")
 """One for each viewer. The picture shows the page of the first one."""
 PHONE = {"width": 667, "height": 375}
 """Held sideways, so that the output's longest line fits."""
+DOWN_FOR = 2.0
+"""Seconds without a write after which the notes are opened. The dead leader holds its key for about twenty more."""
 SECONDS = 300.0
 
 
@@ -42,12 +44,12 @@ async def send_estimate(browser, url, estimate):
     return page
 
 
-async def take_notes(lab):
-    """Return the notes while the dead leader still holds its key, as SVG."""
+async def take_notes(lab, title):
+    """Return the notes of the step with this title, as SVG."""
     app = NotesApp(lab, lab_folder(lab))
-    async with app.run_test(size=(100, 40)) as pilot:
-        await see(app, "holds the leader key", seconds=30)
-        await pilot.pause(3)
+    async with app.run_test(size=(100, 40)):
+        await see(app, title, seconds=PATIENCE)
+        await settle(app)
         return export_screen(app, lab, "pghalab notes")
 
 
@@ -55,6 +57,8 @@ async def take_page(page):
     """Return the page's header and its current step, once that compares the estimates, as PNG."""
     step = page.locator("article[aria-current]")
     await expect(step.locator(".values .value")).to_be_visible()
+    # A short page has another layout, so measure on a tall one.
+    await page.set_viewport_size({**PHONE, "height": 2 * PHONE["width"]})
     header, article = await page.locator("header").bounding_box(), await step.bounding_box()
     margin = 12
     await page.set_viewport_size({**PHONE, "height": int(header["height"] + article["height"]) + 2 * margin})
@@ -75,7 +79,9 @@ async def take_presentation(lab):
         pages = [await send_estimate(browser, url, estimate) for estimate in ESTIMATES]
         await until(lambda: len(presentation.estimates.get("first-estimate", ())) == len(ESTIMATES))
         await continue_to(presentation, "first-kill", "running")
-        notes = await take_notes(lab)
+        state = app.session.state
+        await until(lambda: any(writer.silent >= DOWN_FOR for writer in state.cluster.writes.value or ()), PATIENCE)
+        notes = await take_notes(lab, presentation.step.title)
         await continue_to(presentation, "first-measure", "seen")
         room = await take_page(pages[0])
         await app.page_process.stop()
