@@ -86,6 +86,8 @@ class Step:
     """The id of the last step that needs its effect, if a restart or a repair would end that effect."""
     added: bool = False
     """Earlier versions of its lesson did not have it. A user who finished one of those need not do it."""
+    page: bool = True
+    """False for stage work whose output is only for the lab, and no result to show."""
     guard: tuple[CheckSpec, ...] = ()
     """The step is refused unless these checks pass."""
     guard_reason: str = ""

@@ -250,8 +250,12 @@ class CommandTracker:
             return
         run = self._set_last_run(step, command)
         self._expected.pop(step.id, None)
-        if await self._follow_judgement(run, run.result, command.output, max(0.0, time.time() - command.until)):
-            _save_typed_command(state.backend.runner.progress, step.id, command)
+        state.judged_steps.append(step.id)
+        try:
+            if await self._follow_judgement(run, run.result, command.output, max(0.0, time.time() - command.until)):
+                _save_typed_command(state.backend.runner.progress, step.id, command)
+        finally:
+            state.judged_steps.remove(step.id)
 
     async def _follow_judgement(self, run: LiveRun, ended: CommandResult | None, output: str, waited: float) -> bool:
         """Apply the course's judgement of a finished command to its run, and return whether the step is done."""

@@ -46,6 +46,8 @@ class SessionState:
         """The id of the step on the screen; empty if there is none."""
         self.running_step = ""
         """The id of the step whose command is running; empty if there is none."""
+        self.judged_steps: list[str] = []
+        """The ids of the steps whose typed command is being checked."""
         self.presented_question = ""
         """The id of the question that the instructor of a class is presenting; empty if there is none."""
         self.viewers = 0
@@ -164,7 +166,8 @@ class SessionState:
     def in_drill(self) -> bool:
         """The open lesson has broken something on purpose, and is not complete yet."""
         steps = [step for step in self._open_lesson.steps if step.kind.acts] if self._open_lesson is not None else []
-        has_broken = any(step.drill and (self.is_done(step.id) or step.id == self.running_step) for step in steps)
+        attempted = (self.running_step, *self.judged_steps)
+        has_broken = any(step.drill and (self.is_done(step.id) or step.id in attempted) for step in steps)
         return has_broken and not all(self.is_done(step.id) or step.optional for step in steps)
 
     @property
@@ -226,7 +229,7 @@ class SessionState:
         if reading.error:
             reason = reading.error.splitlines()[0].rstrip(".")
         elif reading.value is None:
-            reason = "the cluster has not been read yet"
+            reason = "the cluster has not been read yet" if self.cluster.nodes.value is None else "no cluster runs yet"
         else:
             reason = "the cluster has no leader" if placeholder == "leader" else "no replica is streaming"
         return f"<{placeholder}> is unknown: {reason}"

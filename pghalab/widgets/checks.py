@@ -63,7 +63,8 @@ class ChecksView(StableStatic):
             self._rows.append(_format_goal(goal, text, running=running))
             reasons = [] if goal.reached else explain(goal.failures, is_due=has_begun or not untried)
             style = QUIET if running or untried else ""
-            self._rows += [(Content("  "), reason.stylize(style)) for reason in reasons]
+            # While the checks wait, the later ones fail only because the first one does.
+            self._rows += [(Content("  "), reason.stylize(style)) for reason in reasons[: 1 if running else None]]
         if not status.done:
             is_due = all(goal.reached for goal in goals) or not (untried or running)
             sign = Content.styled("! ", WARN)

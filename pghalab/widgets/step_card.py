@@ -62,6 +62,7 @@ class StepCard(Vertical):
     StepCard .buttons { height: auto; width: 1fr; margin: 1 0 0 0; }
     StepCard .buttons Button { margin: 0 1 0 0; min-width: 6; }
     StepCard .buttons Button:disabled { opacity: 0.7; }
+    StepCard .buttons #stop:disabled { visibility: hidden; }
     StepCard .status { height: auto; width: 1fr; }
     StepCard OutputView { display: none; margin: 1 0 0 0; }
     StepCard OutputView.-some { display: block; }

@@ -326,7 +326,9 @@ async def test_failures_name_their_reason(folder):
         assert "denied [13]" in screen.query_one(OutputView).text
         console.start_etcd()
         console.app.session.step_watcher.check_soon()
-        await until(pilot, lambda: "✓ done · last run: failed · the command ended with an error (status 1)" in shown(console))
+        await until(
+            pilot, lambda: "✓ done · last run: failed · the command ended with an error (status 1)" in shown(console)
+        )
         assert "✗ failed" not in shown(console) and screen.query_one(StepCard).has_class("-done")
 
 

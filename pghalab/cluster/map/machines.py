@@ -196,7 +196,8 @@ def _describe_database(row: NodeHealth, member: PatroniMember | None, cluster: C
         return Cell("starting", "warn", "half")
     if state == "stopping":
         return Cell("stopping", "warn", "half")
-    return Cell("stopped", "bad", "bad") if row.postgres == "stopped" else Cell("?", "quiet")
+    # Its Patroni runs, and is about to start it.
+    return Cell("stopped", "warn", "off") if row.postgres == "stopped" else Cell("?", "quiet")
 
 
 def _describe_primary(row: NodeHealth, writers: Sequence[str]) -> Cell:

@@ -84,7 +84,7 @@ _STEP_KEYS: Mapping[str, Types] = {
     "id": TEXT, "aliases": TEXTS, "kind": TEXT, "expect": TEXT, "match": LIST, "silent": FLAG, "checks": LIST,
     "drill": FLAG, "guard": LIST, "guard_reason": TEXT, "needs": TEXTS, "correction": TEXT, "errata": LIST,
     "hints": LIST, "diagnoses": TEXTS, "notes": TEXT, "pause": WHOLE, "optional": FLAG, "widget": TEXT, "watch": TEXTS,
-    "keeps": MAPPING, "needed_until": TEXT, "added": FLAG,
+    "keeps": MAPPING, "needed_until": TEXT, "added": FLAG, "page": FLAG,
     **{key: types for kind in KINDS.values() for key, types in kind.keys.items()},
     **_EARLIER_KEYS,
 }  # fmt: skip
@@ -250,7 +250,7 @@ def _build_step(lesson_id: str, section: Section) -> Step:
         guard_reason=data.get("guard_reason", "").strip(),
         widget=cast(WidgetName | None, read_choice(block, "widget", WIDGETS) or None),
         watch=_read_panes(block), keeps=_read_keeps(block), needed_until=data.get("needed_until", ""),
-        added=data.get("added", False),
+        added=data.get("added", False), page=data.get("page", True),
         hints=tuple(hint.strip() for hint in hints), diagnoses=_read_names(block, "diagnoses", "a name"),
         notes=data.get("notes", "").strip(), pause=_read_pause(block),
         correction=data.get("correction", "").strip(), errata=tuple(errata), line=block.start, key_lines=block.lines,

@@ -23,7 +23,7 @@ from pghalab.course.places import find_measuring_steps, find_place
 from pghalab.course.reading.lesson_file import find_key_line, is_lesson_file
 from pghalab.course.reading.loader import LESSONS_FOLDER, read_titles
 from pghalab.course.reading.plain_commands import find_script_parts
-from pghalab.course.steps import EVERY_NODE, EstimateStep
+from pghalab.course.steps import EVERY_NODE, EstimateStep, is_page
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, PLACEHOLDERS, LabNames, find_placeholders, list_lesson_nodes
 from pghalab.lab.types import LabError
 
@@ -130,6 +130,8 @@ def find_faults(lesson: Lesson, definition: CourseDefinition) -> Iterator[tuple[
         yield from _check_step(step, nodes, mistakes, values)
         if step.needed_until and step.needed_until not in [later.id for later in lesson.steps[number + 1 :]]:
             yield step.line_of("needed_until"), f"`needed_until`: the lesson has no later step `{step.needed_until}`"
+        if not step.page and is_page(step):
+            yield step.line_of("page"), "`page: false` needs a step of `kind: lab` without text"
         if step.needed_until and not lesson.end:
             yield step.line_of("needed_until"), "`needed_until` needs `end` in the front matter, to start again"
 
