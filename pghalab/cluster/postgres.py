@@ -66,13 +66,15 @@ select pg_is_in_recovery(),
                    host(client_addr), state = 'backup', sync_state in ('sync', 'quorum'))), '[]')
           from pg_stat_replication
          where client_addr is not null and pid not in (select pid from pg_stat_activity where datid is not null)),
-       (case when pg_is_in_recovery() then pg_last_wal_receive_lsn() else pg_current_wal_flush_lsn() end - '0/0')::int8,
+       (case when pg_is_in_recovery() then greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
+             else pg_current_wal_flush_lsn() end - '0/0')::int8,
        {ARCHIVING}
 from pg_control_system(), pg_stat_archiver
 """
 """Returns the server's role, the reasons why clients have to wait, and its replication, in one row.
 
-A logical subscriber is connected to a database, and is left out.
+A logical subscriber is connected to a database, and is left out. A replica that has just started reports the
+beginning of its WAL segment as received, until new WAL arrives.
 """
 _SYNC_STANDBYS: Final = re.compile(r"\s*(?:(?:any|first)\s+)?(\d+)\s*\(", re.IGNORECASE)
 """The number of standbys in `synchronous_standby_names` (PostgreSQL docs: ANY 2 (…), FIRST 2 (…), 2 (…))."""

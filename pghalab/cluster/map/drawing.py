@@ -172,10 +172,26 @@ class _Drawing:
                     self._canvas.write(x, frame, Cell(head, "ok"))
 
     def _find_port(self, name: str, *, sends: bool) -> int:
-        """Return the column in which a link meets a box. A server in a chain has one for each direction."""
-        is_in_chain = name in {link.source for link in self._links} & {link.target for link in self._links}
-        shift = (2 if sends else -2) if is_in_chain else 0
-        return self._left[name] + self._size.width // 2 + shift
+        """Return the column in which a link meets a box.
+
+        A server in a chain has a port for each direction. Its shortest link in its own row gets the nearer one, so
+        that the lines seldom cross.
+        """
+        middle = self._left[name] + self._size.width // 2
+        partners = [(link.target, True) for link in self._links if link.source == name]
+        partners += [(link.source, False) for link in self._links if link.target == name]
+        if len({is_target for _, is_target in partners}) < 2:
+            return middle
+
+        def measure(partner: tuple[str, bool]) -> tuple[bool, int]:
+            return self._changes_row(name, partner[0]), abs(self._left[partner[0]] - self._left[name])
+
+        nearest, is_target = min(partners, key=measure)
+        is_right = (self._left[nearest] > self._left[name]) == (sends == is_target)
+        return middle + 2 if is_right else middle - 2
+
+    def _changes_row(self, source: str, target: str) -> bool:
+        return (source in self._lower) != (target in self._lower)
 
     def _find_span(self, source: str) -> range:
         ports = [self._find_port(link.target, sends=False) for link in self._links if link.source == source]
@@ -186,7 +202,8 @@ class _Drawing:
         """Return the row of each source's horizontal line, counted from the first row of boxes."""
         spans = {link.source: self._find_span(link.source) for link in self._links}
         lanes: dict[str, int] = {}
-        for source in sorted(spans, key=lambda name: (name in self._lower, len(spans[name]))):
+        crossing = {link.source for link in self._links if self._changes_row(link.source, link.target)}
+        for source in sorted(spans, key=lambda name: (name in self._lower, name in crossing, len(spans[name]))):
             used = [lane for other, lane in lanes.items() if set(spans[other]) & set(spans[source])]
             lanes[source] = max(used, default=-1) + 1
         return lanes
