@@ -215,7 +215,7 @@ class PaneScreen(ConsoleScreen):
         self.query_one(PaneColumn).show(cluster)
         for strip in self.query(MapStrip):
             strip.show(cluster)
-        self.set_class(any(row.container not in ("absent", "foreign") for row in cluster.nodes.value or ()), "-live")
+        self.set_class(cluster.nodes.value is not None, "-live")
 
     def action_pause(self) -> None:
         """Pause or resume the panes."""

@@ -216,7 +216,7 @@ class HomeScreen(ConsoleScreen):
         if place is None and session.state.route in session.state.course.definition.routes:
             self.action_route()
         else:
-            self._open_step(place[1] if place else session.state.course.lessons[0].steps[0])
+            self._start_at(place[1] if place else session.state.course.lessons[0].steps[0])
 
     def _open_step(self, step: Step) -> None:
         # Back on this screen, Enter continues.
@@ -224,7 +224,7 @@ class HomeScreen(ConsoleScreen):
         self.console.open_step(step.id)
 
     def _start_at(self, step: Step) -> None:
-        """Open the step at which the user chose to start. The first failure builds its cluster meanwhile."""
+        """Open the step at which the user chose to start or continue. The first failure builds its cluster meanwhile."""
         state = self.console.session.state
         self._open_step(step)
         first = state.course.first_failure if state.course is not None else None

@@ -6,6 +6,7 @@ from pghalab.advice import DEFAULT_LAB
 from tests.recorders.class_pictures import take_board, take_participant
 from tests.recorders.console_pictures import film_failover, take_console, take_doctor, take_home
 from tests.recorders.labs import Labs
+from tests.recorders.map_picture import take_map
 from tests.recorders.night_picture import take_night
 from tests.recorders.presentation_pictures import take_presentation
 
@@ -17,6 +18,7 @@ PICTURES = {
     "notes": take_presentation,
     "room": take_presentation,
     "doctor": take_doctor,
+    "map": take_map,
     "class": take_board,
     "night": take_night,
 }

@@ -254,7 +254,7 @@ async def test_map_and_watched_pane_are_whole_beside_the_shell(folder, watched):
         column.put_first([watched])
         await entered(console, pilot)
         await until(pilot, lambda: "rows/s" in shown(console) or " lost" in shown(console))
-        assert step.scrollable_content_region.width >= 66 and step.size.height >= 20, "the lesson stays readable"
+        assert step.scrollable_content_region.width >= 68 and step.size.height >= 20, "the lesson stays readable"
         assert all(column.region.contains_region(screen.query_one(f"#{name}").region) for name in ("map", watched))
 
 

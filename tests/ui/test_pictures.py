@@ -67,8 +67,7 @@ def test_writer_after_a_failover(folder, snap_compare, size):
         await before(console, "c")(pilot)
         _, writes = views.writes()
         console.feed(("writes", replace(writes, taken_at=1000.0)))
-        await pilot.press("2")
-        await until(pilot, lambda: "471 rows lost" in shown(console))
+        await until(pilot, lambda: "471 lost" in shown(console))
 
     assert snap_compare(console.app, terminal_size=size, run_before=run)
 
@@ -126,7 +125,7 @@ def test_audience_sees_a_command(console, snap_compare):
         await tester.wait_for("seen")
         await tester.wait_for_text("1 of 1 passed")
         console.feed(views.etcd())
-        await tester.wait_for_text("● live, < 6 s")
+        await tester.wait_for_text("IS LEADER")
         await pilot.pause()
 
     assert snap_compare(console.app, terminal_size=(120, 40), run_before=run)

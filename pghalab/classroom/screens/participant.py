@@ -26,7 +26,7 @@ _ACTIONS: Mapping[str, str] = {
     "lesson": (
         "onward stop run next previous hint shell type wide zoom left right home edit copy copy-output log expected "
         "look elsewhere pause time source-text skip next-lesson previous-lesson area-lesson area-outline area-shell "
-        "area-output another-shell next-shell previous-shell why find"
+        "area-output another-shell next-shell previous-shell why find checks"
     ),
     "live": "back pause time look zoom stop",
     "end": "home back live lab",
@@ -36,7 +36,7 @@ _ACTIONS: Mapping[str, str] = {
     "lab": "back stop doctor copy",
     "doctor": "back look copy lab stop",
     "scroll": "down up page-down top end",
-    "panes": "nodes etcd patroni events writes hide",
+    "panes": "map nodes etcd patroni events writes hide",
     "pane": "copy",
     "output": "left right",
     "list": "down up first last",

@@ -8,7 +8,7 @@ from typing import Final
 
 from pghalab.cluster.map import legend
 from pghalab.cluster.map.canvas import Canvas
-from pghalab.cluster.map.machines import NO_MACHINE, SHORT_ROLES, Link, Machine, list_links, list_rows
+from pghalab.cluster.map.machines import NO_MACHINE, SHORT_TEXTS, Link, Machine, list_links, list_rows
 from pghalab.cluster.models import DATA_NODES, ClusterState, WriterStatus
 from pghalab.cluster.tables import Cell, Line, Tone, format_cell
 from pghalab.cluster.write_status import is_down
@@ -141,7 +141,7 @@ class _Drawing:
         for y, cell in enumerate(texts, first):
             # A long word takes the space before the right edge, and then that after the left one.
             text = format_cell(cell)
-            text = truncate(SHORT_ROLES.get(text, text) if len(text) > room else text, room + 2)
+            text = truncate(SHORT_TEXTS.get(text, text) if len(text) > room else text, room + 2)
             self._canvas.write(left + (1 if len(text) > room + 1 else 2), y, Cell(text, cell.tone, bold=cell.bold))
         self._canvas.write(left + size.width - 3, first, machine.star)
 

@@ -16,8 +16,15 @@ NOTABLE_LAG: Final = 100_000
 """Bytes from which a lag is shown. The servers are asked at different moments, which looks like a small lag."""
 NOTHING: Final = Cell("")
 NO_MACHINE: Final = Cell("no machine", "quiet")
-SHORT_ROLES: Final = {"standby leader": "standby", "quorum replica": "◆ quorum", "sync replica": "◆ sync"}
-"""The roles that are too long for a small box."""
+SHORT_TEXTS: Final = {
+    "standby leader": "standby",
+    "quorum replica": "◆ quorum",
+    "sync replica": "◆ sync",
+    "has the key": "has key",
+    "no database": "no data",
+    "✗ power off": "✗ off",
+}
+"""The texts that are too long for a small box."""
 _ROLES: Final = {
     "Leader": Cell("leader", "accent", bold=True),
     "Standby Leader": Cell("standby leader", "accent", bold=True),

@@ -7,7 +7,7 @@ from dataclasses import replace
 from pghalab.cluster.map import legend
 from pghalab.cluster.map.canvas import Canvas
 from pghalab.cluster.map.drawing import describe_missing, shorten_name
-from pghalab.cluster.map.machines import SHORT_ROLES, Link, Machine, list_links, list_rows
+from pghalab.cluster.map.machines import SHORT_TEXTS, Link, Machine, list_links, list_rows
 from pghalab.cluster.models import DATA_NODES, ClusterState
 from pghalab.cluster.tables import Cell, Line, measure_line
 
@@ -48,7 +48,7 @@ def _describe_machine(machine: Machine, link: Link | None, width: int) -> Line:
     if link is not None:
         arrow = Cell("←", "ok") if link.state in ("streaming", "copying") else Cell("⇠", "warn")
         words += [arrow, Cell(shorten_name(link.source, LONGEST_NAME))]
-    role = replace(machine.role, text=SHORT_ROLES.get(machine.role.text, machine.role.text))
+    role = replace(machine.role, text=SHORT_TEXTS.get(machine.role.text, machine.role.text))
     trouble = [machine.database] if machine.database.tone in ("warn", "bad") else []
     for more in ([role, *trouble], trouble or [role], []):
         spaced = [cell for word in (*words, *more) if word.text for cell in (Cell(" "), word)]

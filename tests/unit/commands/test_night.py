@@ -10,6 +10,7 @@ from xml.etree import ElementTree
 import pytest
 
 from pghalab import cli
+from pghalab.cluster.models import ClusterState
 from pghalab.commands import console, courses, night_access
 from pghalab.commands import night as night_command
 from pghalab.course.nights import proof
@@ -163,6 +164,8 @@ def test_console_returns_after_a_night_with_its_error(screen, monkeypatch):
     class ClosedConsole:
         next_console = next_course = ""
         return_code = 0
+        is_web = False
+        session = SimpleNamespace(state=SimpleNamespace(cluster=ClusterState()))
 
         def __init__(self, lab, *, notice, **options):
             self.next_night = "" if notices else "gitlab"
