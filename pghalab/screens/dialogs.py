@@ -297,9 +297,9 @@ class HelpScreen(ModalScreen[None]):
     """Shows the keys of the screen below."""
 
     DEFAULT_CSS = """
+    HelpScreen { align: center middle; }
     /* The top line stays visible: it may mark a recording. */
-    HelpScreen { align: center middle; padding: 1 0 0 0; }
-    HelpScreen .box { width: 100%; max-width: 104; height: auto; max-height: 100%; background: $surface;
+    HelpScreen .box { width: 100%; max-width: 104; height: auto; max-height: 92%; background: $surface;
         border: round $primary; border-title-style: bold; padding: 1 1 0 2; }
     HelpScreen KeyScroll { height: auto; max-height: 100%; scrollbar-size-vertical: 1; scrollbar-gutter: stable; }
     HelpScreen Static { height: auto; }

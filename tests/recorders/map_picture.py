@@ -8,7 +8,7 @@ from pghalab.widgets.cluster_map import MapView
 from tests.map_states import TITLES, load_state
 from tests.recorders.drawing import to_png
 
-SIZE = (147, 62)
+SIZE = (147, 58)
 
 
 class Gallery(App):
