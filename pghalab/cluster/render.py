@@ -129,6 +129,7 @@ def build_headline(
         Cell(f"writes on {row.name} wait for a standby", "bad", "bad", bold=True) for row in rows if row.sync_wait
     ]
     parts += [Cell(f"{row.name} refuses connections", "bad", "bad", bold=True) for row in rows if row.full]
+    parts += [Cell(f"{row.name} gets no WAL", "warn", "warn") for row in rows if row.stalled]
     parts.append(_nodes_cell(rows))
     etcd, patroni = cluster.etcd.value, cluster.patroni.value
     # A second cluster runs only while a lesson is about it, so a narrow line leaves it out later than the others.
@@ -373,8 +374,7 @@ def build_etcd_table(cluster: ClusterState, width: int = 0) -> TableView:
     counts = _describe_counts(view)
     lines: list[Line] = [(Cell(counts), _quorum_cell(view))]
     if counts and 0 < width < measure_line(lines[0]):
-        # The map has the quorum.
-        lines = [(Cell(counts.removesuffix(", ")),)]
+        lines = [(Cell(f"{view.alive} of {view.members} alive, "), _quorum_cell(view))]
     foreign = [row.node for row in view.endpoints if view.is_foreign(row)]
     if foreign:
         lines.append((Cell(f"in another cluster: {', '.join(foreign)}", "bad", "bad", bold=True),))

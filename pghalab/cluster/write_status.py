@@ -34,7 +34,7 @@ def describe_writes(cluster: ClusterState) -> Cell | None:
     if down := [writer for writer in running if is_down(writer)]:
         names = "the shop" if len(running) == 1 else join_words([name_writer(writer) for writer in down])
         seconds = min(writer.silent for writer in down)
-        return Cell(f"{names} cannot write for {seconds:.0f} s", "bad", "bad", bold=True)
+        return Cell(f"{names} cannot write: down {seconds:.0f} s", "bad", "bad", bold=True)
     # The shop notices a dead server only after a while.
     alive = {row.name for row in cluster.nodes.value or () if row.postgres == "running"}
     if servers := sorted({writer.server for writer in running} & alive):

@@ -337,10 +337,6 @@ class LessonScreen(PaneScreen):
         progress = session.stage_work.get_progress(self.step)
         return session.state.running_step == self._step_id or (progress is not None and progress.state == "running")
 
-    def on_resize(self) -> None:
-        """Shorten the banner for the new width, so that its key stays visible."""
-        self._show_head()
-
     def on_screen_resume(self) -> None:
         """Catch up with events that arrived while another screen was open."""
         self.console.session.state.shown = self._step_id

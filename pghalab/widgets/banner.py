@@ -14,10 +14,6 @@ from pghalab.widgets.common import StableStatic
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.text import plain
 
-LEAST_WIDTH = 80
-"""In a narrower terminal, a problem that fits beside its key would say nothing."""
-MARGIN = 2
-
 
 def describe_problem(node: DOMNode, state: SessionState) -> Content:
     """Return the banner for the lab's most severe problem; empty if there is none, or if the user looks for it.
@@ -37,9 +33,6 @@ def describe_problem(node: DOMNode, state: SessionState) -> Content:
     text = repair.problem.split(" (expected ")[0].split("; ")[0].rstrip(".")
     # Names of nodes and programs keep their case.
     text = f"T{text[1:]}" if text.startswith("the ") else text
-    room = max(node.app.size.width, LEAST_WIDTH) - MARGIN - len("✗ . ") - len(key.plain)
-    if len(text) > room:
-        text = f"{text[: room - 1].rstrip(' ,;:')}…"
     # A lesson that cannot begin yet is no fault of the lab.
     sign, style = ("!", WARN) if repair.by == "prepare" else ("✗", BAD)
     return (plain(f"{sign} {text}. ") + key).stylize(f"bold {style}")

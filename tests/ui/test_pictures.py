@@ -67,7 +67,7 @@ def test_writer_after_a_failover(folder, snap_compare, size):
         await before(console, "c")(pilot)
         _, writes = views.writes()
         console.feed(("writes", replace(writes, taken_at=1000.0)))
-        await until(pilot, lambda: "471 lost" in shown(console))
+        await until(pilot, lambda: "471 rows lost" in shown(console))
 
     assert snap_compare(console.app, terminal_size=size, run_before=run)
 

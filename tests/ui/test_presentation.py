@@ -390,7 +390,7 @@ async def test_failure_has_a_large_map_with_its_command_and_goal(shop, size, box
         shop.feed(views.nodes(), views.etcd(), views.patroni(), views.writes(1))
         frame = f"╭{'─' * (box - 2)}╮"
         await tester.wait_for_text("start haproxy", "it is gone", "✓ Another server leads", frame, "timeline 1")
-        await tester.until(lambda: re.search(r"cannot write for \d+ s", tester.text.splitlines()[-1]))
+        await tester.until(lambda: re.search(r"cannot write: down \d+ s", tester.text.splitlines()[-1]))
         assert line.has_class("-alarm") and "Checks" not in tester.text
         await tester.press("b")
         assert not tester.text.strip()

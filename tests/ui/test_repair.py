@@ -149,10 +149,11 @@ async def test_ended_lesson_begins_again(console):
         assert console.runner.ran == [Ran("third-stop"), Ran("third-end")]
 
 
-async def test_banner_uses_the_width_of_the_terminal(console):
+async def test_banner_is_whole_in_a_small_terminal(console):
     async with console.app.run_test(size=(120, 40)) as pilot:
         await at_step(console, pilot, "first-read")
         console.feed(views.nodes(etcd=2), views.etcd(alive=2))
         await until(pilot, lambda: "2 of 5 members alive, 3 needed. Press B" in banner(console))
         await pilot.resize_terminal(80, 24)
-        await until(pilot, lambda: "…. Press B" in banner(console) and len(banner(console)) <= 78)
+        await until(pilot, lambda: console.app.screen.query_one("#banner").size.height == 2)
+        assert "2 of 5 members alive, 3 needed. Press B" in banner(console)

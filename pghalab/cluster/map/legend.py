@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from pghalab.cluster.alerts import describe_wait
 from pghalab.cluster.models import ClusterState, EtcdEndpoint, EtcdView, WriterStatus
 from pghalab.cluster.render import draw_seconds
 from pghalab.cluster.tables import Cell, Line, measure_line
@@ -54,7 +53,7 @@ def draw_shop(
 def _describe_writer(writer: WriterStatus, *, names_server: bool) -> Line:
     if is_down(writer):
         return (Cell(f" down {writer.silent:.0f} s", "bad", bold=True),)
-    lost = (Cell(f" {writer.lost} lost", "bad", bold=True),) if writer.lost else ()
+    lost = (Cell(f" {writer.lost} row{'' if writer.lost == 1 else 's'} lost", "bad", bold=True),) if writer.lost else ()
     if not writer.runs:
         return (Cell(" closed", "quiet"), *lost)
     if names_server and writer.server:
@@ -86,7 +85,8 @@ def _mark_member(row: EtcdEndpoint, view: EtcdView) -> Cell:
 
 def _describe_quorum(view: EtcdView, *, brief: bool) -> Cell:
     if view.waits:
-        return Cell("no majority yet" if brief else describe_wait(view), "warn")
+        is_counted = not brief and view.alive < view.majority
+        return Cell(f"no majority: {view.alive} up, {view.majority} needed" if is_counted else "waits", "warn")
     if view.unsure:
         return Cell("quorum unknown", "warn")
     if not view.has_quorum:

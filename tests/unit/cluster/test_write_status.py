@@ -54,7 +54,7 @@ def test_standby_cluster_is_exempt():
 
 def test_running_shop_decides():
     tone, text = judge(shop=1)
-    assert tone == "bad" and text.startswith("the shop cannot write for ")
+    assert tone == "bad" and text.startswith("the shop cannot write: down ")
     assert judge(shop=2, writes=False) == ("ok", "the shop writes to pgha2")
 
 

@@ -8,6 +8,7 @@ import pytest
 from pghalab.cluster.map.drawing import LEAST_WIDTH, draw_map
 from pghalab.cluster.map.strip import draw_strip
 from pghalab.cluster.models import ClusterState
+from pghalab.cluster.render import build_headline
 from pghalab.cluster.tables import format_cell
 from pghalab.session.fault_concealment import hide_causes
 from tests.map_states import NAMES, load_state
@@ -89,6 +90,10 @@ def test_long_names_keep_their_numbers():
     long = change_nodes(cluster, **{name: {"name": f"a-lab-with-a-long-name{name[-1]}"} for name in views.NAMES})
     for text in (draw(long), to_text(draw_strip(long, 78))):
         assert re.findall(r"a-lab\S*…(\d)", text) == list("12345")
+
+
+def test_top_line_warns_of_a_stall():
+    assert "! pgha2 gets no WAL" in to_text([build_headline("", load_state("cut-off"))])
 
 
 def test_hidden_fault_is_not_named():

@@ -128,7 +128,7 @@ async def test_page_has_the_map_of_the_console_and_an_alarm_while_the_shop_is_do
         assert feed._build_status() == status, "a quiet cluster sends nothing"
         session.state.cluster = observe(1)
         status = feed._build_status()
-        assert status.alarm and status.cluster.startswith("✗ the shop cannot write for")
+        assert status.alarm and status.cluster.startswith("✗ the shop cannot write: down")
 
 
 def test_map_covers_private_names_and_keeps_its_columns():
