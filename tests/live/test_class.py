@@ -65,7 +65,7 @@ def list_databases(engine, lab):
 async def test_participants_have_labs_of_their_own_and_get_handouts(address, engine):
     async with join(address, "Team Lisbon") as (shown, press), join(address, "Team Oslo") as (other, _):
         for console in (shown, other):
-            await console.until_shown("2 streaming", PATIENCE)
+            await console.until_shown("accepts writes", PATIENCE)
             # The home screen has the step's title, too, but `r` does not run it there.
             await console.until_shown("▶ Run", PATIENCE)
             await console.until_shown("○ The database foobar", PATIENCE)
