@@ -10,20 +10,17 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab import cli
+from pghalab import __version__, cli
 from pghalab.course import recording
 from pghalab.course.events import StepEnded, StepStarted
 from pghalab.course.journal import Journal
 from pghalab.course.journal.export import select_entries
 from pghalab.course.journal.journal import Versions
 from pghalab.course.journal.recordings import to_recording
-from pghalab.course.output_diff.compare import compare_step
-from pghalab.course.output_diff.models import summarize
 from pghalab.course.recording import (
     SHIPPED,
     VERSION,
     RecordingHeader,
-    find_outdated_steps,
     read_recording,
     to_played,
     write_recording,
@@ -35,12 +32,12 @@ from pghalab.redact import MARK, Secrets
 from pghalab.replay.runner import describe_outdated
 from pghalab.text import clean
 from tests.fake_lab.updates import apply
+from tests.recorders.faults import find_faults
 from tests.shipped import shipped_course
 from tests.unit.course.journal.test_export import OWN, ran
 from tests.unit.moments import moment
 
 COURSE = shipped_course()
-AGAIN = "record it again: make record ARGS=course"
 
 
 @pytest.fixture(scope="module")
@@ -51,23 +48,17 @@ def shipped():
 def test_shipped_recording_names_its_date_and_versions(shipped):
     assert SHIPPED.stat().st_size <= 300_000
     assert 1_700_000_000 < shipped.head.made < time.time() + 86_400 * 365
-    assert {"postgresql", "patroni", "etcd"} <= set(shipped.head.versions.image) and shipped.head.versions.pghalab
+    assert {"postgresql", "patroni", "etcd"} <= set(shipped.head.versions.image)
     assert shipped.names == LabNames(), "it is in the names of the lessons"
 
 
+def test_shipped_recording_is_from_this_release(shipped):
+    assert shipped.head.versions.pghalab == __version__, "`replay` shows the old version. Record again: make record"
+
+
 def test_shipped_recording_matches_the_lessons(shipped):
-    assert find_outdated_steps(COURSE, shipped) == [], AGAIN
-    off = {}
-    for step in COURSE.steps:
-        played = shipped.steps.get(step.id)
-        if step.kind.acts and played is not None and played.command:
-            found = compare_step(step, played.output, shipped.names)
-            if found is not None and not found.fits:
-                off[step.id] = summarize(found)
-    assert off == {}, AGAIN
-    unseen = [step.id for step in COURSE.steps if step.checks and not shipped.steps[step.id].results]
-    assert unseen == [], f"what their checks saw is not in it; {AGAIN}"
-    assert all(result.ok for played in shipped.steps.values() for result in played.results)
+    faults = {str(lesson.number): found for lesson in COURSE.lessons if (found := find_faults(lesson, shipped))}
+    assert faults == {}, f'Record these lessons again: make record ARGS="course {" ".join(faults)}"'
 
 
 def test_shipped_recording_has_the_whole_cluster_history(shipped):
