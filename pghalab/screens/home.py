@@ -224,7 +224,7 @@ class HomeScreen(ConsoleScreen):
         self.console.open_step(step.id)
 
     def _start_at(self, step: Step) -> None:
-        """Open the step at which the user chose to start or continue. The first failure builds its cluster meanwhile."""
+        """Open the step at which the user starts or continues. The first failure builds its cluster meanwhile."""
         state = self.console.session.state
         self._open_step(step)
         first = state.course.first_failure if state.course is not None else None
