@@ -30,7 +30,7 @@ def describe_problem(node: DOMNode, state: SessionState) -> Content:
     }
     key = link_keys(node, keys[repair.by])
     # The first problem is enough, without what was expected.
-    text = repair.problem.split(" (expected ")[0].split("; ")[0].rstrip(".")
+    text = repair.problem.split(" (expected")[0].split("; ")[0].rstrip(".")
     # Names of nodes and programs keep their case.
     text = f"T{text[1:]}" if text.startswith("the ") else text
     # A lesson that cannot begin yet is no fault of the lab.

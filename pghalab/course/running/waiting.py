@@ -85,7 +85,7 @@ async def wait_for_condition(
         if time.monotonic() - began >= patience:
             return Lack(missing)
         if time.monotonic() - diagnosed >= DIAGNOSE_EVERY:
-            if (summary := missing.split(" (expected ")[0].split("; ")[0]) != reported:
+            if (summary := missing.split(" (expected")[0].split("; ")[0]) != reported:
                 report(f"Waiting for the cluster: {summary}")
                 reported = summary
             causes = select_lasting(await runner.diagnose_lab(), condition, servers)
