@@ -120,7 +120,9 @@ async def test_page_has_the_map_of_the_console_and_an_alarm_while_the_shop_is_do
         feed = PageFeed(session)
         session.state.cluster = cluster = observe(2)
         status = feed._build_status()
-        assert status.map.small == draw_map(cluster, SMALL_COLUMNS) and "471 lost" in read_lines(status.map.large)[0]
+        assert (
+            status.map.small == draw_map(cluster, SMALL_COLUMNS) and "471 rows lost" in read_lines(status.map.large)[0]
+        )
         assert "pgha1: leader" in status.map.description and "key ★ pgha1" in status.map.description
         assert "the shop writes to pgha2" in status.cluster and not status.alarm
         assert "nodes up" not in status.cluster, "the map shows that"
