@@ -120,6 +120,8 @@ class Typist(Drawn):
 
     def _go_on(self):
         """Read the page to its end, and continue."""
+        # Enter would scroll to rows that were never shown, also before the screen has reported them.
+        self.press("G")
         self.until(self._is_at_end, "the end of the page")
         self.press("\r")
 
