@@ -64,7 +64,7 @@ def measure_start(rounds=15):
 def measure_idle(lab):
     """Return the processor share of a console that shows the whole cluster."""
     with Terminal([sys.executable, "-m", "pghalab", "--lab", lab.name], columns=200, rows=50) as terminal:
-        terminal.wait_for(" leads")
+        terminal.wait_for("accepts writes")
         terminal.press("v")
         terminal.wait_for("Replica")
         terminal.idle(5)
