@@ -39,15 +39,22 @@ def list_proofs():
 
 
 class Failures:
-    """A plugin of pytest that collects the failed tests."""
+    """A plugin of pytest that collects the failed tests, and prints each result at once.
+
+    pytest prints failures at its end, so a run that exceeds a time limit would not name them.
+    """
 
     def __init__(self):
         self.tests = {}
 
     def pytest_runtest_logreport(self, report):
+        # xdist appends the name of a group.
+        test = report.nodeid.partition("@")[0]
         if report.failed:
-            # xdist appends the name of a group.
-            self.tests[report.nodeid.partition("@")[0]] = None
+            self.tests[test] = None
+            print(f"\nFAILED in {report.when} after {report.duration:.0f} s: {test}\n{report.longreprtext}", flush=True)
+        elif report.when == "call":
+            print(f"\n{report.outcome} in {report.duration:.0f} s: {test}", flush=True)
 
 
 def run_pytest(tests, labs):
