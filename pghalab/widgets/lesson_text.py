@@ -16,6 +16,8 @@ from pghalab.widgets.output_layout import wrap_line
 
 _PADDING = 2
 """Columns around the text of a cell."""
+_DIFF_STYLES = {"-": "$text-error", "+": "$text-success"}
+"""The style of a line in a diff, by its first character."""
 
 
 class FairTableContent(MarkdownTableContent):
@@ -42,6 +44,13 @@ class FairTable(MarkdownTable):
 
 class WrappedFence(MarkdownFence):
     """A block of code. Textual's own breaks an address in the middle of a word."""
+
+    @classmethod
+    def highlight(cls, code: str, language: str, ansi: bool = False, dark: bool = False) -> Content:
+        """Return the code in colours. Textual's own has none for the lines of a diff."""
+        if language != "diff":
+            return super().highlight(code, language, ansi, dark)
+        return Content("\n").join(Content.styled(line, _DIFF_STYLES.get(line[:1], "")) for line in code.splitlines())
 
     def on_resize(self) -> None:
         """Wrap the lines for the new width."""

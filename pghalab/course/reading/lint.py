@@ -20,6 +20,7 @@ from pghalab.course.node_files import FOLDER, LARGEST, list_node_files
 from pghalab.course.output_diff.compare import parse_lines
 from pghalab.course.output_diff.rules import NONE, Rule, Rules, mask_values
 from pghalab.course.places import find_measuring_steps, find_place
+from pghalab.course.reading.file_changes import check_file_change
 from pghalab.course.reading.lesson_file import find_key_line, is_lesson_file
 from pghalab.course.reading.loader import LESSONS_FOLDER, read_titles
 from pghalab.course.reading.plain_commands import find_script_parts
@@ -83,6 +84,7 @@ def lint(course: Course) -> list[Problem]:
             messages += _check_notes(lesson)
             if lesson.number >= FIRST_PLAIN_LESSON:
                 messages += _check_plain_commands(lesson)
+            messages += [(step.line, message) for step in lesson.steps for message in check_file_change(step)]
             messages += [(step.line, message) for step in lesson.steps for message in _check_diagnoses(step)]
         problems += (Problem(lesson.path, line, definition.to_author_names(message)) for line, message in messages)
     return sorted(problems, key=lambda problem: (str(problem.path), problem.line))

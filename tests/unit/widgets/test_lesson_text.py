@@ -1,11 +1,11 @@
-"""The tables of a lesson's text."""
+"""The tables and code of a lesson's text."""
 
 from __future__ import annotations
 
 import pytest
 from textual.content import Content
 
-from pghalab.widgets.lesson_text import share_width, wrap_code
+from pghalab.widgets.lesson_text import WrappedFence, share_width, wrap_code
 
 
 @pytest.mark.parametrize(
@@ -25,3 +25,11 @@ def test_code_is_wrapped_between_the_parts_of_an_address():
     line = Content("jdbc:postgresql://pgha1,pgha2/shop?targetServerType=primary&connectTimeout=2")
     assert wrap_code(line, 62).plain.split("\n") == [line.plain[:60], line.plain[60:]]
     assert line.plain[59] == "&"
+
+
+def test_changed_lines_of_a_diff_have_colours():
+    diff = " dcs:\n-  ttl: [30]\n+  ttl: [20]"
+    code = WrappedFence.highlight(diff, "diff")
+    assert code.plain == diff
+    styles = {diff[span.start : span.end]: span.style for span in code.spans if span.style}
+    assert styles == {"-  ttl: [30]": "$text-error", "+  ttl: [20]": "$text-success"}

@@ -40,6 +40,8 @@ def test_course_has_no_problems():
         (COMMAND + "silent: true\nchecks: [{containers: {}}]\ndiagnoses: [etcd-root]", "needs `diagnoses`"),
         (COMMAND + "checks: [{containers: {}, goal: '{{leader}} leads'}]", "`goal` must not contain `{{leader}}`"),
         (COMMAND + "checks: [{containers: {}, goal: '{{old}} is dead'}]", "`goal`: unknown placeholder `{{old}}`"),
+        (COMMAND + "no_check: x\npage: false", "`page: false` needs a step of `kind: lab` without text"),
+        (COMMAND.replace("ls", "sed -i s/a/b/ f") + "no_check: x", "show the lines in a `diff` block before"),
         ("id: a\nkind: action\naction: up", "needs `checks`"),
         ("id: a\nkind: read\nchecks: [{containers: {}}]", "`checks` is not allowed"),
     ],
@@ -115,3 +117,12 @@ def test_pattern_needs_a_description(tmp_path):
         course = write_course(tmp_path, f"id: a\nkind: command\nnode: pgha1\ncommand: x\nchecks:\n  - output: {params}")
         said = [problem.message for problem in lint(course)]
         assert any("`matches` and `words` must be used together" in message for message in said) is wrong, params
+
+
+@pytest.mark.parametrize(("text", "is_reported"), [("", False), ("Prose.", True), ("After.", True)])
+def test_only_stage_work_without_text_can_be_no_page(tmp_path, text, is_reported):
+    write_course(tmp_path, "id: a\nkind: lab\nnode: pgha1\ncommand: ls\nexpect: x\nno_check: x\npage: false")
+    path = tmp_path / "01-one.md"
+    lines = [line for line in path.read_text().splitlines() if line == text or line not in ("Prose.", "After.")]
+    path.write_text("\n".join(lines), encoding="utf-8")
+    assert any("`page: false`" in problem.message for problem in lint(load_course(tmp_path))) == is_reported
