@@ -7,10 +7,10 @@ from collections.abc import Awaitable, Callable, Sequence
 from random import Random
 from typing import Protocol
 
+from pghalab.course.command_lines import split_commands
 from pghalab.course.models import Step
 from pghalab.course.steps import ActionStep, WaitStep, is_page
 from pghalab.lab.types import ContainerState, LabError, User
-from pghalab.presenter.command_lines import split_commands
 from pghalab.presenter.notices import Notices
 from pghalab.presenter.playlist import is_typed
 from pghalab.presenter.status import CommandStatus, Phase

@@ -18,10 +18,10 @@ from textual.widget import Widget
 from textual.widgets import Static
 
 from pghalab.course.audience_answers import compare_estimates
+from pghalab.course.command_lines import break_lines, split_commands
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.steps import EstimateStep, QuestionStep, ReadStep
 from pghalab.lab.types import LabError, Listener, User
-from pghalab.presenter.command_lines import break_lines, split_commands
 from pghalab.presenter.playlist import list_texts
 from pghalab.presenter.recorded_playback import StepRecording
 from pghalab.presenter.screens.redaction import OutputRedactor

@@ -1,4 +1,4 @@
-"""Divide a step's command so that an audience can follow it in a shell."""
+"""Divide a step's command into those that are entered at a prompt, and into the rows of a terminal."""
 
 from __future__ import annotations
 

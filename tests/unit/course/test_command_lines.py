@@ -4,8 +4,8 @@ import subprocess
 
 import pytest
 
+from pghalab.course.command_lines import break_lines, split_commands
 from pghalab.course.steps import CommandStep
-from pghalab.presenter.command_lines import break_lines, split_commands
 from pghalab.presenter.playlist import is_typed
 from tests.shipped import shipped_course
 
