@@ -83,6 +83,8 @@ class CourseDefinition:
     """Where to read on after the course, with the reason."""
     at_work: Mapping[str, str] = field(default_factory=dict)
     """What to do on one's own cluster after the course, with the reason."""
+    by_heart: Mapping[str, str] = field(default_factory=dict)
+    """The commands that steps ask for once the user has typed them, each with its purpose."""
     routes: Mapping[str, Route] = field(default_factory=dict)
     """Ways through a part of the lessons, by id."""
     questions: Mapping[str, str] = field(default_factory=dict)
@@ -211,6 +213,16 @@ def _read_links(block: LocatedMapping, key: str) -> Mapping[str, str]:
     return {str(address): reason.strip() for address, reason in links.items()}
 
 
+def _read_by_heart(block: LocatedMapping, key: str) -> Mapping[str, str]:
+    commands = block.data[key]
+    if not isinstance(commands, dict):
+        raise LessonError(block.line(key), f"`{key}` must have lines `command: purpose`")
+    for index, (command, purpose) in enumerate(commands.items()):
+        if not isinstance(purpose, str) or not purpose.strip():
+            raise LessonError(block.entry(key, index), f"the command `{command}` needs its purpose as text")
+    return {str(command): " ".join(purpose.split()) for command, purpose in commands.items()}
+
+
 def _read_questions(block: LocatedMapping, key: str) -> Mapping[str, str]:
     questions = block.data[key]
     if not isinstance(questions, dict) or not all(isinstance(place, (str, int)) for place in questions.values()):
@@ -332,6 +344,6 @@ _READERS = {
     "hide": _read_names, "order": _read_names, "widgets": _read_widgets, "links": _read_links,
     "diagnoses": _read_diagnoses, "nodes": _read_nodes, "data_nodes": _read_nodes, "node_prefix": _read_prefix,
     "packages": _read_packages, "routes": _read_routes, "questions": _read_questions, "at_work": _read_links,
-    "synonyms": _read_synonyms, "index": _read_index, "failures": _read_failures,
+    "synonyms": _read_synonyms, "index": _read_index, "failures": _read_failures, "by_heart": _read_by_heart,
 }  # fmt: skip
 """The keys of `course.yaml` with the functions that read them."""

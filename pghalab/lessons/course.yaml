@@ -237,6 +237,19 @@ synonyms:
   - [stop, shut down, shutdown, power off]
   - [reinit, rebuild, reinitialize, resync]
 widgets: [quorum-table, failover]
+by_heart:
+  patronictl list: show the servers with their roles and states
+  patronictl history: show the past changes of the leader
+  patronictl switchover: make a replica the leader, as a planned change
+  patronictl restart: restart PostgreSQL through Patroni
+  patronictl edit-config: change a setting for all servers
+  patronictl reinit: replace a replica's data with a new copy
+  sudo systemctl start patroni: start Patroni
+  sudo systemctl stop patroni: stop Patroni normally
+  killall -9 patroni postgres: kill the programs, so that none can react
+  etcdctl member list: show the members of etcd with their IDs
+  etcdctl endpoint status: show the state of etcd's members
+  pgbackrest info: show the backups
 at_work:
   patronictl list: "which server leads, and does each replica stream?"
   pgbackrest info: when was the last backup? Then restore a copy of it

@@ -103,7 +103,7 @@ def load_course(folder: Path | None = None, *, strict: bool = True) -> Course:
     except (LessonError, OSError, UnusableFile) as error:
         return Course((), (_to_problem(path, error),))
     if own_path is None:
-        definition = replace(definition, routes={}, questions={}, index={}, failures=())
+        definition = replace(definition, routes={}, questions={}, index={}, failures=(), by_heart={})
     lessons = _load_lessons(folder, definition, problems, strict=strict)
     if definition.id == BUILTIN:
         return Course(tuple(lessons), tuple(problems), definition)
@@ -190,6 +190,7 @@ def _add_to_base(base: Course, lessons: list[Lesson], problems: list[Problem], d
             definition,
             parts={**base.definition.parts, **parts},
             routes={**_keep_routes(base.definition.routes, base_ids), **definition.routes},
+            by_heart={**base.definition.by_heart, **definition.by_heart},
             synonyms=(*base.definition.synonyms, *definition.synonyms),
             index={
                 **{place: phrases for place, phrases in base.definition.index.items() if place in base_ids},
