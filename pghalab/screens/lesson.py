@@ -37,6 +37,7 @@ from pghalab.session.events import (
     StageWorkChanged,
     StatesChanged,
 )
+from pghalab.session.exercise_log import list_own_commands
 from pghalab.session.first_failure import FIRST_BUILT, has_ready_made_cluster
 from pghalab.session.repair import find_obstacle
 from pghalab.theme import OK
@@ -200,6 +201,7 @@ class LessonScreen(PaneScreen):
             self.step_view.recall_answer(choice)
         self.step_view.show_predictions(state.predictions_at(step))
         self._show_run()
+        self.step_view.show_own_commands(list_own_commands(state, step))
         self._show_head()
 
     def _show_run(self) -> None:

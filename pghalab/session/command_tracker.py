@@ -32,6 +32,7 @@ from pghalab.session.events import (
     SessionEvent,
     StatesChanged,
 )
+from pghalab.session.exercise_log import ExerciseLog
 from pghalab.session.live_run import LiveRun, describe_typed_command
 from pghalab.session.misplaced_command import describe_misplaced, is_misplaced, may_count_anywhere
 from pghalab.session.shell_commands import ShellCommand, ShellCommandParser, join_commands
@@ -71,6 +72,7 @@ class CommandTracker:
             background,
         )
         self._cluster_watcher = cluster_watcher
+        self._exercise_log = ExerciseLog(state, task_runner)
         self._candidates: dict[str, list[ShellCommand]] = {}
         """The commands that were typed while each step was open and not done."""
         self._matching_output: dict[str, tuple[ShellCommand, ShellCommand]] = {}
@@ -115,6 +117,7 @@ class CommandTracker:
         """Recognise this as the step's own command, because it was inserted at a prompt. It starts a new run."""
         self.forget([step_id])
         self._expected[step_id] = target
+        self._exercise_log.note_inserted(step_id)
 
     def judge_unseen(self, step: Step) -> None:
         """Decide by its checks whether a step is done after a command that its shell did not report."""
@@ -139,6 +142,7 @@ class CommandTracker:
     def _began(self, command: ShellCommand) -> None:
         state, step = self._state, self._state.shown
         command.step, command.cluster = step, state.cluster
+        self._exercise_log.note_command(command)
         if step and state.backend is not None and state.course is not None:
             where = state.get_target(state.course.step(step))
             target = None if find_placeholders(where.node, where.command) else where

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from pghalab.course.models import Lesson
 from pghalab.course.progress.course_progress import next_step
+from pghalab.course.progress.exercises import note_solution
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import QuestionStep
 from pghalab.session.command_tracker import CommandTracker
@@ -73,9 +74,11 @@ class ProgressActions:
         """Save how many hints the user has seen for an exercise that is not done. The last one shows the solution."""
 
         def save(runner: Runner) -> None:
-            record = runner.progress.record(step_id)
-            if runner.course.step(step_id).kind.exercise and not record.done:
+            step, record = runner.course.step(step_id), runner.progress.record(step_id)
+            if step.kind.exercise and not record.done:
                 record.hints = max(record.hints, count)
+            if count >= len(step.hints):
+                note_solution(runner.progress, step)
 
         self._save(step_id, save)
         self._state.bus.publish(HintShown(step_id, count))

@@ -15,7 +15,8 @@ from pghalab.course.failures import MeasuredFailure, list_failures
 from pghalab.course.kept_values import describe_unknown_value, name_unknown_values
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.course_progress import next_step
-from pghalab.course.progress.lesson_progress import Effort, find_effort, find_exercise
+from pghalab.course.progress.exercises import describe_effort, find_effort
+from pghalab.course.progress.lesson_progress import find_exercise
 from pghalab.course.progress.step_status import StepStatuses
 from pghalab.course.steps import CommandTarget
 from pghalab.lab.types import LabError
@@ -290,11 +291,3 @@ class SessionState:
 def describe_typed_completion(who: str, at: float) -> str:
     """Return which command completed a step: `done by your command in postgres@pgha1, 14:02:11`."""
     return f"done by your command in {who}, {time.strftime('%H:%M:%S', time.localtime(at))}" if who else ""
-
-
-def describe_effort(effort: Effort) -> str:
-    """Return what an exercise took: `done in 4 min 10 s with 1 hint`."""
-    minutes, rest = divmod(round(effort.seconds), 60)
-    time_taken = f"{minutes} min {rest} s" if minutes else f"{rest} s"
-    hints = f"{effort.hints or 'no'} hint{'' if effort.hints == 1 else 's'}"
-    return f"done in {time_taken} with {'the solution' if effort.solution_shown else hints}"

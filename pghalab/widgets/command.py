@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from itertools import accumulate
 
 from rich.cells import cell_len, chop_cells
@@ -72,13 +73,17 @@ class CommandView(Static):
 
     def show(self, command: StepCommand | None, remark: Content | None = None, parts: Sequence[str] = ()) -> None:
         """Show the command, or each of its `parts` after a prompt. The remark follows as ordinary text."""
+        commands = [replace(command, text=part) for part in parts or [command.text]] if command and command.text else []
+        self.show_all(commands, remark)
+
+    def show_all(self, commands: Sequence[StepCommand], remark: Content | None = None) -> None:
+        """Show several commands, each after its own prompt."""
         self._lines, self._remarks = [], [remark] if remark else []
-        if command is not None and command.text:
+        for command in commands:
             sign = "#" if command.who.startswith("root") else "$"
             prompt = clean(f"{name_unknown(command.who)} {sign} ") if command.who else ""
-            for part in parts or [command.text]:
-                line = _format_command(clean(part).rstrip("\n"), has_unknown=bool(command.unknown))
-                self._lines += Content.assemble((prompt, f"bold {ACCENT}"), line).split("\n")
+            line = _format_command(clean(command.text).rstrip("\n"), has_unknown=bool(command.unknown))
+            self._lines += Content.assemble((prompt, f"bold {ACCENT}"), line).split("\n")
         text = Content("\n").join([*self._lines, *self._remarks])
         if not text.is_same(self._shown):
             self._shown = text

@@ -229,6 +229,11 @@ class StepView(KeyScroll, can_focus=True):
         for card in self.query_children(StepCard) if self.ready else ():
             card.show_command(command)
 
+    def show_own_commands(self, commands: Sequence[tuple[str, str]]) -> None:
+        """Show the commands that the user has typed for an exercise, each with its shell."""
+        for card in self.query_children(StepCard) if self.ready else ():
+            card.show_own_commands(commands, ran_solution=self._run is not None and not self._run.typed)
+
     def show_status(self, status: StepStatus, *, done_by: str = "") -> None:
         """Show the step's status and, once it is done, the explanation of its output.
 

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
-from textual.widgets import Button, ProgressBar
+from textual.widgets import Button, ProgressBar, Static
 from textual.widgets.button import ButtonVariant
 
 from pghalab.course.output_diff.models import FITTING, Comparison, summarize
@@ -23,6 +25,7 @@ from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import key, label
 from pghalab.widgets.output import OutputView
 from pghalab.widgets.output_layout import OutputWords
+from pghalab.widgets.own_commands import OwnCommands
 from pghalab.widgets.text import plain
 
 
@@ -63,6 +66,7 @@ class StepCard(Vertical):
     StepCard .buttons Button { margin: 0 1 0 0; min-width: 6; }
     StepCard .buttons Button:disabled { opacity: 0.7; }
     StepCard .buttons #stop:disabled { visibility: hidden; }
+    StepCard .ours { height: 1; text-style: bold; display: none; }
     StepCard .status { height: auto; width: 1fr; }
     StepCard OutputView { display: none; margin: 1 0 0 0; }
     StepCard OutputView.-some { display: block; }
@@ -84,6 +88,7 @@ class StepCard(Vertical):
 
     def compose(self) -> ComposeResult:
         """Create the command, the buttons and the output."""
+        yield Static("Ours", classes="ours")
         yield CommandView(classes="command")
         with Horizontal(classes="buttons"):
             words = "Wait for it" if self.card.subject == "wait" else "▶ Run"
@@ -96,6 +101,7 @@ class StepCard(Vertical):
             if self.card.free_subnet:
                 yield self._button("Use the free subnet", "elsewhere", "run_elsewhere")
             yield self._button("■ Stop", "stop", "stop", "error")
+        yield OwnCommands()
         yield StableStatic("", classes="status")
         yield TaskProgressBar()
         yield StableStatic("", classes="compared")
@@ -117,7 +123,7 @@ class StepCard(Vertical):
     def show_command(self, command: StepCommand) -> None:
         """Show the command that ran, or that would run now."""
         self._command = command
-        view = self.query_one(CommandView)
+        view = self.query_one(".command", CommandView)
         if self._concealed:
             view.show(None, Content.styled(self.card.text, "bold"))
         elif self.card.subject == "lab":
@@ -127,6 +133,14 @@ class StepCard(Vertical):
         else:
             reason = name_unknown(command.unknown)
             view.show(command, plain(f"{reason[0].upper()}{reason[1:]}.", WARN) if reason else None)
+
+    def show_own_commands(self, commands: Sequence[tuple[str, str]], *, ran_solution: bool) -> None:
+        """Show the user's commands beside the solution. The ones that ran last stand above the status and output."""
+        own, heading = self.query_one(OwnCommands), self.query_one(".ours")
+        own.show(commands)
+        heading.display = bool(commands)
+        if commands:
+            self.move_child(own, before=heading if ran_solution else self.query_one(".status"))
 
     def conceal(self, concealed: bool) -> None:
         """Show the task instead of the command, which is the solution; or show the command again."""

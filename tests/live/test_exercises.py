@@ -7,7 +7,7 @@ import shlex
 
 import pytest
 
-from pghalab.course.progress.lesson_progress import find_effort
+from pghalab.course.progress.exercises import get_solved
 from pghalab.course.reading.loader import load_course
 from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
@@ -72,7 +72,7 @@ async def test_only_lasting_repairs_count(lab, state):
             async with asyncio.timeout(60):
                 while await state_of(exercise) != "done":
                     await asyncio.sleep(0.5)
-            assert find_effort(runner.progress, runner.course, runner.course.step(exercise)) is not None
         else:
             assert await run(runner, exercise) == "done"
+        assert get_solved(runner.progress, runner.course.step(exercise)) == (None if number in OWN else "solution")
     assert await run(runner, "faults-end") == "done"

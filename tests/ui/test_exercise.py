@@ -18,6 +18,7 @@ from pghalab.widgets.why import WhyView
 from tests.fake_lab.backend import Ran
 from tests.ui import views
 from tests.ui.console import COURSE, Console, at_step, notified, opened, shown, until
+from tests.ui.test_shell_pane import entered, leave
 
 LESSON = """\
 ---
@@ -110,9 +111,8 @@ async def test_solution_runs_after_a_question(console):
             await until(pilot, lambda: not isinstance(console.app.screen, Confirm))
             assert console.runner.ran == runs
         await until(pilot, lambda: "✓ done · 0." in shown(console))
-        assert SOLUTION in shown(console) and "hint" not in console.app.session.state.describe_completion(
-            "third-repair"
-        )
+        assert SOLUTION in shown(console) and "✓ done with the solution" in shown(console)
+        assert "Ours" not in shown(console), "nothing was typed"
 
 
 async def test_checks_do_not_name_the_fault_before_its_repair(console):
@@ -129,14 +129,27 @@ async def test_checks_do_not_name_the_fault_before_its_repair(console):
         assert page._built["third-break"].checks == ()
 
 
-async def test_own_repair_shows_time_and_hints(console):
+@pytest.mark.parametrize("runs_solution", [False, True])
+async def test_own_commands_stand_beside_the_solution(console, runs_solution):
     console.done = ["third-break"]
     async with console.app.run_test(size=(120, 40)) as pilot:
         await at_step(console, pilot, "third-repair")
         await pilot.press("h")
-        console.start_etcd("pgha1")
-        console.app.session.step_watcher.check_soon()
-        await until(pilot, lambda: re.search(r"✓ done in \d s with 1 hint", shown(console)))
+        terminal = await entered(console, pilot)
+        terminal.ran("echo [bold]mine\u202e", "", 0)
+        await until(pilot, lambda: console.runner.progress.record("third-repair").commands)
+        await leave(console, pilot)
+        assert "Yours" not in shown(console)
+        if runs_solution:
+            await pilot.press("r", "y")
+        else:
+            console.start_etcd("pgha1")
+            console.app.session.step_watcher.check_soon()
+        title = "✓ done with the solution" if runs_solution else r"✓ done with 1 hint in \d"
+        await until(pilot, lambda: re.search(title, shown(console)))
+        ours, yours = f"Ours\npostgres@pgha1 $ nohup {SOLUTION}", "Yours\npostgres@pgha1 $ echo [bold]mine\n"
+        text = shown(console)
+        assert (text.index(yours) < text.index(ours)) is runs_solution, "the status follows the command that ran last"
 
 
 async def test_stopped_lab_offers_to_continue_the_unfinished_lesson(console, tmp_path):

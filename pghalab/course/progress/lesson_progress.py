@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
-from dataclasses import dataclass
 
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.progress import KeptValues, Progress
@@ -50,31 +49,6 @@ def find_exercise(course: Course, step: Step) -> Step | None:
     steps = course.lesson_of(step.id).steps
     index = steps.index(step) + 1
     return steps[index] if index < len(steps) and steps[index].kind.exercise else None
-
-
-@dataclass(frozen=True, slots=True)
-class Effort:
-    """What an exercise took."""
-
-    seconds: float
-    hints: int
-    solution_shown: bool
-    """The user saw the command before the exercise was done."""
-
-
-def find_effort(progress: Progress, course: Course, step: Step) -> Effort | None:
-    """Return what an exercise took; None if pghalab ran the solution.
-
-    The time starts when the step before the exercise is done.
-    """
-    record = progress.record(step.id)
-    if not step.kind.exercise or not record.done or record.exit_status is not None:
-        return None
-    steps = course.lesson_of(step.id).steps
-    before = progress.record(steps[max(0, steps.index(step) - 1)].id)
-    if not 0 < before.at < record.at:
-        return None
-    return Effort(record.at - before.at, record.hints, record.hints >= len(step.hints))
 
 
 def restore_progress(

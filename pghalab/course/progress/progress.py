@@ -52,6 +52,12 @@ class Record:
     """When that command ended, as `time.time`."""
     hints: int = 0
     """The number of hints that the user saw before an exercise was done."""
+    solved: str = ""
+    """How an exercise was solved, see `exercises.py`; empty if unknown. `solution` is set as soon as that is shown."""
+    commands: list[str] = field(default_factory=list)
+    """The last commands that were typed for an exercise, each after its shell: `postgres@pgha1 patronictl list`."""
+    offered_at: float = 0.0
+    """When the home screen first offered to take an exercise again, as `time.time`."""
     ran_by: str = ""
     """User and node of its last command, `postgres@pgha1`; empty if it has none, or if it never ran."""
     ran: str = ""
@@ -305,6 +311,8 @@ def _parse_record(item: Any) -> Record:
             setattr(record, member.name, value)
     if not all(isinstance(value, str) for value in record.values.values()):
         raise ValueError("`values` has the wrong type")
+    if not all(isinstance(command, str) for command in record.commands):
+        raise ValueError("`commands` has the wrong type")
     # Earlier releases: a later step has replaced the result.
     record.done = record.done or bool(item.get("replaced_by"))
     return record
@@ -315,6 +323,7 @@ _TYPES: dict[str, tuple[type, ...]] = {
     "int": (int,),
     "float": (int, float),
     "str": (str,),
+    "list[str]": (list,),
     "dict[str, str]": (dict,),
     "int | None": (int, type(None)),
     "float | None": (int, float, type(None)),

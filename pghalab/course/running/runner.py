@@ -30,6 +30,7 @@ from pghalab.course.journal.reader import RECENT_LINES, History, read_history
 from pghalab.course.models import CheckSpec, ClusterCondition, Course, Lesson, Step
 from pghalab.course.node_files import NodeFiles
 from pghalab.course.output_diff.models import Comparison
+from pghalab.course.progress.exercises import note_solution
 from pghalab.course.progress.lesson_progress import (
     find_exercise,
     find_unfinished_lesson,
@@ -468,6 +469,8 @@ class Runner:
             record = self.progress.record(started.step)
             record.ran_by = CommandTarget(started.node, cast(User, started.user)).who
             record.ran = self.journal.secrets.redact(started.command)
+            if not started.prepares:
+                note_solution(self.progress, self.course.step(started.step))
             # After a crash, the next start must know that the lesson has begun.
             self.progress.save()
 
@@ -483,4 +486,9 @@ class Runner:
         exercise = find_exercise(self.course, self.course.step(step_id))
         if exercise is not None:
             self.progress.record(step_id).at = time.time()
+            before = self.progress.record(exercise.id)
             self.reset([exercise.id])
+            if not before.done:
+                # Hints can be read while the step before the exercise still runs.
+                record = self.progress.record(exercise.id)
+                record.hints, record.solved = before.hints, before.solved

@@ -1,0 +1,89 @@
+"""Save the commands that the user types for an exercise, and whether they have solved it."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import Final
+
+from pghalab.course.models import Lesson, Step
+from pghalab.course.progress.exercises import note_solution
+from pghalab.course.progress.lesson_progress import has_ended
+from pghalab.course.progress.progress import Progress
+from pghalab.course.steps import AS_POSTGRES
+from pghalab.session.events import SessionEvent, StatesChanged, TaskStarted
+from pghalab.session.shell_commands import ShellCommand
+from pghalab.session.state import SessionState
+from pghalab.session.task_runner import TaskRunner
+from pghalab.text import shorten
+
+MOST_COMMANDS: Final = 10
+"""The number of an exercise's last commands that are saved. The journal has all of them."""
+LONGEST_COMMAND: Final = 400
+"""The most characters of a saved command."""
+
+
+class ExerciseLog:
+    """Follows the work on the exercises.
+
+    Checks also pass if nothing was broken, or if pghalab has repaired it. So an exercise counts as solved by the user
+    only if its fault was there, and they have typed a command since pghalab last ran anything.
+    """
+
+    def __init__(self, state: SessionState, task_runner: TaskRunner) -> None:
+        self._state, self._task_runner = state, task_runner
+        self._attempted: set[str] = set()
+        """The exercises for which a command was typed since pghalab last ran anything."""
+        state.bus.listen(self._on_event)
+
+    def note_command(self, command: ShellCommand) -> None:
+        """Save a command that begins now, if the user is at an open exercise. It may solve that before it ends."""
+        state = self._state
+        if state.backend is None or not state.current_step or state.is_done(state.current_step):
+            return
+        runner = state.backend.runner
+        step = runner.course.step(state.current_step)
+        if not step.kind.exercise or command.only_looks or command.command in ("", AS_POSTGRES):
+            return
+        if not self._task_runner.busy and _is_posed(runner.progress, runner.course.lesson_of(step.id), step):
+            self._attempted.add(step.id)
+        record = runner.progress.record(step.id)
+        # A secret that is cut in half would not be recognised.
+        line = f"{command.who} {shorten(runner.journal.secrets.redact(command.command), LONGEST_COMMAND)}"
+        if record.commands[-1:] != [line]:
+            record.commands = [*record.commands, line][-MOST_COMMANDS:]
+            runner.progress.save()
+
+    def note_inserted(self, step_id: str) -> None:
+        """Note that pghalab has put the command of a step at a prompt, as it does in a presentation."""
+        if (backend := self._state.backend) is not None:
+            note_solution(backend.runner.progress, backend.runner.course.step(step_id))
+
+    def _on_event(self, event: SessionEvent) -> None:
+        if isinstance(event, TaskStarted):
+            self._attempted.clear()
+        elif isinstance(event, StatesChanged):
+            self._save_solved(event.done & self._attempted)
+            self._attempted -= event.done
+
+    def _save_solved(self, exercises: Collection[str]) -> None:
+        if not exercises or self._state.backend is None:
+            return
+        progress = self._state.backend.runner.progress
+        for record in map(progress.record, exercises):
+            if record.commands and not record.solved:
+                record.solved = "hints" if record.hints else "alone"
+        progress.save()
+
+
+def list_own_commands(state: SessionState, step: Step) -> list[tuple[str, str]]:
+    """Return the shell and the text of the last commands that were typed for an exercise, once it is done."""
+    if state.backend is None or not state.is_done(step.id):
+        return []
+    lines = (line.partition(" ") for line in state.backend.runner.progress.record(step.id).commands)
+    return [(who, text) for who, _, text in lines]
+
+
+def _is_posed(progress: Progress, lesson: Lesson, exercise: Step) -> bool:
+    """Return whether the last command before an exercise has run, and the lesson has not put everything back."""
+    earlier = [step for step in lesson.steps[: lesson.steps.index(exercise)] if step.kind.acts and not step.optional]
+    return all(progress.record(step.id).done for step in earlier[-1:]) and not has_ended(progress, lesson)

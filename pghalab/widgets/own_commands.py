@@ -1,0 +1,35 @@
+"""The commands that the user has typed for an exercise."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from textual.app import ComposeResult
+from textual.containers import Vertical
+from textual.widgets import Static
+
+from pghalab.session.exercise_log import MOST_COMMANDS
+from pghalab.session.step_command import StepCommand
+from pghalab.widgets.command import CommandView
+
+
+class OwnCommands(Vertical):
+    """Shows typed commands under a heading; hidden while there are none."""
+
+    DEFAULT_CSS = """
+    OwnCommands { height: auto; width: 1fr; display: none; }
+    OwnCommands > Static.heading { height: 1; text-style: bold; }
+    """
+
+    def compose(self) -> ComposeResult:
+        """Create the heading and the commands."""
+        yield Static("", classes="heading")
+        yield CommandView()
+
+    def show(self, commands: Sequence[tuple[str, str]]) -> None:
+        """Show these commands, each with its shell."""
+        self.display = bool(commands)
+        if commands:
+            heading = "Yours" if len(commands) < MOST_COMMANDS else f"Yours, the last {len(commands)}"
+            self.query_one(".heading", Static).update(heading)
+            self.query_one(CommandView).show_all([StepCommand(who, text) for who, text in commands])
