@@ -64,6 +64,8 @@ class Record:
     """That command, with the leader and the other names of that moment."""
     values: dict[str, str] = field(default_factory=dict)
     """The values that the step has kept from its output, by name."""
+    by_heart: list[str] = field(default_factory=list)
+    """The commands of the course's `by_heart` that the user has typed at this step."""
 
     @property
     def first_answer(self) -> int | None:
@@ -243,6 +245,8 @@ class Progress:
         for step in steps:
             before = self.record(step)
             self._records[step] = Record(choice=before.choice, first_choice=before.first_choice, skipped=before.skipped)
+            # The user still knows them on another cluster.
+            self._records[step].by_heart = before.by_heart
 
     def forget_all_runs(self, keep: Container[str]) -> None:
         """Forget that steps were run, of every course, except those in `keep`."""
@@ -313,6 +317,8 @@ def _parse_record(item: Any) -> Record:
         raise ValueError("`values` has the wrong type")
     if not all(isinstance(command, str) for command in record.commands):
         raise ValueError("`commands` has the wrong type")
+    if not all(isinstance(command, str) for command in record.by_heart):
+        raise ValueError("`by_heart` has the wrong type")
     # Earlier releases: a later step has replaced the result.
     record.done = record.done or bool(item.get("replaced_by"))
     return record
