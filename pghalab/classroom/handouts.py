@@ -14,6 +14,7 @@ from pghalab.course.audience_answers import AudienceAnswers
 from pghalab.course.journal import Journal
 from pghalab.course.journal.export import JournalExport, select_entries
 from pghalab.course.journal.handout import to_handout
+from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import use_course
 from pghalab.course.templating import LabNames
@@ -100,7 +101,8 @@ def keep_handout(folder: Path, participant: Participant) -> str:
         raise
     text = "".join(to_class_handout(work, participant.name))
     save_handout(folder, participant, text)
-    keep_result(measure_result(participant, work))
+    progress = Progress.load(lab_folder(participant.lab) / "progress.json", read_only=True)
+    keep_result(measure_result(participant, work, progress))
     return text
 
 

@@ -57,6 +57,12 @@ class ParticipantResult:
     """The time between their commands and answers, without long pauses."""
     begun: tuple[int, ...] = ()
     """The numbers of the other lessons in which they ran a command or gave an answer."""
+    alone: int = 0
+    """The number of exercises that they solved without help,"""
+    with_hints: int = 0
+    """with hints,"""
+    with_solution: int = 0
+    """and with the solution."""
 
     @property
     def key(self) -> tuple[int, str]:

@@ -19,7 +19,9 @@ from pghalab.course.journal.export import JournalExport
 from pghalab.course.journal.handout import STYLE
 from pghalab.course.journal.reader import GivenAnswer, GivenEstimate
 from pghalab.course.models import Course, Lesson
+from pghalab.course.progress.exercises import count_solved
 from pghalab.course.progress.lesson_progress import list_required_commands
+from pghalab.course.progress.progress import Progress
 from pghalab.course.run import Run
 from pghalab.course.steps import QuestionStep
 from pghalab.course.templating import LabNames
@@ -29,12 +31,14 @@ from pghalab.text import one_line
 
 MOST_QUESTIONS = 10
 """The most questions on the page."""
+_EXERCISES = ("Exercises solved alone", "With hints", "With the solution")
+"""The headings of `_count_exercises`."""
 _FORMULA = ("=", "+", "-", "@")
 """A spreadsheet runs a text that begins with one of these."""
 
 
-def measure_result(participant: Participant, export: JournalExport) -> ParticipantResult:
-    """Return what a participant has done, according to the journal of their lab."""
+def measure_result(participant: Participant, export: JournalExport, progress: Progress) -> ParticipantResult:
+    """Return what a participant has done, according to the journal and the progress of their lab."""
     # It does not matter who set the stage: pghalab also ends a lesson when it prepares the next one.
     done = {
         step
@@ -53,7 +57,11 @@ def measure_result(participant: Participant, export: JournalExport) -> Participa
     seconds = sum(later - earlier for earlier, later in pairwise(sorted(times)) if later - earlier < 60 * BREAK_MINUTES)
     lessons = tuple(lesson.number for lesson in export.begun_lessons if _is_done(lesson, done))
     begun = tuple(lesson.number for lesson in export.begun_lessons if lesson.number not in lessons)
-    return ParticipantResult(participant.number, participant.name, lessons, round(seconds / 60), begun)
+    solved = count_solved(progress, export.course.lessons)
+    return ParticipantResult(
+        participant.number, participant.name, lessons, round(seconds / 60), begun,
+        alone=solved["alone"], with_hints=solved["hints"], with_solution=solved["solution"],
+    )  # fmt: skip
 
 
 def _is_done(lesson: Lesson, done: set[str]) -> bool:
@@ -81,15 +89,13 @@ def _write_table(results: Iterable[ParticipantResult]) -> str:
     """Return the participants as CSV. Spreadsheets recognise UTF-8 by its first character."""
     table = io.StringIO()
     writer = csv.writer(table)
-    writer.writerow(
-        ("Participant", "Lessons done", "Minutes", "Numbers of the lessons", "Numbers of the lessons begun")
-    )
+    lessons = ("Lessons done", "Minutes", "Numbers of the lessons", "Numbers of the lessons begun")
+    writer.writerow(("Participant", *lessons, *_EXERCISES))
     for result in results:
         name = one_line(result.name).strip()
         done, begun = (" ".join(map(str, numbers)) for numbers in (result.lessons, result.begun))
-        writer.writerow(
-            (f"'{name}" if name.startswith(_FORMULA) else name, len(result.lessons), result.minutes, done, begun)
-        )
+        name = f"'{name}" if name.startswith(_FORMULA) else name
+        writer.writerow((name, len(result.lessons), result.minutes, done, begun, *_count_exercises(result)))
     return f"\ufeff{table.getvalue()}"
 
 
@@ -103,13 +109,16 @@ def _render_page(
         '<!doctype html>\n<html lang="en">\n<meta charset="utf-8">\n'
         '<meta name="viewport" content="width=device-width, initial-scale=1">\n'
         f"<title>Results: {title}</title>\n<style>{STYLE}</style>\n<h1>{title}</h1>\n<p>{day}, {count}</p>\n"
-        "<table>\n<tr><th>Participant</th><th>Done</th><th>Begun, not done</th><th>Minutes</th></tr>\n"
+        "<table>\n<tr><th>Participant</th><th>Done</th><th>Begun, not done</th><th>Minutes</th>"
+        f"<th>{'</th><th>'.join(_EXERCISES)}</th></tr>\n"
     )
     for result in results:
         cells = escape(one_line(result.name)), _list_lessons(result.lessons), _list_lessons(result.begun)
-        yield f"<tr><td>{'</td><td>'.join(cells)}</td><td>{result.minutes}</td></tr>\n"
+        figures = map(str, (result.minutes, *_count_exercises(result)))
+        yield f"<tr><td>{'</td><td>'.join((*cells, *figures))}</td></tr>\n"
     yield (
-        "</table>\n<p><small>A lesson is done if the participant has completed all its steps with a command. The "
+        "</table>\n<p><small>A lesson is done if all its steps with a command were typed or run, also with the "
+        "solution of an exercise. An exercise is counted only if the console saw how it was solved. The "
         "minutes are those between the first and the last command or answer, without pauses of "
         f"{BREAK_MINUTES} minutes or more.</small></p>\n"
     )
@@ -125,6 +134,10 @@ def _render_page(
         )
         yield "</ul>\n"
     yield "</html>\n"
+
+
+def _count_exercises(result: ParticipantResult) -> tuple[int, int, int]:
+    return result.alone, result.with_hints, result.with_solution
 
 
 def _list_lessons(numbers: Sequence[int]) -> str:

@@ -5,27 +5,32 @@ from __future__ import annotations
 import csv
 import re
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
 from pghalab.classroom import store
+from pghalab.classroom.handouts import keep_handout
 from pghalab.classroom.models import Classroom, Participant, ParticipantResult
 from pghalab.classroom.results import measure_result, save_results
 from pghalab.course.audience_answers import AudienceAnswers
-from pghalab.course.journal.journal import Answered
+from pghalab.course.journal.journal import Answered, Journal
 from pghalab.course.journal.reader import GivenAnswer
+from pghalab.course.progress.progress import Progress
 from pghalab.course.run import Run
 from pghalab.course.steps import QuestionStep, WaitStep
+from pghalab.lab.host.paths import state_dir
 from tests.unit.journal_entries import COURSE, ran, select
 
 pytestmark = pytest.mark.usefixtures("own_state")
 ADA = Participant(1, "class-a1", "code", "Ada")
 LESSON = COURSE.lessons[7]
+NO_PROGRESS = Progress(Path("progress.json"), read_only=True)
 
 
 def measure(journal, *entries):
     journal.append(Answered("quorum-five", 0, False))
-    return measure_result(ADA, replace(select(journal), entries=entries))
+    return measure_result(ADA, replace(select(journal), entries=entries), NO_PROGRESS)
 
 
 def runs(begin=0.0, **changes):
@@ -42,7 +47,7 @@ def runs(begin=0.0, **changes):
 def test_lesson_is_done_after_all_its_commands(journal, first, how, done, begun):
     for run in runs()[first:]:
         ran(journal, run.step, "x", **how)
-    result = measure_result(ADA, select(journal))
+    result = measure_result(ADA, select(journal), NO_PROGRESS)
     assert (result.lessons, result.begun) == (done, begun)
 
 
@@ -58,12 +63,28 @@ def test_long_pauses_do_not_count(journal):
     assert measure(journal, *work, *runs(begin=7200.0)).minutes == expected
 
 
+def test_exercises_are_counted_by_how_they_were_solved(tmp_path):
+    folder = state_dir(ADA.lab)
+    ran(Journal(folder / "journal"), "faults-1", "x")
+    progress = Progress(folder / "progress.json")
+    for number, solved in enumerate(("alone", "solution", "alone", "hints", "alone", "", "solution"), 1):
+        record = progress.record(f"faults-{number}-repair")
+        record.done, record.solved = number < 7, solved
+    progress.save()
+    keep_handout(tmp_path, ADA)
+    (result,) = store.load_results()
+    assert (result.alone, result.with_hints, result.with_solution) == (3, 1, 1)
+
+
 def test_page_and_table_have_everyone_without_markup_and_formulas(tmp_path):
     names = ("Ada <b>", "=1+1", "", "@sum")
     people = tuple(Participant(number, f"class-a{number}", "code", name) for number, name in enumerate(names, 1))
     classroom = Classroom(people, "etcd-start", 8080, "127.0.0.1", "join", "board", started=1_800_000_000.0)
     # One has left early, and another has the number now.
-    for result in (ParticipantResult(1, "Ada <b>", (8, 9), 42), ParticipantResult(2, "Ben", (8,), 9, (14,))):
+    for result in (
+        ParticipantResult(1, "Ada <b>", (8, 9), 42, (), 3, 2, 1),
+        ParticipantResult(2, "Ben", (8,), 9, (14,)),
+    ):
         store.keep_result(result)
     questions = [step for step in COURSE.steps if isinstance(step.kind, QuestionStep)][:3]
     votes = [tuple(count if choice == one.kind.right else 3 * (count < 9) for choice in range(len(one.kind.choices)))
@@ -73,15 +94,15 @@ def test_page_and_table_have_everyone_without_markup_and_formulas(tmp_path):
     save_results(classroom, COURSE, tmp_path)
 
     page = (tmp_path / "results.html").read_text()
-    assert "Ada &lt;b&gt;</td><td>lessons 8, 9</td><td>none</td><td>42</td>" in page
+    assert "Ada &lt;b&gt;</td><td>lessons 8, 9</td><td>none</td><td>42</td><td>3</td><td>2</td><td>1</td>" in page
     assert "Ben</td><td>lesson 8</td><td>lesson 14</td>" in page and "<li>14 Switchover</li>" in page
     assert len(re.findall(r">\d+ of \d+<", page)) == 2, "questions that all got right are left out"
     assert page.index(f"{sum(votes[1]) - 1} of {sum(votes[1])}") < page.index(f"{sum(votes[0]) - 5} of {sum(votes[0])}")
     with (tmp_path / "results.csv").open(encoding="utf-8-sig", newline="") as file:
         rows = list(csv.reader(file))
     assert rows[1:] == [
-        ["Ada <b>", "2", "42", "8 9", ""], ["'=1+1", "0", "0", "", ""], ["Ben", "1", "9", "8", "14"],
-        ["'@sum", "0", "0", "", ""],
+        ["Ada <b>", "2", "42", "8 9", "", "3", "2", "1"], ["'=1+1", "0", "0", "", "", "0", "0", "0"],
+        ["Ben", "1", "9", "8", "14", "0", "0", "0"], ["'@sum", "0", "0", "", "", "0", "0", "0"],
     ]  # fmt: skip
     store.delete_classroom()
     assert store.load_results() == ()

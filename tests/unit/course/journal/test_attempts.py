@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from html import unescape
+from pathlib import Path
 
 import pytest
 
@@ -14,6 +15,7 @@ from pghalab.course.journal.attempts import is_lesson_command
 from pghalab.course.journal.export import select_entries, to_json_export
 from pghalab.course.journal.handout import to_handout
 from pghalab.course.journal.runbook import to_markdown
+from pghalab.course.progress.progress import Progress
 from pghalab.course.templating import LabNames, fill_placeholders, find_placeholders
 from pghalab.lab.types import CommandResult
 from tests.fake_lab.backend import Bench
@@ -38,7 +40,7 @@ class Reports:
         export = select_entries("pgha", LabNames(), bench.runner.course, bench.runner.journal, "")
         self.handout, self.runbook = "".join(to_handout(export)), "".join(to_markdown(export))
         self.commands = [unescape(text) for text in re.findall('(?s)<pre class="command">(.*?)</pre>', self.handout)]
-        self.result = measure_result(Participant(1, "class-a1", "code", "Ada"), export)
+        self.result = measure_result(Participant(1, "class-a1", "code", "Ada"), export, Progress(Path("progress.json")))
         told = json.loads("".join(to_json_export(export)))["told"]
         self.outcomes = [(entry["command"], entry["outcome"]) for entry in told if entry["what"] == "act"]
 
