@@ -49,6 +49,8 @@ class Route:
     """Their ids or numbers, in order."""
     summary: str = ""
     """What it teaches, in a few words."""
+    night: str = ""
+    """The name of the night for which its lessons prepare; empty for none."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -252,14 +254,20 @@ def _read_routes(block: LocatedMapping, key: str) -> Mapping[str, Route]:
     if not isinstance(routes, dict):
         raise LessonError(block.line(key), f"`{key}` must have a name for each route")
     for index, (name, route) in enumerate(routes.items()):
-        fits = isinstance(route, dict) and set(route) - {"summary"} == {"title", "lessons"}
+        fits = isinstance(route, dict) and set(route) - {"summary", "night"} == {"title", "lessons"}
         fits = fits and isinstance(route["title"], str)
         if not fits or not isinstance(route["lessons"], list) or not route["lessons"]:
             raise LessonError(block.entry(key, index), f"the route `{name}` needs `title` and a list `lessons`")
-        if not isinstance(route.get("summary", ""), str):
-            raise LessonError(block.entry(key, index), f"the route `{name}`: `summary` must be text")
+        for optional in ("summary", "night"):
+            if not isinstance(route.get(optional, ""), str):
+                raise LessonError(block.entry(key, index), f"the route `{name}`: `{optional}` must be text")
     return {
-        str(name): Route(route["title"].strip(), tuple(map(str, route["lessons"])), route.get("summary", "").strip())
+        str(name): Route(
+            route["title"].strip(),
+            tuple(map(str, route["lessons"])),
+            route.get("summary", "").strip(),
+            route.get("night", "").strip(),
+        )
         for name, route in routes.items()
     }
 

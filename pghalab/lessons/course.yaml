@@ -12,10 +12,12 @@ routes:
     title: One evening
     summary: The lessons that matter most
     lessons: [first-failure, switchover, failover, lost-rows, two-servers, backup, maintenance]
+    night: power-cut
   inherit:
     title: I inherit a cluster
     summary: What to check, and what to do at night
     lessons: [first-failure, failover, inherited-cluster, why-it-failed-over, etcd-loss, backup, maintenance, short-answers]
+    night: gocardless
   teach:
     title: I teach on Monday
     summary: The failures that an audience remembers

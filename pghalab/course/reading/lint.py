@@ -22,7 +22,7 @@ from pghalab.course.output_diff.rules import NONE, Rule, Rules, mask_values
 from pghalab.course.places import find_measuring_steps, find_place
 from pghalab.course.reading.file_changes import check_file_change
 from pghalab.course.reading.lesson_file import find_key_line, is_lesson_file
-from pghalab.course.reading.loader import LESSONS_FOLDER, read_titles
+from pghalab.course.reading.loader import LESSONS_FOLDER, load_nights, read_titles
 from pghalab.course.reading.plain_commands import find_script_parts
 from pghalab.course.steps import EVERY_NODE, EstimateStep, is_page
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, PLACEHOLDERS, LabNames, find_placeholders, list_lesson_nodes
@@ -53,6 +53,7 @@ def lint(course: Course) -> list[Problem]:
         for line, message in _check_definition(definition)
     )
     problems += _check_places(course)
+    problems += _check_route_nights(course)
     problems += _check_node_files(course)
     order = {step.id: number for number, step in enumerate(course.steps)}
     lessons = [lesson.id for lesson in course.lessons]
@@ -116,6 +117,17 @@ def _check_places(course: Course) -> Iterator[Problem]:
         if failure not in steps or not re.search("longest gap|lost rows", steps[failure].expect):
             message = f"`failures`: `{failure.measured_by}` is no step that prints the lines of `writer report`"
             yield Problem(definition.path, definition.lines.get("failures", 1), message)
+
+
+def _check_route_nights(course: Course) -> Iterator[Problem]:
+    """Report routes that end with an unknown night."""
+    definition = course.definition
+    named = {name: route.night for name, route in definition.routes.items() if route.night}
+    nights = load_nights(course) if named else {}
+    for name, night in named.items():
+        if night not in nights:
+            message = f"the route `{name}`: the course has no night `{night}`{suggest(night, nights)}"
+            yield Problem(definition.path, definition.lines.get("routes", 1), message)
 
 
 def find_faults(lesson: Lesson, definition: CourseDefinition) -> Iterator[tuple[int, str]]:

@@ -18,6 +18,7 @@ from pghalab.course.definition import (
     find_definition,
     find_packaged_course,
     read_definition,
+    to_local_id,
 )
 from pghalab.course.known_names import suggest
 from pghalab.course.models import Course, Lesson, Problem, Step
@@ -30,7 +31,7 @@ from pghalab.course.reading.lesson_file import (
     read_number,
 )
 from pghalab.course.reading.selection import LESSONS_FOLDER as LESSONS_FOLDER
-from pghalab.course.reading.selection import find_chosen_course
+from pghalab.course.reading.selection import NIGHTS_FOLDER, find_chosen_course
 from pghalab.course.steps import EstimateStep
 from pghalab.course.yaml_lines import LessonError
 from pghalab.lab.host.files import UnusableFile
@@ -109,6 +110,16 @@ def load_course(folder: Path | None = None, *, strict: bool = True) -> Course:
         return Course(tuple(lessons), tuple(problems), definition)
     base = load_course(LESSONS_FOLDER, strict=strict) if definition.extends else Course((), ())
     return _add_to_base(base, lessons, problems, definition)
+
+
+def load_nights(course: Course) -> dict[str, Lesson]:
+    """Return the nights that `pghalab night` lists for a course, by name."""
+    if all(lesson.path.parent == LESSONS_FOLDER for lesson in course.lessons):
+        # Loading them as a course would read all built-in lessons again.
+        lessons = [load_lesson(path) for path in list_lesson_files(NIGHTS_FOLDER)]
+    else:
+        lessons = [lesson for lesson in course.lessons if lesson.moments]
+    return {to_local_id(lesson.id): lesson for lesson in lessons}
 
 
 def _load_lessons(folder: Path, definition: CourseDefinition, problems: list[Problem], *, strict: bool) -> list[Lesson]:
@@ -209,8 +220,12 @@ def _add_to_base(base: Course, lessons: list[Lesson], problems: list[Problem], d
 
 
 def _keep_routes(routes: Mapping[str, Route], lessons: Container[str]) -> dict[str, Route]:
-    """Return the built-in routes that lose no lesson in a course that hides some."""
-    return {name: route for name, route in routes.items() if all(lesson in lessons for lesson in route.lessons)}
+    """Return the built-in routes that lose no lesson in a course that hides some.
+
+    They lose their night, because such a course has only its own nights.
+    """
+    complete = {name: route for name, route in routes.items() if all(lesson in lessons for lesson in route.lessons)}
+    return {name: replace(route, night="") for name, route in complete.items()}
 
 
 def _arrange(lessons: Sequence[Lesson], definition: CourseDefinition, problems: list[Problem]) -> list[Lesson]:

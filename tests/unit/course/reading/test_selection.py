@@ -115,6 +115,7 @@ def test_builtin_lessons_can_be_hidden_and_moved(tmp_path):
         ("Title: Two", ":5: duplicate key `Title`"),
         ("routes: [1, 2]", ":5: `routes` must have a name for each route"),
         ("routes:\n  short: {title: Short}", ":6: the route `short` needs `title` and a list `lessons`"),
+        ("routes:\n  short: {title: S, lessons: [1], night: [a]}", ":6: the route `short`: `night` must be text"),
         ("questions: [why]", ":5: `questions` must have lines `question: lesson or step`"),
         ("index:\n  rules: [FATAL: no]", ":6: `rules` needs a list of texts; quote those with a colon"),
         ("failures: [crash]", ":5: `failures` must have a name for each failure"),
@@ -134,6 +135,14 @@ def test_unknown_places_of_routes_and_questions_are_reported(tmp_path):
         "`routes`: The course has no lesson and no step `backupp`.",
         "`questions`: The course has no lesson and no step `rules-chek`.",
     ]
+
+
+@pytest.mark.parametrize("night", ["rules", "power-cut"])
+def test_route_ends_with_a_night_of_its_own_course(tmp_path, night):
+    route = f"routes:\n  short: {{title: Short, lessons: [rules], night: {night}}}\n"
+    course = load_course(write_folder(tmp_path, DEFINITION + route))
+    assert [problem.message for problem in lint(course)] == [f"the route `short`: the course has no night `{night}`"]
+    assert course.definition.routes["evening"].night == ""
 
 
 @pytest.mark.parametrize("step", ["nowhere", "failover-kill"])
