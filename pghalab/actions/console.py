@@ -107,6 +107,7 @@ PLACES: dict[str, Place] = {
         ("app",),
         (
             Action("home", "escape,q,enter", "home", "Home"),
+            Action("night", "n", "night", "Play the night", added=("n",)),
             Action("back", "p", "app.pop_screen", "Back to the last step"),
             Action("live", "v,f4", "watch", "Live"),
             Action("lab", "l,f9", "app.lab_menu", "Lab"),

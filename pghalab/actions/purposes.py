@@ -65,7 +65,11 @@ PURPOSES: Mapping[str, Purposes] = {
         "Symbols": {"▪": "A command", "!": "A serious problem", "·": "Any other change"},
     },
     "end": {
-        "Continue": {"end.home": "Home", "end.back": "Back to the last step"},
+        "Continue": {
+            "end.home": "Home",
+            "end.night": "Play the night of the route",
+            "end.back": "Back to the last step",
+        },
         "Your lab": {"end.live": "Watch the cluster", "end.lab": "Stop or remove the nodes"},
     },
     "log": {

@@ -2,44 +2,54 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import asyncio
+from collections.abc import Callable, Mapping, Sequence
 from typing import ClassVar
 
+from textual import work
 from textual.app import ComposeResult
 from textual.binding import BindingType
 from textual.content import Content
 from textual.widgets import Static
 
+from pghalab.course.definition import Route
 from pghalab.course.failures import MeasuredFailure
 from pghalab.course.models import Course, Lesson
 from pghalab.course.nights.results import read_results
-from pghalab.course.progress.course_progress import Summary, list_answered_questions, list_lessons, summary
+from pghalab.course.progress.answered_questions import list_answered_questions
+from pghalab.course.progress.course_progress import Summary, count_done, list_lessons, next_step, summary
+from pghalab.course.progress.exercises import LABELS, count_solved, list_solved
+from pghalab.course.progress.progress import Progress
 from pghalab.screens.base import ConsoleScreen, on_session_event
 from pghalab.session.events import StatesChanged
-from pghalab.theme import ACCENT, QUIET, state_symbol
+from pghalab.session.night_list import ListedNight, list_playable_nights
+from pghalab.session.state import SessionState
+from pghalab.theme import ACCENT, OK, QUIET, WARN, state_symbol
 from pghalab.widgets.common import KeyScroll
 from pghalab.widgets.estimate import format_predictions
+from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import KeyLine, bindings, find_named_actions, format_keys
 from pghalab.widgets.text import plain
 
-_NEXT_STEPS = (
-    ("{end.live}", "watch the cluster"),
-    ("{end.shell}", "break it in a shell"),
-    ("{end.home}", "the list of lessons; you can repeat every step"),
-)
+MOST_STEPS_AFTER_ROUTE = 5
+"""The most next steps after a route, whose user has come for a selection."""
+_HOME = ("{end.home}", "the list of lessons; you can repeat every step")
+_DRILL = ("pghalab drill", "does your own application survive a failover?")
+_HANDOUT = ("pghalab journal export", "what you did; with --format html, as a handout")
+_NEXT_STEPS = (("{end.live}", "watch the cluster"), ("{end.shell}", "break it in a shell"), _HOME)
 _ON_OWN_MACHINE = (
     ("pghalab night", "you are on call: famous outages, on a real cluster"),
-    ("pghalab drill", "does your own application survive a failover?"),
+    _DRILL,
     ("pghalab export --real", "this cluster for your own three machines, with TLS, backups and alerts"),
     ("{app.lab} › Export lab", "this deployment as a compose file and a script, to be used without pghalab"),
-    ("pghalab journal export", "what you did; with --format html it is a handout to keep or print"),
+    _HANDOUT,
     ("  --format failures", "one table for your boss: outage, loss, and the setting that changes them"),
     ("pghalab lint", "checks lessons of your own; they are Markdown files like these"),
 )
 
 
 class CourseEndScreen(ConsoleScreen):
-    """Shows what the user built, measured outages and next steps."""
+    """Shows what the user has done, measured outages and next steps."""
 
     DEFAULT_CSS = """
     CourseEndScreen Static { height: auto; width: 1fr; max-width: 110; padding: 0 1; }
@@ -49,81 +59,174 @@ class CourseEndScreen(ConsoleScreen):
     """
     BINDINGS: ClassVar[list[BindingType]] = bindings("end")
 
+    _night: ListedNight | None = None
+    """The night with which the route ends, if it can be played here."""
+
+    @property
+    def _route(self) -> Route | None:
+        state = self.console.session.state
+        return state.course.definition.routes.get(state.route) if state.course is not None else None
+
     def compose(self) -> ComposeResult:
         """Create the parts."""
-        course, route_id = self.console.session.state.course, self.console.session.state.route
-        route = course.definition.routes.get(route_id) if course is not None else None
-        yield Static(
-            plain(f"The end of the route “{route.title}”" if route else "The end of the course"), classes="head"
-        )
+        course = self.console.session.state.course
+        yield Static("", id="head", classes="head")
         with KeyScroll(can_focus=True):
-            yield Static("", id="answered", classes="part")
             yield Static("", id="learned", classes="part")
+            yield Static("", id="night", classes="part")
+            yield Static("", id="exercises", classes="part")
+            yield Static("", id="answered", classes="part")
             yield Static(Content.styled("What you predicted", "bold"), classes="part predicted")
             yield Static("", id="predicted", classes="predicted")
             yield Static("", id="failures", classes="part")
             yield Static("", id="measured", classes="part")
-            if self.console.policy.own_machine:
+            if self.console.policy.own_machine and self._route is None:
                 yield Static(_describe_nights(read_results()), classes="part")
             if course is not None and course.definition.at_work:
                 tasks = [*course.definition.at_work.items()]
                 yield Static(_format_list("On Monday, on your own cluster", tasks), classes="part")
-            yield Static(_format_list("Next steps", self._choose_next_steps()), classes="part")
+            yield Static(_format_list("Next steps", self._choose_next_steps()), id="next", classes="part")
         yield KeyLine()
 
     def _choose_next_steps(self) -> list[tuple[str, str]]:
-        policy = self.console.policy
-        steps = [*_NEXT_STEPS, *(_ON_OWN_MACHINE if policy.own_machine else ())]
-        allowed = [
-            (format_keys(self, key), words) for key, words in steps if all(map(policy.allows, find_named_actions(key)))
+        policy, course = self.console.policy, self.console.session.state.course
+        everywhere, at_home = (_NEXT_STEPS, _ON_OWN_MACHINE) if self._route is None else ((_HOME,), (_HANDOUT, _DRILL))
+        steps = [
+            (format_keys(self, key), words)
+            for key, words in (*everywhere, *(at_home if policy.own_machine else ()))
+            if all(map(policy.allows, find_named_actions(key)))
         ]
-        course = self.console.session.state.course
-        return [*allowed, *(course.definition.links.items() if course is not None else ())]
+        steps += course.definition.links.items() if course is not None else ()
+        return steps if self._route is None else steps[:MOST_STEPS_AFTER_ROUTE]
 
     def on_mount(self) -> None:
         """Fill in the summary."""
         self.query_one(KeyScroll).focus()
         self._show()
+        course, route = self.console.session.state.course, self._route
+        can_play = self.console.recorded is None and self.console.policy.allows("end.night")
+        if course is not None and route is not None and route.night and can_play:
+            self._find_night(course, route.night)
+
+    @work(group="night", exit_on_error=False)
+    async def _find_night(self, course: Course, name: str) -> None:
+        nights = await asyncio.to_thread(list_playable_nights, course)
+        self._night = next((night for night in nights if night.name == name), None)
+        self._show()
+
+    @property
+    def _has_finished_route(self) -> bool:
+        state = self.console.session.state
+        if state.course is None or self._route is None:
+            return False
+        return next_step(state.course, state.steps, "", state.skipped, state.route) is None
+
+    @property
+    def _offered_night(self) -> ListedNight | None:
+        """The route's night, once its lessons have prepared the user for it."""
+        return self._night if self._has_finished_route else None
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        """Hide the key of the night unless one is offered."""
+        return action != "night" or self._offered_night is not None
+
+    def _show_part(self, name: str, text: Content | None) -> None:
+        part = self.query_one(f"#{name}", Static)
+        part.display = text is not None
+        part.update(text or "")
+
+    def _show_lessons(self, course: Course, course_summary: Summary) -> None:
+        """Show what is finished, and the night that follows."""
+        state, route, is_finished = self.console.session.state, self._route, self._has_finished_route
+        if route is None:
+            head = "The end of the course"
+            lessons = _describe_lessons(course, course_summary, list_lessons(course, state.steps, state.route))
+        else:
+            head = f"{'You have finished' if is_finished else 'The end of'} the route “{route.title}”"
+            lessons = _describe_route(state, course.find_route(state.route), is_finished=is_finished)
+        self._show_part("head", plain(head))
+        self._show_part("learned", lessons)
+        night = self._offered_night
+        self._show_part("night", None if night is None else self._describe_night(night))
+        self.refresh_bindings()
+
+    def _describe_night(self, night: ListedNight) -> Content:
+        lines = [
+            plain(f"The route ends with a night on call: “{night.title}”", "bold"),
+            Content(f"  An alert, a shell and a clock, for {night.minutes} minutes. ")
+            + link_keys(self, "Press {end.night} to play it.", f"bold {ACCENT}"),
+        ]
+        return Content("\n").join([*lines, plain(f"  Your best result: {night.best}", QUIET)] if night.best else lines)
+
+    def _show_own_work(self, course: Course, progress: Progress) -> None:
+        """Show how the exercises were solved, and the questions that this answers."""
+        state = self.console.session.state
+        lessons = course.teaching_order if self._route is None else course.find_route(state.route)
+        self._show_part("exercises", _describe_exercises(progress, lessons, state.text))
+        answered = list_answered_questions(course, progress, state.steps, state.skipped)
+        self._show_part("answered", _describe_answers(answered, len(course.definition.questions)))
 
     @on_session_event(StatesChanged)
     def _show(self) -> None:
         state = self.console.session.state
         if state.course is None:
             return
-        answered = list_answered_questions(state.course, state.steps, state.skipped)
-        self.query_one("#answered").display = bool(answered)
-        self.query_one("#answered", Static).update(_describe_answers(answered, len(state.course.definition.questions)))
         course_summary = summary(state.course, state.steps, state.cluster.events, state.skipped)
-        self.query_one("#learned", Static).update(
-            _describe_lessons(state.course, course_summary, list_lessons(state.course, state.steps, state.route))
-        )
+        self._show_lessons(state.course, course_summary)
+        if state.backend is not None:
+            self._show_own_work(state.course, state.backend.runner.progress)
         predictions = [prediction for lesson in state.course.lessons for prediction in state.predictions(lesson)]
         given = [prediction for prediction in predictions if prediction.estimate is not None]
         self.query(".predicted").set(display=bool(given))
         self.query_one("#predicted", Static).update(format_predictions(given, state.text))
         failures = [failure for failure in state.failures if failure.is_measured]
-        self.query_one("#failures").display = bool(failures)
-        self.query_one("#failures", Static).update(_describe_failures(failures))
-        self.query_one("#measured", Static).update(_describe_measurements(course_summary))
+        self._show_part("failures", _describe_failures(failures) if failures else None)
+        self._show_part("measured", _describe_measurements(course_summary))
+
+    def action_night(self) -> None:
+        """Play the night of the route, after confirmation."""
+        if (night := self._offered_night) is not None:
+            self.call_later(self.run_action, f"app.play_night({night.name!r})")
 
     def action_home(self) -> None:
         """Return to the home screen."""
         self.console.go_home()
 
 
-def _describe_answers(answered: Sequence[str], total: int) -> Content:
+def _describe_route(state: SessionState, lessons: Sequence[Lesson], *, is_finished: bool) -> Content:
+    sign, style = state_symbol("done" if is_finished else "begun")
+    done = count_done(lessons, state.steps, state.skipped)
+    line = Content.assemble((f"{sign} ", style), f"{done} of {len(lessons)} lessons done.")
+    return line if is_finished else line + Content.styled(" Go home to continue.", QUIET)
+
+
+def _describe_exercises(progress: Progress, lessons: Sequence[Lesson], text: Callable[[str], str]) -> Content | None:
+    counts = [f"{count} {LABELS[solved]}" for solved, count in count_solved(progress, lessons).items() if count]
+    if not counts:
+        return None
+    lines = [Content.styled(f"Your exercises: {', '.join(counts)}", "bold")]
+    width = max(map(len, LABELS.values()))
+    for lesson, step, solved in list_solved(progress, lessons):
+        label = (f"  {LABELS[solved]:<{width}}  ", WARN if solved == "solution" else OK)
+        lines.append(Content.assemble(label, (f"{lesson.number:>2} ", QUIET), plain(text(step.title))))
+    return Content("\n").join(lines)
+
+
+def _describe_answers(answered: Sequence[str], total: int) -> Content | None:
+    if not answered:
+        return None
     sign, style = state_symbol("done")
-    lines = [Content.styled("You can now answer the questions that your team will ask", "bold")]
+    lines = [Content.styled("You can now answer these questions of your team", "bold")]
     lines += [Content.assemble((f"  {sign} ", style), plain(question)) for question in answered]
     if left := total - len(answered):
-        words = "One question is" if left == 1 else f"{left} questions are"
-        lines.append(Content.styled(f"  {words} left. Find them on the first screen.", QUIET))
+        words = "one more" if left == 1 else f"{left} more"
+        lines.append(Content.styled(f"  The course answers {words}. The search on the first screen lists them.", QUIET))
     return Content("\n").join(lines)
 
 
 def _describe_lessons(course: Course, course_summary: Summary, listed: Sequence[Lesson]) -> Content:
     """Return how many of the listed lessons are done in each part, and how many steps are left."""
-    lines = [Content.styled("What you built and repaired", "bold")]
+    lines = [Content.styled("Your lessons", "bold")]
     words = {lesson.id: word for lesson, word, _ in course_summary.lessons}
     for heading, part_lessons in course.parts:
         lessons = [lesson for lesson in part_lessons if lesson in listed]

@@ -441,7 +441,7 @@ async def test_finished_route_leads_to_the_next_one(folder):
         console.app.open_step(done[-1])
         await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
         await pilot.press("n")
-        await until(pilot, lambda: "The end of the route “One evening”" in shown(console))
+        await until(pilot, lambda: "You have finished the route “One evening”" in shown(console))
 
 
 async def test_light_theme_can_be_chosen_in_the_environment(folder, monkeypatch):

@@ -9,7 +9,6 @@ from itertools import dropwhile
 from pghalab.cluster.models import ClusterEvent
 from pghalab.course.events import StepState
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.places import find_answers
 
 States = Mapping[str, StepState]
 
@@ -116,16 +115,6 @@ def summary(course: Course, states: States, events: Iterable[ClusterEvent], skip
     return Summary(
         lessons, left, tuple(_gaps(all_events)), sum(event.kind == "leader" and event.good for event in all_events)
     )
-
-
-def list_answered_questions(course: Course, states: States, skipped: Container[str] = ()) -> list[str]:
-    """Return the questions whose lesson or step is done."""
-
-    def is_done(place: Lesson | Step) -> bool:
-        state = states.get(place.id) if isinstance(place, Step) else lesson_state(place, states, skipped)[0]
-        return state == "done"
-
-    return [question for question, place in find_answers(course).items() if is_done(place)]
 
 
 def _gaps(events: Iterable[ClusterEvent]) -> Iterable[float]:

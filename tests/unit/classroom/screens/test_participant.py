@@ -12,7 +12,7 @@ from pghalab.screens.menu_entries import MENU_ENTRIES
 KNOWN_PLACES = ("class", "class-message", "class-text", "demo", "demo-end", "notes", "settings", *NIGHT_PLACES)
 """Places that a participant cannot open: the instructor's, presentations, and the settings of a new lab."""
 KNOWN_ACTIONS = {
-    "app.quit", "app.quit-letter", "app.room", "app.shell", "end.shell", "home.first-failure", "home.quit",
+    "app.quit", "app.quit-letter", "app.room", "app.shell", "end.night", "end.shell", "home.first-failure", "home.quit",
     "home.recorded", "home.route", "home.shell", "lesson.notes", "lesson.present", "live.shell", "log.copy",
 }  # fmt: skip
 KNOWN_ENTRIES = {

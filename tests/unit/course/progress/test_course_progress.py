@@ -6,7 +6,7 @@ import pytest
 
 from pghalab.cluster.models import ClusterEvent
 from pghalab.course.events import StepState
-from pghalab.course.progress.course_progress import lesson_state, list_answered_questions, next_step, summary
+from pghalab.course.progress.course_progress import lesson_state, next_step, summary
 from pghalab.course.reading.loader import load_course
 from tests.shipped import shipped_course
 from tests.ui.console import COURSE
@@ -109,16 +109,6 @@ def test_skipped_steps_count_as_skipped():
     assert words(ids) == "skipped"
     states |= dict.fromkeys(ids[1:], "done")
     assert words(ids) == "done, 1 skipped"
-
-
-def test_question_is_answered_by_its_finished_lesson_or_step():
-    course = shipped_course()
-    questions = course.definition.questions
-    assert list_answered_questions(course, {}) == []
-    answered = list_answered_questions(course, {"answers-next": "done"})
-    assert [questions[one] for one in answered] == ["answers-next"]
-    everything: dict[str, StepState] = {step.id: "done" for step in course.steps}
-    assert list_answered_questions(course, everything) == list(questions)
 
 
 def test_only_required_steps_are_left():

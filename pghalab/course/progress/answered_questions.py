@@ -1,0 +1,43 @@
+"""The questions of a course that the user can answer after their own work."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Sequence
+from itertools import takewhile
+
+from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.places import find_answers
+from pghalab.course.progress.course_progress import States, lesson_state
+from pghalab.course.progress.exercises import get_solved
+from pghalab.course.progress.progress import Progress, Record
+
+
+def list_answered_questions(
+    course: Course, progress: Progress, states: States, skipped: Container[str] = ()
+) -> list[str]:
+    """Return the questions whose lesson or step is done, and not just by pghalab.
+
+    A step answers its question together with the steps after it, up to the step of the next question.
+    """
+    answers = find_answers(course)
+    answering_steps = {place.id for place in answers.values() if isinstance(place, Step)}
+
+    def is_answered(place: Lesson | Step) -> bool:
+        if isinstance(place, Lesson):
+            return lesson_state(place, states, skipped)[0] == "done" and _is_own_work(progress, place.steps)
+        steps = course.lesson_of(place.id).steps
+        later = takewhile(lambda step: step.id not in answering_steps, steps[steps.index(place) + 1 :])
+        return states.get(place.id) == "done" and _is_own_work(progress, [place, *later])
+
+    return [question for question, place in answers.items() if is_answered(place)]
+
+
+def _is_own_work(progress: Progress, steps: Sequence[Step]) -> bool:
+    """Return whether the user has solved the exercises among some steps, or without any, typed or answered one."""
+    if exercises := [step for step in steps if step.kind.exercise]:
+        return all(get_solved(progress, step) in ("alone", "hints") for step in exercises)
+    return any(_has_input(progress.record(step.id)) for step in steps)
+
+
+def _has_input(record: Record) -> bool:
+    return bool(record.by) or record.first_choice is not None or record.estimate is not None

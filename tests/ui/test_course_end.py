@@ -1,0 +1,66 @@
+"""The last screen of a route: what the user did, and the night that follows."""
+
+from __future__ import annotations
+
+from types import SimpleNamespace
+
+import pytest
+
+from pghalab.classroom.screens.participant import PARTICIPANT
+from pghalab.course.reading.loader import LESSONS_FOLDER
+from pghalab.screens.course_end import CourseEndScreen
+from pghalab.screens.dialogs import Confirm
+from tests.shipped import shipped_course
+from tests.ui.console import Console, opened, shown, until
+
+EVENING = [step.id for lesson in shipped_course().find_route("evening") for step in lesson.steps]
+NIGHT = "a night on call: “Orders of this evening are missing”"
+
+
+async def open_end(console, pilot, **solved):
+    await opened(console, pilot)
+    console.app.session.state.route = "evening"
+    for step, how in solved.items():
+        console.runner.progress.record(step.replace("_", "-")).solved = how
+    screen = CourseEndScreen()
+    await console.app.push_screen(screen)
+    await until(pilot, lambda: all(worker.is_finished for worker in screen.workers if worker.node is screen))
+    return screen
+
+
+async def test_finished_route_tells_exercises_apart_and_ends_with_its_night(folder):
+    console = Console(folder, lessons=LESSONS_FOLDER, done=EVENING)
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        screen = await open_end(console, pilot, lost_strict="alone", backup_prices="solution", week_buffers="hints")
+        text = shown(console)
+        assert "You have finished the route “One evening”" in text and "7 of 7 lessons done" in text
+        assert "Go home to continue" not in text
+        assert "Your exercises: 1 alone, 1 with hints, 1 with the solution" in text
+        assert f"with the solution  23 {shipped_course().step('backup-prices').title}" in text
+        assert "How many rows can a failover lose?" in text and "What does maintenance mode do?" in text
+        assert "dropped table" not in text and "prevent a split brain" not in text
+        assert len(str(screen.query_one("#next").content).splitlines()[1:]) == 5
+        assert NIGHT in text
+        await pilot.press("n")
+        await until(pilot, lambda: isinstance(console.app.screen, Confirm))
+        await pilot.press("y")
+        await until(pilot, lambda: console.app.next_night == "power-cut")
+
+
+@pytest.mark.parametrize("reason", ["unfinished", "class", "replay"])
+async def test_night_is_not_offered(folder, reason):
+    done = [step for step in EVENING if step != "backup-prices" or reason != "unfinished"]
+    console = Console(folder, lessons=LESSONS_FOLDER, done=done)
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        await opened(console, pilot)
+        if reason == "class":
+            console.app.policy = PARTICIPANT
+        elif reason == "replay":
+            console.app.recorded = SimpleNamespace(title="A recording")
+        screen = await open_end(console, pilot)
+        await pilot.press("n")
+        text = shown(console)
+        assert console.app.screen is screen and NIGHT not in text
+        assert ("6 of 7 lessons done. Go home to continue." in text) is (reason == "unfinished")
+        assert ("You have finished" in text) is (reason != "unfinished")
+        assert "You can now answer" not in text and "Your exercises" not in text
