@@ -1,0 +1,78 @@
+"""The output checks of the later lessons accept other commands that answer the step, and refuse those that do not."""
+
+import pytest
+
+from pghalab.course.checks.output import is_printed
+from pghalab.course.kept_values import fill_params
+from tests.shipped import shipped_course
+
+MEMBERS = "| pgha2  | pgha2 | Leader  | running   |  2 |\n| pgha4  | pgha4 | Replica | streaming |  2 |\n"
+MEMBER_KEY = "/pgha/pgha_patroni_cluster/members/pgha1\n"
+READ_ONLY = 'connection to server at "pgha3" (192.168.50.12), port 5432 failed: session is read-only\n'
+NO_SPACE = 'ERROR:  could not extend file "base/5/16418": No space left on device\n'
+ORDER = "19:40:11 stored an order on pgha2\n"
+SOCKET = "ESTAB 0      43     192.168.50.13:57788 192.168.50.11:"
+
+RIGHT = [
+    ("inherited-list", '[{"Cluster": "billing", "Role": "Leader"}, {"Tags": {"nofailover": true}}]'),
+    ("inherited-watchdog", "ls: cannot access '/dev/watchdog*': No such file or directory"),
+    ("inherited-sheet", 'cluster: "billing"\nrestore_tested: no'),
+    ("sites-compare", "f|719\nf|2073"),
+    ("sites-compare", " f\n(1 row)\n\n pg_is_in_recovery \n-------------------\n f\n(1 row)"),
+    ("sites-positions", " t                 | 0/B0000A0\n(1 row)\n\n t                 | 0/B0000A0\n(1 row)"),
+    ("lost-all-check", "P00  ERROR: [068]: archive_command '/bin/true' must contain pgbackrest"),
+    ("why-history", '[[1, 83886240, "no recovery target specified", "2026-12-26T10:41:20+00:00", "pgha2"]]'),
+    ("subscribers-copy", "shop|t|f"),
+    ("subscribers-copy", "slot_name | shop\ntemporary | f\nactive    | f\nsynced    | t"),
+    ("answers-no-space", NO_SPACE + '{"state": "running", "role": "primary"}'),
+    ("answers-no-space", NO_SPACE + MEMBERS),
+    ("servers-list", " count \n-------\n  1000\n(1 row)\n" + MEMBERS),
+    ("servers-clients", "pgha4\n" + READ_ONLY),
+    ("servers-clients", READ_ONLY + 'You are connected to database "postgres" as user "postgres" on host "pgha4"'),
+    ("servers-left", " pgha4     |        | physical  |        |          | f         | f\n" + MEMBER_KEY),
+    ("hang-ask", "pgha1:5432 - no response\n" + MEMBERS),
+    ("hang-tree", "postgres postgres [local] COPY\nINFO: updated leader lock during switchover: demote"),
+    ("lag-stages", " application_name | sent_lsn  | flush_lsn | replay_lsn\n(2 rows)"),
+    ("lag-stages", "-[ RECORD 1 ]--\nreplay_lsn | 0/5000060\n-[ RECORD 2 ]--\nreplay_lsn | 0/5000000"),
+    ("lag-startup", "wait_event_type  | Lock\nwait_event       | relation"),
+    ("lag-measure", " search    | test_decoding | logical   |      5 | postgres | f         | f"),
+    ("lag-checkpoint", "CHECKPOINT\n wal_status \n------------\n lost"),
+    ("app-silence", "Sun Dec 27 19:41:02 UTC 2026\n" + ORDER),
+    ("app-sockets", SOCKET + '5432 users:(("python3",pid=812,fd=3)) timer:(on,51sec,8)'),
+    ("app-sockets", SOCKET + "postgresql timer:(on,51sec,8)"),
+]
+WRONG = [
+    ("inherited-watchdog", "watchdog:\n  device: /dev/watchdog"),
+    ("sites-compare", "f|719\nt|2073"),
+    ("sites-positions", " t                 | 0/B0000A0\n(1 row)\n\n t                 | 0/B0000A\n(1 row)"),
+    ("sites-positions", "f|0/B0000A0\nt|0/B0000A0"),
+    ("lost-all-check", "/bin/true\nP00  ERROR: [037]: check command requires option: stanza"),
+    ("subscribers-copy", "slot_name | shop\ntemporary | t\nsynced    | t"),
+    ("answers-delayed-drop", "postgres=# DROP TABLE invoices;\nERROR:  cannot execute DROP TABLE in a read-only"),
+    ("servers-left", MEMBER_KEY + "| 29111f285fc78706 | started | pgha4 | http://192.168.50.13:2380 |"),
+    ("hang-ask", MEMBERS + "/tmp:5432 - no response"),
+    ("rewind-log", "grep: /var/log/patroni.log: No such file or directory"),
+    ("lag-stages", " state | application_name | to_send | to_write | to_replay\n(0 rows)"),
+    ("lag-measure", "ignore_slots:\n- name: search"),
+    ("app-silence", ORDER + ORDER),
+]
+
+
+def passes(step_id, printed):
+    (check,) = (check for check in shipped_course().step(step_id).checks if check.name == "output")
+    return is_printed(fill_params(check.params, {"hanging_leader": "pgha1"}), printed)
+
+
+@pytest.mark.parametrize(("step_id", "printed"), RIGHT)
+def test_other_form_of_the_answer_passes(step_id, printed):
+    assert passes(step_id, printed)
+
+
+@pytest.mark.parametrize(("step_id", "printed"), WRONG)
+def test_output_without_the_answer_fails(step_id, printed):
+    assert not passes(step_id, printed)
+
+
+@pytest.mark.parametrize("step_id", sorted({step_id for step_id, _ in RIGHT + WRONG}))
+def test_output_of_the_lesson_passes(step_id):
+    assert passes(step_id, shipped_course().step(step_id).expect)
