@@ -5,7 +5,9 @@ from dataclasses import replace
 
 import pytest
 
+from pghalab.course.kept_values import collect_values, find_values, quote_values
 from pghalab.course.reading.file_changes import check_file_change, edits_file, read_diff
+from pghalab.course.templating import fill_placeholders
 from tests.fake_lab.course import write_course
 from tests.shipped import shipped_course
 from tests.unit.widgets.test_output_layout import DIAGRAM_WIDTH
@@ -39,11 +41,12 @@ def test_change_must_be_possible_with_an_editor(tmp_path, kind, command, check, 
 @pytest.mark.skipif(sys.platform != "linux", reason="needs GNU sed, as on the nodes")
 @pytest.mark.parametrize("step", filter(edits_file, shipped_course().steps), ids=lambda step: step.id)
 def test_sed_makes_the_shown_change(tmp_path, step):
-    diff = read_diff(step)
+    values = collect_values(shipped_course(), lambda keeping: find_values(keeping, keeping.expect))
+    diff = [fill_placeholders(line, values) for line in read_diff(step)]
     assert {line[:1] for line in diff} <= {" ", "-", "+", ""}
     assert max(map(len, diff)) <= DIAGRAM_WIDTH
     old, new = ("".join(f"{line[1:]}\n" for line in diff if not line.startswith(other)) for other in "+-")
-    edits = SED.findall(step.kind.target.command)
+    edits = SED.findall(fill_placeholders(step.kind.target.command, quote_values(values)))
     assert len({path for _, path, _ in edits}) == 1, "a step changes one file"
     file = tmp_path / "file"
     file.write_text(old, encoding="utf-8")
