@@ -238,7 +238,7 @@ faults-7-repair:
   names: Not all servers log
   solution: sed -i /log_min_duration/d $PGDATA/postgresql.auto.conf; pg_ctl reload
 
-rewind-log: {mistake: [patroni.log, patroni.out], names: has not printed}
+rewind-log: {mistake: [patroni/patroni.log, patroni.log], names: No such file}
 rewind-copy:
   mistake: cp -aT /pgdata/17/data /pgdata/17/rescue
   names: is not a copy of the stopped server
@@ -259,11 +259,14 @@ lag-repair:
   solution: |
     psql -c "alter system set max_standby_streaming_delay = '10s'"
     patronictl restart pgha_patroni_cluster {{lagging_replica}} --force
-lag-measure: {mistake: [pg_replication_slots, pg_replication_slot], names: does not exist}
+lag-measure:
+  mistake: [pg_replication_slots, pg_replication_slot]
+  names: does not exist
+  solution: psql -c "table pg_replication_slots"
 lag-limit:
-  mistake: [--pg, --set]
+  mistake: psql -c "alter system set max_slot_wal_keep_size = '128MB'" -c "select pg_reload_conf()"
   names: max_slot_wal_keep_size
-  undo: patronictl edit-config --set max_slot_wal_keep_size=null --force --quiet
+  undo: psql -c "alter system reset max_slot_wal_keep_size" -c "select pg_reload_conf()"
 lag-checkpoint: {mistake: ["psql -c checkpoint", checkpoint], names: command not found}
 lag-client: {mistake: ["--slot search", "--slot shop"], names: does not exist}
 
@@ -301,7 +304,7 @@ inherited-no-failover: {mistake: [stop patroni, stop postgresql], names: Patroni
 inherited-reason: {mistake: patronictl list, names: has not printed}
 inherited-return: {mistake: [start patroni, start postgresql], names: is not the leader}
 inherited-settings: {mistake: "grep -E 'failsafe_mode|synchronous_mode' /pgha/config/patroni.yaml", names: has not printed}
-inherited-watchdog: {mistake: fuser -v /dev/softdog, names: has not printed}
+inherited-watchdog: {mistake: grep watchdog /pgha/config/patroni.yaml, names: has not printed, solution: ls -l /dev/watchdog}
 inherited-backups: {mistake: pgbackrest info, names: has not printed}
 inherited-facts:
   mistake: ["failsafe: no", "failsafe: yes"]
@@ -323,7 +326,10 @@ sites-promote:
 sites-compare: {mistake: [pgha5, pgha4], names: has not printed}
 sites-role: {mistake: ["etcdctl del /pgha/pgha_patroni_cluster/initialize\n", ""], names: Patroni only waits}
 sites-demote: {mistake: [" --host pgha1,pgha2,pgha3 --port 5432", ""], names: has no standby leader}
-sites-positions: {mistake: [pg_last_wal_replay_lsn, pg_current_wal_lsn], names: recovery is in progress}
+sites-positions:
+  mistake: [pg_last_wal_replay_lsn, pg_current_wal_lsn]
+  names: recovery is in progress
+  solution: for n in pgha1 pgha5; do psql -h $n -c "select pg_is_in_recovery(), pg_last_wal_replay_lsn()"; done
 sites-back: {mistake: [promote-cluster, promote], names: No such command}
 
 lost-all-script: {mistake: ["<<'END'", "<<END"], names: Without quotes around}
@@ -332,7 +338,10 @@ lost-all-method:
   names: no_params
   undo: "sed -i '/method: restore/,/keep_existing/d' /pgha/config/patroni.yaml"
 lost-all-restore: {mistake: ["sudo ", ""], names: is not the leader}
-lost-all-check: {mistake: psql -c "table pg_stat_archiver", names: has not printed}
+lost-all-check:
+  mistake: psql -Atc "show archive_command"; pgbackrest check
+  names: has not printed
+  solution: pgbackrest --stanza=pgha check
 lost-all-archive:
   mistake: patronictl edit-config --force -p "archive_command=pgbackrest --stanza=pgha archive-push %p"
   names: still lacks settings
@@ -352,18 +361,21 @@ why-repair:
   solution: sudo iptables -D OUTPUT 1
 
 hang-freeze: {mistake: [postgres, postgresql], names: is not frozen}
-hang-ask: {mistake: patronictl list, names: has not printed}
+hang-ask:
+  mistake: patronictl list; pg_isready
+  names: has not printed
+  solution: pg_isready -h {{hanging_leader}}; patronictl list
 hang-processes: {mistake: ["stat,", "pid,"], names: has not printed}
 hang-kill: {mistake: ["-9 ", ""], names: can wake up as a primary}
 hang-return: {mistake: ["sudo ", ""], names: Patroni is not running}
 hang-switchover: {mistake: [switchover, switch], names: is not shutting down}
 hang-tree: {mistake: psql -c "table pg_stat_activity", names: has not printed}
-hang-finish: {mistake: ["-9 ", ""], names: still waits for the session, solution: pg_ctl stop -m immediate}
+hang-finish: {mistake: ["-9 ", ""], names: ignores a plain `kill`, solution: pg_ctl stop -m immediate}
 
 subscribers-settings: {mistake: ["\n  - host postgres replicator 192.168.50.0/24 scram-sha-256", ""], names: a rule for replicator}
 subscribers-create:
-  mistake: [" with (failover = true)", ""]
-  names: Drop a wrong one
+  mistake: ["host=pgha1,pgha2,pgha3", "host={{leader}}"]
+  names: would find the next leader
   undo: psql -c "drop subscription shop" -c "truncate writes"
 subscribers-copy: {mistake: [pg_replication_slots, pg_replication_slot], names: does not exist}
 subscribers-switch: {mistake: "patronictl switchover --candidate {{leader}} --force", names: is not a replica yet}
@@ -388,13 +400,16 @@ answers-feedback:
   names: still removes rows
   undo: psql -h {{leader}} -c "alter system reset hot_standby_feedback"
   solution: |
-    curl -s -X PATCH -d '{"postgresql": {"parameters": {"hot_standby_feedback": "on"}}}' localhost:8008/config | jq .ttl
+    for n in pgha1 pgha2 pgha3; do psql -h $n -c "alter system set hot_standby_feedback = on" -c "select pg_reload_conf()"; done
 answers-mismatch: {mistake: [patroni/patroni.log, etcd/etcd-standalone.log], names: has not printed}
 answers-copy:
   mistake: sudo systemctl start patroni; while pgrep -x patroni; do sleep 1; done
   names: stops again while the data is foreign
   solution: mv /pgdata/17/data /tmp/foreign; sudo systemctl start patroni
-answers-no-space: {mistake: [receipts, receipt], names: does not exist}
+answers-no-space:
+  mistake: [receipts, receipt]
+  names: does not exist
+  solution: curl -s localhost:8008/primary; psql -c "insert into receipts values (1)"
 answers-duplicate: {mistake: ["'Chmel'", Chmel], names: only once}
 answers-reindex: {mistake: psql -c "reindex table names", names: could not create unique index}
 answers-delay: {mistake: ["|noloadbalance", ""], names: noloadbalance}
@@ -410,7 +425,7 @@ app-write: {mistake: ["\n    except", "\n  except"], names: Python cannot read}
 app-switchover: {mistake: "patronictl switchover --candidate {{leader}} --force", names: is already the leader}
 app-log: {mistake: [orders.log, orders.py], names: has not printed}
 app-silence: {mistake: [orders.log, order.log], names: No such file}
-app-sockets: {mistake: [-tno, -tn], names: has not printed}
+app-sockets: {mistake: [-tno, -tn], names: has not printed, solution: "ss -top dst {{powerless_leader}}"}
 app-repair:
   mistake: sed -i 's/read-write/& connect_timeout=2 options=-cstatement_timeout=2s/' ~/orders.py; orders test
   names: has stored no order
