@@ -273,6 +273,7 @@ class StepPlayer:
         if is_typed(step):
             if problem := self._board.problem:
                 raise LabError(problem)
+            runner.repeat(step.id)
             session.command_tracker.expect(step.id, where)
             self._entered = EnteredCommand(step, session, self._board, self._clock, self._following)
             self._entered.press_enter()

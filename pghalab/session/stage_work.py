@@ -44,7 +44,7 @@ def list_stage_work(state: SessionState, lesson: Lesson, before: Step | None) ->
     due: list[Step] = []
     earlier = lesson.steps if before is None else lesson.steps[: lesson.steps.index(before)]
     for step in reversed([step for step in earlier if step.kind.acts]):
-        if is_page(step) or state.is_done(step.id):
+        if is_page(step) or not state.is_due(step.id):
             return due[::-1] if has_begun(progress, lesson) else []
         if not progress.record(step.id).skipped:
             due.append(step)
@@ -111,7 +111,7 @@ class StageWork:
         if page is not None:
             self._open_step(page.id)
         # A replay passes the stage work when the page opens.
-        self._start(page or step, [work for work in ahead if not self._state.is_done(work.id)])
+        self._start(page or step, [work for work in ahead if self._state.is_due(work.id)])
         return page
 
     def catch_up(self, page: Step) -> None:

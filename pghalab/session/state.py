@@ -105,6 +105,12 @@ class SessionState:
         """Return whether a step is done."""
         return self.statuses[step_id].done
 
+    def is_due(self, step_id: str) -> bool:
+        """Return whether a step still has to run: it is not done, or it has to put everything back once more."""
+        if not self.is_done(step_id):
+            return True
+        return self.backend is not None and self.backend.runner.progress.record(step_id).is_due_again
+
     def hides_answer(self, step_id: str) -> bool:
         """Return whether the right answer to a question is not shown yet, because the instructor presents it."""
         return step_id == self.presented_question and not self.is_done(step_id)
@@ -153,7 +159,7 @@ class SessionState:
         if self.course is None or exercise is None or self.is_done(exercise.id):
             return False
         # The lesson's last step repairs what the user has left out.
-        return not self.is_done(self.course.lesson_of(step.id).end)
+        return self.is_due(self.course.lesson_of(step.id).end)
 
     def repairs_hidden_fault(self, step: Step) -> bool:
         """Return whether a step is the exercise for a fault whose cause its checks would give away."""
@@ -169,7 +175,7 @@ class SessionState:
         steps = [step for step in self._open_lesson.steps if step.kind.acts] if self._open_lesson is not None else []
         attempted = (self.running_step, *self.judged_steps)
         has_broken = any(step.drill and (self.is_done(step.id) or step.id in attempted) for step in steps)
-        return has_broken and not all(self.is_done(step.id) or step.optional for step in steps)
+        return has_broken and any(self.is_due(step.id) and not step.optional for step in steps)
 
     @property
     def _open_lesson(self) -> Lesson | None:

@@ -8,7 +8,7 @@ import time
 
 from pghalab.cluster.models import ClusterState
 from pghalab.course.models import Lesson, Step
-from pghalab.course.progress.lesson_progress import has_begun
+from pghalab.course.progress.lesson_progress import find_cause, has_begun
 from pghalab.course.steps import WaitStep
 from pghalab.session.events import ClusterSeen, LabCommandFinished, ObstacleChanged, RunFinished, SessionEvent
 from pghalab.session.stage_work import list_stage_work
@@ -59,8 +59,21 @@ class StepWatcher:
         """Run the checks of a step, and return when that is done."""
         if self._state.backend is not None and not self._state.read_only:
             async with self._checking:
-                await self._state.backend.runner.evaluate(step_id)
+                if not await self._passes_too_early(step_id):
+                    await self._state.backend.runner.evaluate(step_id)
             self._state.publish_notices()
+
+    async def _passes_too_early(self, step_id: str) -> bool:
+        """Return whether the checks of a step have never failed, because its lesson has not broken anything yet."""
+        assert self._state.backend is not None
+        runner = self._state.backend.runner
+        step = runner.course.step(step_id)
+        cause = find_cause(runner.course, step)
+        if cause is None or self._state.is_done(cause.id) or step.reads_output:
+            return False
+        if any(result.verdict == "fails" for result in runner.statuses[step.id].results):
+            return False
+        return all(result.ok for result in (await runner.check([step.id]))[step.id])
 
     def command_ended(self, step: Step) -> None:
         """Expect that a typed command completes this step soon: until then, its checks may have side effects."""

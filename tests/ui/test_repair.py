@@ -123,13 +123,14 @@ async def test_finished_step_runs_again_after_a_question(console):
         await until(pilot, lambda: console.runner.ran == [Ran("second-start", again=True)])
 
 
-async def test_step_that_was_left_out_opens_the_last_one_again(console):
+async def test_step_that_was_left_out_makes_the_last_one_due_again(console):
     console.done = ["third-end"]
     async with console.app.run_test(size=(120, 40)) as pilot:
         await at_step(console, pilot, "third-stop")
         await pilot.press("r")
         state = console.app.session.state
-        await until(pilot, lambda: (state.steps["third-stop"], state.steps["third-end"]) == ("done", "todo"))
+        await until(pilot, lambda: state.is_done("third-stop"))
+        assert state.is_done("third-end") and state.is_due("third-end")
 
 
 async def test_ended_lesson_begins_again(console):

@@ -26,7 +26,10 @@ def has_begun(progress: Progress, lesson: Lesson) -> bool:
 
 def has_ended(progress: Progress, lesson: Lesson) -> bool:
     """Return whether a lesson has put everything back. Its steps are done, but their effects are gone."""
-    return bool(lesson.end) and progress.record(lesson.end).done
+    if not lesson.end:
+        return False
+    end = progress.record(lesson.end)
+    return end.done and not end.is_due_again
 
 
 def is_unfinished(progress: Progress, lesson: Lesson) -> bool:
@@ -49,6 +52,13 @@ def find_exercise(course: Course, step: Step) -> Step | None:
     steps = course.lesson_of(step.id).steps
     index = steps.index(step) + 1
     return steps[index] if index < len(steps) and steps[index].kind.exercise else None
+
+
+def find_cause(course: Course, step: Step) -> Step | None:
+    """Return the last drill or stage work before a step of a lesson. Until then, the step may have nothing to do."""
+    steps = course.lesson_of(step.id).steps
+    earlier = reversed(steps[: steps.index(step)])
+    return next((other for other in earlier if (other.drill or other.kind.stage_work) and not other.optional), None)
 
 
 def restore_progress(

@@ -32,6 +32,8 @@ class Record:
     done: bool = False
     at: float = 0.0
     """When it was first seen done, as `time.time`."""
+    is_due_again: bool = False
+    """The last step of a lesson is done, but an earlier one has changed the lab since."""
     read: bool = False
     choice: int | None = None
     """The last answer to its question."""
@@ -201,6 +203,7 @@ class Progress:
     def mark_done(self, step: str) -> None:
         """Mark a step as done."""
         record = self.record(step)
+        record.is_due_again = False
         if not record.done:
             record.done, record.at = True, time.time()
 
@@ -211,8 +214,8 @@ class Progress:
         return before not in ("", cluster)
 
     def done(self) -> tuple[str, ...]:
-        """Return the ids of all steps that are marked as done."""
-        return tuple(step for step, record in self._records.items() if record.done)
+        """Return the ids of all steps that are done, and need not run again."""
+        return tuple(step for step, record in self._records.items() if record.done and not record.is_due_again)
 
     def reset_to(self, done: Collection[str], last: str, values: KeptValues) -> list[str]:
         """Mark exactly the steps in `done` as done, with their `values`, and return those that no longer are.
@@ -226,7 +229,6 @@ class Progress:
             self.record(step).values = dict(values.get(step, {}))
         self.last = last or self.last
         self.set_cluster("", "")
-        self.resets += 1
         return [step for step, was_done in later.items() if was_done]
 
     def adopt(self, done: Iterable[str], other: Progress, adapt: Callable[[str], str]) -> None:
@@ -242,6 +244,7 @@ class Progress:
 
     def forget_runs(self, steps: Iterable[str]) -> None:
         """Forget that some steps were run, but not the user's choices."""
+        self.resets += 1
         for step in steps:
             before = self.record(step)
             self._records[step] = Record(choice=before.choice, first_choice=before.first_choice, skipped=before.skipped)
@@ -250,7 +253,6 @@ class Progress:
 
     def forget_all_runs(self, keep: Container[str]) -> None:
         """Forget that steps were run, of every course, except those in `keep`."""
-        self.resets += 1
         self.forget_runs([step for step, record in self._records.items() if step not in keep and _has_run(record)])
 
     def forget(self, steps: Iterable[str]) -> None:

@@ -254,7 +254,6 @@ class Preparation:
             self._report(f"{count} {'step is' if count == 1 else 'steps are'} missing before “{title}”")
             self._report_total(count)
         missing = {step.id for step in waiting}
-        exercises = [step for step in waiting if step.kind.exercise]
         running: dict[asyncio.Task[bool], str] = {}
         succeeded = True
         try:
@@ -273,11 +272,6 @@ class Preparation:
             for task in running:
                 task.cancel()
             await asyncio.gather(*running, return_exceptions=True)
-        for step in exercises if succeeded else ():
-            # The step before an exercise resets it, and may have ended after it.
-            if not self._is_done(step):
-                self._runner.mark_done(step.id)
-                self._runner.progress.save()
         return succeeded
 
     @staticmethod

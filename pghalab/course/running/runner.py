@@ -170,8 +170,9 @@ class Runner:
             if (self._finished_runs, self.progress.resets) == before:
                 break
         record = self.progress.record(step.id)
-        if all(result.ok for result in results) if step.checks else step.kind.is_completed(record):
-            if not record.done and step.kind.acts:
+        passes = all(result.ok for result in results) if step.checks else step.kind.is_completed(record)
+        if passes and not record.done:
+            if step.kind.acts:
                 self.journal.append(StepSeen(step.id, "done", results))
             self.progress.mark_done(step.id)
             self.progress.save()
@@ -326,6 +327,18 @@ class Runner:
         self.progress.save()
         self.show_progress()
 
+    def repeat(self, step_id: str) -> None:
+        """Open the steps that the user has to do again, because a step is repeated on purpose.
+
+        A lesson that has ended begins again, since its steps need each other's effects. In other lessons, only the
+        exercise after the step is open again. No check, typed command or other run opens a finished step.
+        """
+        step, lesson = self.course.step(step_id), self.course.lesson_of(step_id)
+        if step.id != lesson.end and self.progress.record(step.id).done and has_ended(self.progress, lesson):
+            self.reset_runs(lesson)
+        elif (exercise := find_exercise(self.course, step)) is not None:
+            self.reset([exercise.id])
+
     def reset_to(self, done: Collection[str], last: str, values: KeptValues) -> list[str]:
         """Return to the progress that was saved with a snapshot, and return the steps that are no longer done."""
         steps = restore_progress(self.progress, self.course, done, last, values)
@@ -347,7 +360,7 @@ class Runner:
         """Run a step and yield its events. Closing the generator stops the step.
 
         - `command`: run this instead of the step's own command.
-        - `again`: run the step even if it is already done.
+        - `again`: run the step even if it is already done, as `repeat` describes.
         - `free_subnet`: create the nodes on the next free subnet.
         - `without`: start Patroni even if these nodes are unreachable. Rows that exist only there may be lost.
         - `concurrent`: prepare the lab for another step; several of these steps can run at the same time.
@@ -369,7 +382,9 @@ class Runner:
                 async for event in events:
                     if isinstance(event, CommandStarted):
                         event = replace(event, prepares=concurrent)
-                        self._begin_lesson(step)
+                        if again and not concurrent:
+                            self.repeat(step.id)
+                        self._resume_lesson(step, time.time())
                         self._save_command(event)
                     elif isinstance(event, CommandEnded) and isinstance(step.kind, ActionStep):
                         await self.recognise_cluster()
@@ -403,18 +418,26 @@ class Runner:
         `command` is None if its result is unknown. `waited` is the number of seconds since it ended.
         """
         step = self.course.step(step_id)
-        self._begin_lesson(step)
+        if step.changes_lab:
+            self._resume_lesson(step, time.time() - waited)
+        record = self.progress.record(step.id)
+        proven = (record.output, record.values) if record.done else None
         if step.reads_output:
             self.progress.set_output(step, output)
         execution = self._create_execution(step)
         if command is not None:
             execution.report(CommandEnded(step_id, command))
-        async with aclosing(execution.run_checks(waited=waited)) as events:
-            async for event in events:
-                if isinstance(event, StepEnded):
-                    self._save_outcome(execution.run)
-                    self.journal.append(StepSeen(step_id, self.statuses[step_id].state, execution.run.results))
-                yield event
+        try:
+            async with aclosing(execution.run_checks(waited=waited)) as events:
+                async for event in events:
+                    if isinstance(event, StepEnded):
+                        self._save_outcome(execution.run)
+                        self.journal.append(StepSeen(step_id, self.statuses[step_id].state, execution.run.results))
+                    yield event
+        finally:
+            # Later steps and the summary show figures from the output of a finished step.
+            if proven is not None and execution.run.outcome != "done":
+                record.output, record.values = proven
 
     async def find_lost_result(self, step_id: str) -> str:
         """Return which check of a finished step fails now; empty if none does.
@@ -441,7 +464,7 @@ class Runner:
 
         record = self.progress.record(step.id)
         if record.done or not step.kind.acts:
-            return record.done
+            return record.done and not record.is_due_again
 
         def list_missing(status: StepStatus) -> tuple[CheckResult, ...]:
             fails = any(result.verdict == "fails" and not result.begins for result in status.results)
@@ -449,19 +472,12 @@ class Runner:
 
         return (await self._evaluator.wait_for_results(lambda: self.evaluate(step.id), list_missing)).done
 
-    def _begin_lesson(self, step: Step) -> None:
-        """If a lesson has ended, and one of its steps runs, its last step has to put everything back again.
-
-        If the step was done before, the lesson begins again: the steps after it need its effect, so they are open.
-        """
+    def _resume_lesson(self, step: Step, at: float) -> None:
+        """If a step's command ran after the end of its lesson, the last step has to put everything back again."""
         lesson = self.course.lesson_of(step.id)
-        if not has_ended(self.progress, lesson) or step.id == lesson.end:
-            return
-        if self.progress.record(step.id).done:
-            self.reset_runs(lesson)
-        else:
-            self.progress.forget_runs([lesson.end])
-            self.show_progress()
+        if step.id != lesson.end and has_ended(self.progress, lesson) and at > self.progress.record(lesson.end).at:
+            self.progress.record(lesson.end).is_due_again = True
+            self.progress.save()
 
     def _save_command(self, started: CommandStarted) -> None:
         """Save the command as it runs, because the leader in the lesson's text may be another one soon."""
@@ -477,18 +493,10 @@ class Runner:
     def _save_outcome(self, run: Run) -> None:
         if run.outcome == "done":
             self.mark_done(run.step, run.results)
-            self._reset_next_exercise(run.step)
+            exercise = find_exercise(self.course, self.course.step(run.step))
+            if exercise is not None and not self.progress.record(exercise.id).done:
+                # The time of the exercise starts now, also if the step was done before.
+                self.progress.record(run.step).at = time.time()
+            self.progress.save()
         elif run.code == "checks":
             self.statuses.update({run.step: replace(self.statuses[run.step], results=run.results)})
-
-    def _reset_next_exercise(self, step_id: str) -> None:
-        """After the step that causes a fault, let the user do the exercise, also when it was done before."""
-        exercise = find_exercise(self.course, self.course.step(step_id))
-        if exercise is not None:
-            self.progress.record(step_id).at = time.time()
-            before = self.progress.record(exercise.id)
-            self.reset([exercise.id])
-            if not before.done:
-                # Hints can be read while the step before the exercise still runs.
-                record = self.progress.record(exercise.id)
-                record.hints, record.solved = before.hints, before.solved

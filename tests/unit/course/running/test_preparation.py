@@ -207,8 +207,10 @@ async def test_left_out_step_of_an_ended_lesson_keeps_the_others(tmp_path, lab, 
     runner = runner_on(lab, FakeSources(), tmp_path / "state", load_course(two_lessons, strict=False))
     for step in ("pgha1", "pgha2", "pgha4"):
         assert (await run_step(runner, runner.course.step(step), SilentReporter())).ok
-    assert [runner.statuses[step].done for step in ("pgha1", "pgha2", "pgha4")] == [True, False, True]
-    assert runner.find_unfinished_lesson().id == "one"
+    assert all(runner.statuses[step].done for step in ("pgha1", "pgha2", "pgha4"))
+    assert runner.find_unfinished_lesson().id == "one" and "pgha2" not in runner.progress.done()
+    assert (await prepare(runner, "two"))[:2] == (True, ["pgha2"])
+    assert lab.nodes["pgha2"].ran.count("start etcd") == 2 and runner.find_unfinished_lesson() is None
 
 
 async def test_last_step_of_another_course_runs_only_on_request(tmp_path, lab, two_lessons):

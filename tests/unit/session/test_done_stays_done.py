@@ -1,0 +1,292 @@
+"""Keys, shells and checks arrive in any order, and none of them opens a finished step."""
+
+import asyncio
+import random
+from contextlib import asynccontextmanager
+
+import pytest
+
+from pghalab.lab.types import CommandResult, Output
+from pghalab.session.events import StatesChanged
+from pghalab.session.repair import find_repair
+from pghalab.session.session import Session
+from tests.fake_lab.backend import Bench
+from tests.ui import views
+from tests.unit.session.test_session import PublishedEvents
+from tests.unit.session.test_shells import ShellTester
+from tests.waiting import until
+
+LESSON = """\
+---
+id: ID
+title: The lesson ID
+minutes: 2
+credit: Test of pghalab
+end: ID-close
+---
+## Begin
+
+## Open the shop
+
+```yaml step
+id: ID-open
+kind: lab
+node: pgha1
+command: start pgbouncer
+silent: true
+checks: [{process: {on: [pgha1], name: pgbouncer}, within: 0.01}]
+```
+
+## Kill etcd
+
+```yaml step
+id: ID-kill
+kind: command
+drill: true
+node: pgha1
+command: stop etcd
+silent: true
+checks: [{process: {on: [pgha1], name: etcd, running: false}, within: 0.01}]
+```
+
+## Your turn
+
+```yaml step
+id: ID-repair
+kind: repair
+node: pgha1
+command: start etcd
+silent: true
+hints: [a nudge]
+checks: [{process: {on: [pgha1], name: etcd}, within: 0.01}]
+```
+
+## Read the history
+
+```yaml step
+id: ID-history
+kind: command
+node: pgha1
+command: show history
+checks: [{output: {contains: [timeline]}}]
+```
+
+## Close the shop
+
+```yaml step
+id: ID-close
+kind: lab
+node: pgha1
+command: stop pgbouncer; start etcd
+silent: true
+checks:
+  - {process: {on: [pgha1], name: pgbouncer, running: false}, within: 0.01}
+  - {process: {on: [pgha1], name: etcd}, within: 0.01}
+```
+
+## Look back
+"""
+SEEDS = range(20)
+MOVES = 80
+
+
+class Learner(ShellTester):
+    """Works in a console of two lessons, and can hold back the commands that pghalab runs."""
+
+    def __init__(self, bench, session):
+        super().__init__(bench, session, PublishedEvents(session))
+        self.state, self.course = session.state, session.state.course
+        self.node = bench.lab.nodes["pgha1"]
+        self.node.processes["etcd"] = "postgres"
+        self.node.script = self._run_command
+        self.may_run = asyncio.Event()
+        self.may_run.set()
+        self.terminal = None
+
+    async def _run_command(self, node, command):
+        await self.may_run.wait()
+        yield Output("stdout", self.apply(command))
+        yield CommandResult("exited", 0, 0.1)
+
+    def apply(self, command):
+        for verb, name in map(str.split, command.split(";")):
+            if verb == "start":
+                self.node.processes[name] = "postgres"
+            elif verb == "stop":
+                self.node.processes.pop(name, None)
+        return "timeline 2\n" if command == "show history" else ""
+
+    @property
+    def step(self):
+        return self.course.step(self.state.shown)
+
+    def show(self, step):
+        self.session.progress_actions.open_step(step)
+
+    def go_on(self):
+        self.session.stage_work.go_on(self.step)
+
+    def send(self, command):
+        self.terminal.ran(command, self.apply(command))
+
+    async def type_step(self, step):
+        self.show(step)
+        command = self.step.kind.target.command
+        await self.type(self.terminal, command, self.apply(command))
+
+    async def take(self, *steps):
+        self.show("one-begin")
+        self.go_on()
+        await self.session.stage_work.wait()
+        for step in steps:
+            await self.type_step(step)
+
+    async def close_shop(self):
+        self.show("one-history")
+        self.go_on()
+        await self.session.stage_work.wait()
+
+    def list_open(self):
+        return [step.id for step in self.course.lessons[0].steps if step.kind.acts and not self.state.is_done(step.id)]
+
+
+@asynccontextmanager
+async def learning(bench):
+    lessons = bench.folder.parent / "lessons"
+    lessons.mkdir()
+    for number, name in enumerate(("one", "two"), 1):
+        (lessons / f"0{number}-{name}.md").write_text(LESSON.replace("ID", name))
+    session = Session("pgha", connect=bench.connect, lessons=lessons)
+    await session.open()
+    try:
+        await until(lambda: bench.opened)
+        learner = Learner(bench, session)
+        _, learner.terminal = await learner.open("pgha1")
+        yield learner
+    finally:
+        await session.close()
+
+
+@pytest.fixture
+def bench(tmp_path, lab, sources):
+    return Bench(tmp_path / "state", lab, sources)
+
+
+def choose_move(learner, rng):
+    """Return the name of something that happens next, and a function that does it."""
+    session, step = learner.session, learner.step
+    other, command = rng.choice(learner.course.steps), step.kind.target.command or "ls -l"
+    moves = [
+        ("Enter", learner.go_on, 6),
+        ("type the command", lambda: learner.send(command), 6),
+        ("mistype the command", lambda: learner.terminal.ran(command, "refused\n", 1), 1),
+        (f"type the command of {other.id}", lambda: learner.send(other.kind.target.command or "ls -l"), 1),
+        (f"open {other.id}", lambda: learner.show(other.id), 2),
+        ("go back", lambda: learner.show((learner.state.find_neighbour(step, -1) or step).id), 2),
+        ("check", session.step_watcher.check_soon, 1),
+        ("run", lambda: session.task_runner.run_step(step.id), 1),
+        ("edit and run", lambda: session.task_runner.run_step(step.id, command=command), 1),
+        ("prepare", lambda: session.prepare_lesson(learner.course.lesson_of(step.id)), 1),
+        ("commands hang", learner.may_run.clear, 1),
+        ("commands continue", learner.may_run.set, 3),
+    ]
+    name, move, _ = rng.choices(moves, [weight for *_, weight in moves])[0]
+    return f"{step.id}: {name}", move
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+async def test_finished_step_is_never_opened(bench, seed):
+    rng, moves, finished, opened = random.Random(seed), [], set(), set()
+    async with learning(bench) as learner:
+
+        def compare(event):
+            if isinstance(event, StatesChanged):
+                done = set(filter(learner.state.is_done, learner.state.statuses.states))
+                opened.update(finished - done)
+                finished.update(done)
+
+        async def settle():
+            learner.may_run.set()
+            await learner.session.stage_work.wait()
+            await learner.session.task_runner.wait()
+            await learner.wait_for_checks()
+
+        learner.session.bus.listen(compare)
+        await learner.take()
+        for _ in range(MOVES):
+            name, move = choose_move(learner, rng)
+            moves.append(name)
+            move()
+            for _ in range(rng.choice((0, 3, 10, 40))):
+                await asyncio.sleep(0)
+            if rng.random() < 0.3:
+                await settle()
+            assert not opened, "\n".join(moves)
+        await settle()
+        assert not opened, "\n".join(moves)
+        assert len(finished) > 1, "the moves have completed nothing"
+        assert all(bench.runner.progress.record(step).done for step in finished)
+
+
+async def test_command_that_is_judged_after_the_end_changes_nothing(bench):
+    async with learning(bench) as learner:
+        await learner.take("one-kill", "one-repair", "one-history")
+        learner.may_run.clear()
+        learner.terminal.begin("show history")
+        await until(learner.session.command_tracker.running_command)
+        learner.go_on()
+        learner.terminal.say(b"timeline 2\r\n")
+        learner.terminal.finish()
+        await until(lambda: len(learner.typed) == 4)
+        learner.may_run.set()
+        await learner.session.stage_work.wait()
+        await learner.wait_for_checks()
+        assert learner.list_open() == [] and bench.runner.find_unfinished_lesson() is None
+
+
+async def test_failure_typed_after_the_end_is_put_back_again(bench):
+    async with learning(bench) as learner:
+        await learner.take("one-kill", "one-repair", "one-history")
+        await learner.close_shop()
+        await learner.type_step("one-history")
+        assert bench.runner.find_unfinished_lesson() is None, "it only reads"
+        await learner.type_step("one-kill")
+        assert learner.list_open() == [] and bench.runner.find_unfinished_lesson().id == "one"
+        await learner.close_shop()
+        assert "etcd" in learner.node.processes and bench.runner.find_unfinished_lesson() is None
+
+
+async def test_failed_repetition_keeps_the_output(bench):
+    async with learning(bench) as learner:
+        await learner.take("one-history")
+        await learner.type(learner.terminal, "show history", "refused\n", 1)
+        assert learner.session.task_runner.runs["one-history"].outcome == "failed"
+        assert "timeline 2" in bench.runner.get_output("one-history")
+
+
+async def test_exercise_is_not_done_before_its_fault(bench):
+    async with learning(bench) as learner:
+        await learner.take()
+        learner.show("one-repair")
+        await learner.session.step_watcher.check_open_step()
+        await learner.type(learner.terminal, "ls")
+        assert not learner.state.is_done("one-repair")
+        # The learner causes the fault in another way, and repairs it.
+        for command in ("stop etcd", "start  etcd"):
+            learner.apply(command)
+            await learner.session.step_watcher.check_open_step()
+        assert learner.state.is_done("one-repair")
+
+
+async def test_no_key_is_offered_to_undo_a_typed_kill(bench):
+    async with learning(bench) as learner:
+        await learner.take()
+        learner.show("one-history")
+        bench.feed(views.nodes(etcd=2), views.etcd(alive=2))
+        assert find_repair(learner.state).by == "start"
+        # Until its checks have answered, the step is not done.
+        learner.show("one-kill")
+        learner.node.hangs = True
+        learner.send("stop etcd")
+        await until(lambda: "one-kill" in learner.session.task_runner.runs)
+        assert not learner.state.is_done("one-kill") and find_repair(learner.state).by == "lesson"
