@@ -39,10 +39,13 @@ from pghalab.session.events import (
 )
 from pghalab.session.exercise_log import list_own_commands
 from pghalab.session.first_failure import FIRST_BUILT, has_ready_made_cluster
+from pghalab.session.recall import ask_for_known, save_typed
 from pghalab.session.repair import find_obstacle
-from pghalab.theme import OK
+from pghalab.session.step_command import StepCommand
+from pghalab.theme import OK, QUIET
 from pghalab.widgets.command import CommandView
 from pghalab.widgets.estimate import EstimateCard
+from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import KeyLine, bindings
 from pghalab.widgets.live_pane import LivePane, PaneColumn
 from pghalab.widgets.misplaced_notice import MisplacedNotice
@@ -85,6 +88,8 @@ class LessonScreen(PaneScreen):
         self._rows_seen = 0.0
         """How many rows of the page, from its top, have been on the screen."""
         self._asked_to_build = False
+        self._revealed = ""
+        """The id of the step whose command the user has last wanted to see, instead of being asked for it."""
 
     @property
     def course(self) -> Course:
@@ -225,14 +230,26 @@ class LessonScreen(PaneScreen):
 
     def _show_command(self) -> None:
         """Show the command that the step has run, or would run now: in the lesson, and above a shell that hides it."""
-        session, step = self.console.session, self.step
-        command, task = session.get_command(step), self.query_one("#task", CommandView)
+        step, command, task = self.step, self._find_command(), self.query_one("#task", CommandView)
         self.step_view.show_command(command)
         if step.kind.exercise:
             task.show(None, self._describe_exercise())
+        elif command.asked:
+            task.show(command, link_keys(self, "Stuck? {shell.leave}, then {lesson.onward} shows the command.", QUIET))
         else:
             task.show(command)
         task.set_class(step.kind.exercise or bool(command.text), "-some")
+
+    def _find_command(self) -> StepCommand:
+        """Return the step's command. Its known parts are asked for, until it runs or the user wants to see it."""
+        session, step = self.console.session, self.step
+        command = session.get_command(step)
+        has_run = step.id in session.task_runner.runs or session.command_tracker.find_running(step) is not None
+        return command if has_run or step.id == self._revealed else ask_for_known(session.state, step, command)
+
+    def _reveal_command(self) -> None:
+        self._revealed = self._step_id
+        self._show_command()
 
     def _describe_exercise(self) -> Content:
         """Return the goals of the exercise, or its title if they would name a hidden fault."""
@@ -289,7 +306,10 @@ class LessonScreen(PaneScreen):
         self._show_head()
 
     @on_session_event(CommandTyped)
-    def _command_typed(self) -> None:
+    def _command_typed(self, message: SessionMessage[CommandTyped]) -> None:
+        # A presentation types its commands itself.
+        if not self.is_covered:
+            save_typed(self.console.session.state, self.step, message.event.run)
         self.step_view.note_command()
         self._show_state()
         self.hint_controller.repeat_diagnosis()
@@ -442,7 +462,7 @@ class LessonScreen(PaneScreen):
             self.step_view.show_results()
 
     def action_onward(self) -> None:
-        """Run the page's command. If there is none left to run, show the rest of the page, and then the next one."""
+        """Run the page's command, once it is visible. If none is left, show the rest of the page, then the next one."""
         if self.focus_manager.is_shell_focused or self.focus_manager.reveal_step():
             return
         session, step, view = self.console.session, self.step, self.step_view
@@ -462,10 +482,13 @@ class LessonScreen(PaneScreen):
         self._show_stage_work()
         if is_held or self.catch_up():
             return
-        if self.step_view.is_command_visible:
-            self.action_run_step()
-        else:
+        if not self.step_view.is_command_visible:
             self.step_view.scroll_to_command()
+        elif self._find_command().asked:
+            self._reveal_command()
+            self.call_after_refresh(self.step_view.scroll_to_command)
+        else:
+            self.action_run_step()
 
     def _go_on(self) -> None:
         """Go to the next page, and run the stage work on the way."""
@@ -486,6 +509,7 @@ class LessonScreen(PaneScreen):
             return
         if self.catch_up():
             return
+        self._reveal_command()
         target = self.console.session.state.get_target(self.step)
         edited = await self.app.push_screen_wait(EditCommand(target.who, target.command))
         if edited is not None and self.console.session.task_runner.run_step(self._step_id, command=edited):
@@ -495,6 +519,7 @@ class LessonScreen(PaneScreen):
     async def action_copy_command(self) -> None:
         """Copy the command with the current leader; copy nothing if the leader is unknown."""
         session, step = self.console.session, self.step
+        self._reveal_command()
         try:
             target = await session.fetch_target(step)
         except LabError as error:
@@ -718,6 +743,7 @@ class LessonScreen(PaneScreen):
     def action_type_here(self) -> None:
         """Insert the step's command at the prompt of a shell."""
         self.catch_up()
+        self._reveal_command()
         self.query_one(ShellArea).insert_command()
 
     def action_shell_tab(self, by: int) -> None:

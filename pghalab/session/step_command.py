@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 
 from pghalab.course.models import Step
 from pghalab.course.templating import PLACEHOLDERS, fill_placeholders, find_placeholders
@@ -21,6 +22,8 @@ class StepCommand:
     text: str = ""
     unknown: str = ""
     """Why it names no leader, replica or kept value yet; empty if it can run."""
+    asked: Mapping[str, str] = field(default_factory=dict)
+    """The commands in `text` that the user is to type from memory, each with the purpose to show in its place."""
 
 
 def find_command(state: SessionState, step: Step, run: LiveRun | None, running: ShellCommand | None) -> StepCommand:

@@ -13,6 +13,7 @@ from textual.geometry import Size
 from textual.selection import Selection
 from textual.widgets import Static
 
+from pghalab.course.command_lines import split_commands
 from pghalab.course.kept_values import name_value
 from pghalab.session.step_command import StepCommand
 from pghalab.text import clean
@@ -38,6 +39,11 @@ def _format_command(text: str, *, has_unknown: bool) -> Content:
     return Content.assemble(
         *((name_value(piece), f"italic underline {WARN}") if index % 2 else piece for index, piece in enumerate(pieces))
     )
+
+
+def _format_purpose(purpose: str) -> Content:
+    """Return the purpose of a command that is asked for. Its style tells it from words that are to be typed."""
+    return Content.styled(f"From memory: {clean(purpose)}", f"italic {WARN}")
 
 
 def wrap_command(line: str, width: int) -> list[str]:
@@ -73,6 +79,8 @@ class CommandView(Static):
 
     def show(self, command: StepCommand | None, remark: Content | None = None, parts: Sequence[str] = ()) -> None:
         """Show the command, or each of its `parts` after a prompt. The remark follows as ordinary text."""
+        if command is not None and command.asked:
+            parts = split_commands(command.text)
         commands = [replace(command, text=part) for part in parts or [command.text]] if command and command.text else []
         self.show_all(commands, remark)
 
@@ -82,7 +90,10 @@ class CommandView(Static):
         for command in commands:
             sign = "#" if command.who.startswith("root") else "$"
             prompt = clean(f"{name_unknown(command.who)} {sign} ") if command.who else ""
-            line = _format_command(clean(command.text).rstrip("\n"), has_unknown=bool(command.unknown))
+            if command.text in command.asked:
+                line = _format_purpose(command.asked[command.text])
+            else:
+                line = _format_command(clean(command.text).rstrip("\n"), has_unknown=bool(command.unknown))
             self._lines += Content.assemble((prompt, f"bold {ACCENT}"), line).split("\n")
         text = Content("\n").join([*self._lines, *self._remarks])
         if not text.is_same(self._shown):

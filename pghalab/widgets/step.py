@@ -83,6 +83,8 @@ class StepView(KeyScroll, can_focus=True):
         self._corrections_shown = False
         self._checks_shown = False
         self._hides_checks = False
+        self._is_asking = False
+        """Whether the step asks for a command instead of showing it."""
         self._has_typed = False
         """Whether the user has typed a command during this step."""
         self._earlier_run: LiveRun | None = None
@@ -228,6 +230,8 @@ class StepView(KeyScroll, can_focus=True):
         """Show the command that the step has run, or would run now."""
         for card in self.query_children(StepCard) if self.ready else ():
             card.show_command(command)
+        self._is_asking = bool(command.asked)
+        self._show_next_keys()
 
     def show_own_commands(self, commands: Sequence[tuple[str, str]]) -> None:
         """Show the commands that the user has typed for an exercise, each with its shell."""
@@ -532,11 +536,14 @@ class StepView(KeyScroll, can_focus=True):
         if any(card.has_focus_within for card in self.query_children(EstimateCard)):
             words = link_keys(self, "Enter: answer · {estimate.leave}: leave the field")
         else:
-            button, _, others = (
-                "{lesson.hint}: hint · {lesson.run}: solution · {lesson.next}: next"
-                if self.concealed
-                else _next_keys(self.step, self._status, question, running=running, in_sight=self.is_command_visible)
-            ).partition(" · ")
+            if self.concealed:
+                text = "{lesson.hint}: hint · {lesson.run}: solution · {lesson.next}: next"
+            elif self._is_asking:
+                subject = "command" if self.is_command_visible else "task"
+                text = f"{{lesson.onward}}: show the {subject} · {{lesson.shell}}: type it · {{lesson.next}}: next"
+            else:
+                text = _next_keys(self.step, self._status, question, running=running, in_sight=self.is_command_visible)
+            button, _, others = text.partition(" · ")
             if self._typing:
                 more, others = "", "The shell has the keys · {shell.leave}: back to the lesson"
             elif self._checks_shown and self.step.has_goals:

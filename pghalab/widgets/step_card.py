@@ -130,9 +130,10 @@ class StepCard(Vertical):
             view.show(None, Content.assemble(("lab ", f"bold {ACCENT}"), clean(self.card.text)))
         elif self.card.subject == "wait":
             view.show(None, Content.styled(self.card.text, QUIET))
+        elif reason := name_unknown(command.unknown):
+            view.show(command, plain(f"{reason[0].upper()}{reason[1:]}.", WARN))
         else:
-            reason = name_unknown(command.unknown)
-            view.show(command, plain(f"{reason[0].upper()}{reason[1:]}.", WARN) if reason else None)
+            view.show(command, plain("Hidden, because you have typed it before.", QUIET) if command.asked else None)
 
     def show_own_commands(self, commands: Sequence[tuple[str, str]], *, ran_solution: bool) -> None:
         """Show the user's commands beside the solution. The ones that ran last stand above the status and output."""

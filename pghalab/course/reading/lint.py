@@ -20,6 +20,7 @@ from pghalab.course.node_files import FOLDER, LARGEST, list_node_files
 from pghalab.course.output_diff.compare import parse_lines
 from pghalab.course.output_diff.rules import NONE, Rule, Rules, mask_values
 from pghalab.course.places import find_measuring_steps, find_place
+from pghalab.course.reading.asked_commands import check_by_heart
 from pghalab.course.reading.file_changes import check_file_change
 from pghalab.course.reading.lesson_file import find_key_line, is_lesson_file
 from pghalab.course.reading.loader import LESSONS_FOLDER, load_nights, read_titles
@@ -55,6 +56,7 @@ def lint(course: Course) -> list[Problem]:
     problems += _check_places(course)
     problems += _check_route_nights(course)
     problems += _check_node_files(course)
+    problems += check_by_heart(course)
     order = {step.id: number for number, step in enumerate(course.steps)}
     lessons = [lesson.id for lesson in course.lessons]
     # An unknown id may be in a lesson that could not be loaded.

@@ -1,0 +1,42 @@
+"""Recognise the commands that a course wants its users to know by heart, in steps and in typed text."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection
+
+from pghalab.course.models import Step
+from pghalab.course.run import split_command
+from pghalab.course.steps import EVERY_NODE
+
+_SEPARATOR = re.compile(r"[;&|\n]")
+_DOES_MORE = re.compile(r"[;&\n]|\|\||<<|\s>")
+"""A second line, a second command or a redirection, none of which the purpose of a listed command describes."""
+
+
+def list_named(by_heart: Collection[str], text: str) -> list[str]:
+    """Return the listed commands that occur in a text of one or more commands."""
+    commands = _SEPARATOR.split(text.replace("\\\n", ""))
+    return [listed for listed in by_heart if any(_is_use_of(listed, command) for command in commands)]
+
+
+def find_listed(by_heart: Collection[str], step: Step, command: str) -> str:
+    """Return the listed command for which a step can ask in place of one of its commands; empty if there is none.
+
+    An exercise hides its whole solution, and a command for every node cannot be typed in one shell.
+    """
+    kind = step.kind
+    if kind.exercise or kind.stage_work or kind.target.node == EVERY_NODE or _DOES_MORE.search(command):
+        return ""
+    matching = list_named(by_heart, command.partition("|")[0])
+    return max(matching, key=lambda listed: len(listed.split()), default="")
+
+
+def _is_use_of(listed: str, command: str) -> bool:
+    """Return whether a command runs the same program, with all arguments of the listed one and any others."""
+    wanted, words = _list_words(listed), _list_words(command)
+    return bool(words) and words[:1] == wanted[:1] and set(wanted) <= set(words) and "--help" not in words
+
+
+def _list_words(command: str) -> list[str]:
+    return [word for word in split_command(command.strip()) if word != "sudo"]

@@ -1,0 +1,40 @@
+"""Ask for a command that the user has typed before, instead of showing it again."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from pghalab.course.by_heart import find_listed, list_named
+from pghalab.course.command_lines import split_commands
+from pghalab.course.models import Step
+from pghalab.course.run import Run
+from pghalab.session.state import SessionState
+from pghalab.session.step_command import StepCommand
+
+
+def save_typed(state: SessionState, step: Step, run: Run) -> None:
+    """Save which listed commands the user has typed at a step. One that has failed was not typed correctly."""
+    if state.backend is None or state.course is None or state.read_only or not run.well:
+        return
+    progress = state.backend.runner.progress
+    record = progress.record(step.id)
+    record.by_heart = sorted({*record.by_heart, *list_named(state.course.definition.by_heart, run.command)})
+    progress.save()
+
+
+def ask_for_known(state: SessionState, step: Step, command: StepCommand) -> StepCommand:
+    """Return a step's command, in which the parts are asked for that the user has typed at another step.
+
+    The step itself does not count, or its command would vanish after an attempt on the wrong node.
+    """
+    if state.backend is None or state.course is None or state.recorded or state.is_done(step.id):
+        return command
+    by_heart, progress = state.course.definition.by_heart, state.backend.runner.progress
+    others = [other.id for other in state.course.steps if other.id != step.id]
+    asked = {
+        part: by_heart[listed]
+        for part in split_commands(command.text)
+        if (listed := find_listed(by_heart, step, part))
+        and any(listed in progress.record(other).by_heart for other in others)
+    }
+    return replace(command, asked=asked)

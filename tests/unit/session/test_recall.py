@@ -1,0 +1,50 @@
+"""Which commands a step asks for."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from pghalab.course.progress.progress import Progress
+from pghalab.course.run import Run
+from pghalab.session.recall import ask_for_known, save_typed
+from pghalab.session.state import SessionState
+from pghalab.session.step_command import StepCommand
+from tests.shipped import shipped_course
+
+START = "sudo systemctl start patroni"
+
+
+@pytest.fixture
+def state(tmp_path):
+    """The state after the command was typed in one lesson."""
+    state = SessionState("pgha")
+    state.course = shipped_course()
+    state.backend = SimpleNamespace(
+        runner=SimpleNamespace(progress=Progress(tmp_path / "progress.json")), recorded=None
+    )
+    save_typed(state, state.course.step("two-return"), Run(command=START, typed=True, status=0))
+    return state
+
+
+def list_asked(state, step_id):
+    step = state.course.step(step_id)
+    return list(ask_for_known(state, step, StepCommand("postgres@pgha1", step.kind.target.command)).asked)
+
+
+def test_order_of_the_lessons_does_not_matter(state):
+    assert list_asked(state, "failover-return") == list_asked(state, "hang-return") == [START]
+    assert list_asked(state, "two-return") == list_asked(state, "two-stop") == []
+
+
+def test_typed_command_outlasts_its_cluster_but_not_a_reset(state):
+    progress = state.backend.runner.progress
+    progress.mark_done("two-return")
+    progress.forget_all_runs(keep=())
+    assert list_asked(state, "failover-return") == [START]
+    progress.forget_all()
+    assert list_asked(state, "failover-return") == []
+
+
+def test_replay_shows_every_command(state):
+    state.backend.recorded = SimpleNamespace(title="The course")
+    assert list_asked(state, "failover-return") == []
