@@ -2,7 +2,7 @@
 #   mistake:  [a part of the command, what is typed in its place], or a whole command
 #   names:    a text that a failing check or the shell must then show
 #   undo:     what the learner types before the next attempt
-#   solution: another way to solve an exercise
+#   solution: another way to do the step
 #   answers:  the answer to each question of the solution
 
 switchover-replicas: {mistake: [" pgha_patroni_cluster", ""], names: Missing argument}
@@ -96,17 +96,23 @@ trap-apply:
   mistake: ["postgresql:\n  pg_hba", "pg_hba"]
   names: is missing
   undo: patronictl edit-config -s pg_hba=null --force
-trap-login: {mistake: [bubba postgres, bubba], names: does not exist}
+trap-login:
+  mistake: [bubba postgres, bubba]
+  names: does not exist
+  solution: psql -h {{leader}} -U bubba postgres -c '\conninfo'
 trap-repair:
-  mistake: patronictl reload pgha_patroni_cluster --force
-  names: Not both replicas receive
+  mistake: echo 'host replication all samenet scram-sha-256' >> $PGDATA/pg_hba.conf; pg_ctl reload
+  names: not from the shared configuration
   solution: |
     patronictl show-config | sed 's|^  - local all all peer|&\n  - host replication all samenet scram-sha-256|' |
       patronictl edit-config --replace - --force
-trap-test: {mistake: [" pgha_patroni_cluster", ""], names: has not printed}
+trap-test: {mistake: ["{{replica}}", "{{leader}}"], names: No replica has restarted}
 
 clients-haproxy: {mistake: [GET /primary, GET /health], names: does not lead to the leader alone, undo: pkill -9 haproxy}
-clients-ports: {mistake: ["5001", "5000"], names: has not printed}
+clients-ports:
+  mistake: ["5001", "5000"]
+  names: has not printed
+  solution: for port in 5001 5000; do psql -h pgha5 -p $port -c "select pg_is_in_recovery()"; done
 clients-pool: {mistake: [port=5000, port=5432], names: port=5000}
 clients-pgbouncer:
   mistake: pgbouncer -d -q /pgha/config/pgbouncer.ini
@@ -117,7 +123,7 @@ clients-pause:
   mistake: echo "server_login_retry = 1" >> /pgha/config/pgbouncer.ini
   names: still waits longer
   solution: psql -h pgha5 -p 6432 pgbouncer -c "set server_login_retry = 2"
-clients-retry: {mistake: "patronictl switchover --candidate {{leader}} --force", names: has not printed}
+clients-retry: {mistake: "patronictl restart pgha_patroni_cluster {{replica}} --force", names: has not written to a new leader}
 clients-timeout: {mistake: 'timeout -v 2 psql -h {{silent_replica}}', names: has not printed}
 
 backup-archive: {mistake: [" %p", ""], names: archive-push %p}
@@ -185,9 +191,9 @@ secure-member-file:
   names: client-cert-auth
 secure-member-id: {mistake: [member list, endpoint status], names: has not printed}
 secure-member: {mistake: "etcdctl member update pgha5 --peer-urls=https://192.168.50.14:2380", names: without `https`}
-secure-postgres: {mistake: [ssl=on, ssl=off], names: "off"}
+secure-postgres: {mistake: [" --pg ssl_key_file=/pgha/certs/node.key", ""], names: accepts no login with TLS}
 secure-clients: {mistake: [" sslrootcert=/pgha/certs/ca.crt", ""], names: root certificate file}
-secure-hostssl: {mistake: [hostssl replication, host replication], names: is missing}
+secure-hostssl: {mistake: [hostssl all bubba, host all bubba], names: is missing}
 secure-test: {mistake: [" --cacert /pgha/certs/ca.crt", ""], names: has not printed}
 secure-expiry: {mistake: [" -checkend 2592000", " -dates"], names: has not printed}
 secure-renew:
@@ -208,13 +214,18 @@ own-limit:
     patronictl edit-config -s postgresql.parameters.max_slot_wal_keep_size=5000 --force
 
 faults-1-repair:
-  mistake: patronictl reload pgha_patroni_cluster --force
-  names: still refuses bubba
-  solution: patronictl show-config | sed '/bubba/s|[0-9./]*/32|samenet|' | patronictl edit-config --replace - --force
+  mistake: |
+    patronictl show-config | sed '/bubba/s|[0-9./]*/32|samenet|; /replicator .*\/24/d' | patronictl edit-config --replace - --force
+  names: would not stream after its next restart
+  solution: |
+    patronictl show-config | sed 's|^  - local all all peer|&\n  - host replication replicator samenet scram-sha-256|' |
+      patronictl edit-config --replace - --force
 faults-2-repair: {mistake: sudo systemctl restart etcd, names: fewer than five, solution: ssh pgha4 fault repair 2}
 faults-3-repair:
-  mistake: sudo systemctl reload patroni
-  names: Not both replicas stream
+  mistake: psql -h {{leader}} -c "alter role replicator password 'changed-in-spring'"
+  names: would not stream after its next restart
+  undo: |
+    . /etc/pghalab/node.env; psql -h {{leader}} -v password="$PGHALAB_PASSWORD" <<< "alter role replicator password :'password'"
   solution: |
     sed -i "s/password: changed-in-spring/$(grep -m 1 -o 'password: .*' /pgha/config/patroni.yaml)/" /pgha/config/patroni.yaml
     sudo systemctl restart patroni
@@ -234,8 +245,8 @@ faults-6-repair:
   names: still in the shared configuration
   solution: patronictl edit-config --pg shared_preload_libraries=pg_stat_statements --force
 faults-7-repair:
-  mistake: patronictl edit-config --pg log_min_duration_statement=500 --force
-  names: Not all servers log
+  mistake: psql -c "alter system set log_min_duration_statement = 500" -c "select pg_reload_conf()"
+  names: The cause is still there
   solution: sed -i /log_min_duration/d $PGDATA/postgresql.auto.conf; pg_ctl reload
 
 rewind-log: {mistake: [patroni/patroni.log, patroni.log], names: No such file}
@@ -270,7 +281,10 @@ lag-limit:
 lag-checkpoint: {mistake: ["psql -c checkpoint", checkpoint], names: command not found}
 lag-client: {mistake: ["--slot search", "--slot shop"], names: does not exist}
 
-existing-role: {mistake: [" replication ", " "], names: no replication, undo: psql -c "drop role replicator"}
+existing-role:
+  mistake: psql -c "create role replicator login replication"
+  names: cannot log in with the lab's password
+  undo: psql -c "drop role replicator"
 existing-generate: {mistake: [" PATRONI_SCOPE=shop", ""], names: FIXME}
 existing-slot:
   mistake: ["plugin: pgoutput", "plugin: wal2json"]
@@ -278,7 +292,11 @@ existing-slot:
   solution: sed -i s/wal2json/pgoutput/ /pgha/config/patroni.yaml
 existing-patroni: {mistake: ["sudo ", ""], names: No Patroni on}
 existing-restart: {mistake: [restart shop, restart pgha_patroni_cluster], names: "off"}
-existing-replica: {mistake: "scp -qp pgha4:/pgha/config/patroni.yaml /pgha/config/", names: "name is"}
+existing-replica:
+  mistake: |
+    scp -qp pgha4:/pgha/config/patroni.yaml /pgha/config/
+    sed -i 's/name: pgha4/name: pgha5/; s/192.168.50.13:8008/pgha5:8008/' /pgha/config/patroni.yaml
+  names: postgresql.connect_address is
 existing-switchover: {mistake: [pgha5, pgha2], names: does not accept writes}
 
 upgrade-copy: {mistake: pg_basebackup -h pgha4 -U replicator -c fast -D /pgdata/17/copy, names: was never started, undo: rm -r /pgdata/17/copy}

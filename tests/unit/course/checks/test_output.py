@@ -143,6 +143,46 @@ async def test_equivalent_commands_are_accepted(lab, course, step, printed):
     assert not await accepts(lab, course, step, "")
 
 
+FOLDERS = ("/pgha/config", "/pgha/data/etcd", "/var/log/etcd", "/var/log/patroni")
+LONG_LIST = "".join(f"drwx------ 2 postgres postgres 4096 Dec 27 10:00 {folder}\n" for folder in FOLDERS)
+MEMBERS = [
+    {"Cluster": "pgha_patroni_cluster", "Member": f"pgha{number}", "Role": role, "State": state}
+    for number, role, state in ((1, "Replica", "streaming"), (2, "Leader", "running"), (3, "Replica", "streaming"))
+]
+VERSIONS = "pgBackRest 2.55.1\npatroni 4.1.5\netcd Version: 3.5.16\npostgres (PostgreSQL) 17.12\n"
+SETTINGS = '{"ttl": 30, "loop_wait": 10, "postgresql": {"use_pg_rewind": true}}'
+PORTS = '{\n  "health": "true"\n}\n{\n  "role": "primary"\n}\nlocalhost:5432 - accepting connections\n'
+
+
+@pytest.mark.parametrize(
+    ("step", "right", "wrong"),
+    [
+        ("deploy-versions", VERSIONS, VERSIONS.replace("patroni 4.1.5", "")),
+        ("folders-pgha1", LONG_LIST, LONG_LIST.replace("postgres", "root")),
+        ("folders-rest", LONG_LIST * 4, LONG_LIST * 3),
+        ("leader-list", json.dumps(MEMBERS), json.dumps(MEMBERS[:1])),
+        ("leader-log", "trying to bootstrap a new cluster\nrunning post_bootstrap\n", "waiting on etcd\n"),
+        ("replicas-list-final", json.dumps(MEMBERS), json.dumps(MEMBERS[:2])),
+        (
+            "hba-rules-before",
+            "host replication replicator 192.168.50.0/24 md5\nhost all bubba 192.168.50.0/24 md5\n",
+            " bubba      | Superuser\n replicator | Replication\n",
+        ),
+        ("hba-show-config", SETTINGS, f"bootstrap:\n  dcs: {SETTINGS}"),
+        ("back-ports", PORTS, PORTS.replace("true", "false")),
+        ("loss-list", "| pgha2 | Replica |\nf\n", "| pgha2 | Replica |\nt\n"),
+        ("trap-login", 'connected to database "postgres" as user "bubba"', 'failed for user "bubba"'),
+        ("trap-login", "bubba\n", " postgres\n"),
+        ("clients-ports", " 192.168.50.10 | t\n(1 row)\n 192.168.50.12 | f\n", "192.168.50.12|f\n" * 2),
+    ],
+    ids=lambda value: value[:20],
+)
+async def test_output_is_judged_by_its_meaning(lab, course, step, right, wrong):
+    assert await accepts(lab, course, step, course.step(step).expect)
+    assert await accepts(lab, course, step, right)
+    assert not await accepts(lab, course, step, wrong)
+
+
 WITHOUT_FILTER = """
 sudo() { case "$*" in *iptables*) return 3 ;; esac; }
 ssh() { echo "Cluster: pgha_patroni_cluster"; sudo "$@"; }
