@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from datetime import date
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
@@ -33,6 +34,7 @@ from pghalab.session.events import (
 )
 from pghalab.session.home_menu import START, HomeMenu, begins_with_failure, format_count, format_time
 from pghalab.session.repair import Repair, find_repair
+from pghalab.session.retake import offer_retakes
 from pghalab.theme import ACCENT, QUIET, WARN
 from pghalab.widgets.banner import describe_problem
 from pghalab.widgets.common import StableStatic
@@ -153,12 +155,16 @@ class HomeScreen(ConsoleScreen):
             self.query_one("#logo", StableStatic).set_text(_render_logo(course.definition.title))
             self.query_one("#name", StableStatic).set_text(_render_name(course.definition.title))
             self.query_one("#credit", StableStatic).set_text(plain(course.definition.credit, QUIET))
-        sections = HomeMenu(course, state).list_sections(
+        menu = HomeMenu(course, state)
+        sections = menu.list_sections(
             is_new=self._is_new,
             has_routes=self.console.policy.allows("home.route"),
             nights=self._nights,
             other_courses=self._other_courses,
         )
+        # The offer is made once, so the user must see it. In a class, the instructor decides what comes next.
+        if not self.is_covered and self.console.policy.own_machine and (retakes := offer_retakes(state, date.today())):
+            sections[0].append(menu.describe_retakes(retakes))
         self.query_one(HomeList).show(sections)
         self._show_preview()
 
@@ -347,10 +353,28 @@ class HomeScreen(ConsoleScreen):
             self._take_route(key)
         elif kind == "lesson":
             self._open_lesson(key)
+        elif kind == "retake":
+            self._ask_to_retake(key)
         elif kind == "night":
             self.call_later(self.run_action, f"app.play_night({key!r})")
         elif kind == "course":
             self.call_later(self.run_action, f"app.open_course({key!r}, {self._other_courses[key]!r})")
+
+    def _ask_to_retake(self, step_id: str) -> None:
+        session = self.console.session
+        course = session.state.course
+        assert course is not None
+        step, lesson = course.step(step_id), course.lesson_of(step_id)
+
+        def retake() -> None:
+            if session.retake_exercise(step):
+                self._open_step(step)
+
+        question = (
+            f"Take “{session.state.text(step.title)}” again? pghalab first repeats the steps of lesson {lesson.number} "
+            "before it, with their failures. That can take some minutes."
+        )
+        self.console.confirm(f"{question}\n\n{session.describe_ending(lesson)}".rstrip(), "Take it again", retake)
 
     def _open_lesson(self, key: str) -> None:
         state = self.console.session.state

@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from pghalab.course.models import Lesson, Step
+from pghalab.course.models import Step
 from pghalab.course.progress.exercises import note_solution
-from pghalab.course.progress.lesson_progress import has_ended
-from pghalab.course.progress.progress import Progress
+from pghalab.course.progress.lesson_progress import find_cause, has_ended
 from pghalab.course.steps import AS_POSTGRES
 from pghalab.session.events import SessionEvent, StatesChanged, TaskStarted
 from pghalab.session.shell_commands import ShellCommand
 from pghalab.session.state import SessionState
 from pghalab.session.task_runner import TaskRunner
 from pghalab.text import shorten
+
+if TYPE_CHECKING:
+    from pghalab.course.running.runner import Runner
 
 MOST_COMMANDS: Final = 10
 """The number of an exercise's last commands that are saved. The journal has all of them."""
@@ -44,7 +46,7 @@ class ExerciseLog:
         step = runner.course.step(state.current_step)
         if not step.kind.exercise or command.only_looks or command.command in ("", AS_POSTGRES):
             return
-        if not self._task_runner.busy and _is_posed(runner.progress, runner.course.lesson_of(step.id), step):
+        if not self._task_runner.busy and _has_fault(runner, step):
             self._attempted.add(step.id)
         record = runner.progress.record(step.id)
         # A secret that is cut in half would not be recognised.
@@ -83,7 +85,9 @@ def list_own_commands(state: SessionState, step: Step) -> list[tuple[str, str]]:
     return [(who, text) for who, _, text in lines]
 
 
-def _is_posed(progress: Progress, lesson: Lesson, exercise: Step) -> bool:
-    """Return whether the last command before an exercise has run, and the lesson has not put everything back."""
-    earlier = [step for step in lesson.steps[: lesson.steps.index(exercise)] if step.kind.acts and not step.optional]
-    return all(progress.record(step.id).done for step in earlier[-1:]) and not has_ended(progress, lesson)
+def _has_fault(runner: Runner, exercise: Step) -> bool:
+    """Return whether a check of an exercise fails. Before the first check, the state of its lesson decides."""
+    if results := runner.statuses[exercise.id].results:
+        return not all(result.ok for result in results)
+    cause, lesson = find_cause(runner.course, exercise), runner.course.lesson_of(exercise.id)
+    return (cause is None or runner.statuses[cause.id].done) and not has_ended(runner.progress, lesson)

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from pghalab.course.definition import BUILTIN
-from pghalab.course.models import Course, Lesson
+from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.course_progress import count_done, lesson_state, list_lessons
 from pghalab.session.first_failure import find_building_lessons
 from pghalab.session.state import SessionState
@@ -105,6 +105,21 @@ class HomeMenu:
         if ways and not is_new:
             ways = [Entry("group:routes", "Routes", summary="Other ways through the course", contents=tuple(ways))]
         return [[self._describe_start(is_new=is_new)], route, parts, [*ways, *on_call, _SEARCH, *others]]
+
+    def describe_retakes(self, exercises: Sequence[Step]) -> Entry:
+        """Return the line that offers some exercises once more."""
+        text, lessons = self._state.text, [self._course.lesson_of(step.id) for step in exercises]
+        about = "pghalab sets the exercise up again, and hides its solution. The rest of its lesson stays done."
+        return Entry(
+            "group:retakes",
+            "Try it alone",
+            summary=f"{format_count(len(exercises), 'exercise')} needed the solution",
+            about=f"{about} This line is here only today.",
+            contents=tuple(
+                Entry(f"retake:{step.id}", text(step.title), number=lesson.number, about=about)
+                for lesson, step in zip(lessons, exercises, strict=True)
+            ),
+        )
 
     def _describe_start(self, *, is_new: bool) -> Entry:
         state = self._state

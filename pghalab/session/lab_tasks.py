@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import time
 from pathlib import Path
 
 from pghalab.course.events import SUCCESSFUL, StepEnded
@@ -88,6 +89,47 @@ async def run_prerequisites(
 
 async def restart_lesson(runner: Runner, lesson: Lesson, report: Report = report_nothing) -> None:
     """Put back what a lesson has changed with its last step, then reset its steps; raises LabError."""
+    await _end_lesson(runner, lesson, report)
+    runner.reset_runs(lesson)
+
+
+async def retake_exercise(runner: Runner, exercise: Step, report: Report = report_nothing) -> None:
+    """Open a finished exercise, and repeat the steps before it, which cause its fault; raises LabError.
+
+    All other steps stay done. If this fails or is stopped, so does the exercise.
+    """
+    lesson, progress = runner.course.lesson_of(exercise.id), runner.progress
+    before = progress.record(exercise.id)
+    earlier = lesson.steps[: lesson.steps.index(exercise)]
+    commands = [step for step in earlier if step.kind.acts and not step.optional]
+    # At once, because a finished exercise shows its solution.
+    runner.reset([exercise.id])
+    try:
+        await _end_lesson(runner, lesson, report)
+        await run_prerequisites(runner, lesson.id, report, ends_lesson=True)
+        lines = StepLines(runner, report)
+        lines.add(sum(not is_passive(step) for step in commands))
+        for step in commands:
+            if not await lines.run(step, True):
+                raise LabError(f"The step “{runner.names.adapt_text(step.title)}” failed.", kind="reported")
+    except BaseException:
+        # On a new cluster, nothing of the lesson is done.
+        if any(progress.record(step.id).done for step in commands):
+            progress.put_back(exercise.id, before)
+        raise
+    else:
+        progress.record(exercise.id).offered_on = before.offered_on
+        for step in earlier[-1:]:
+            # The time of the exercise starts now.
+            progress.record(step.id).at = time.time()
+    finally:
+        runner.set_last_step(exercise.id)
+        progress.save()
+        runner.show_progress()
+
+
+async def _end_lesson(runner: Runner, lesson: Lesson, report: Report) -> None:
+    """Run the last step of a lesson if it is unfinished; raises LabError."""
     unfinished = runner.find_unfinished_lesson()
     if unfinished is not None and unfinished.id == lesson.id:
         await runner.start_services(lambda line: report(f"{line}\n"))
@@ -95,7 +137,6 @@ async def restart_lesson(runner: Runner, lesson: Lesson, report: Report = report
             problem = "The lesson could not be ended. To go back to the newest snapshot: pghalab restore"
             report(f"{problem}\n")
             raise LabError(problem, kind="reported")
-    runner.reset_runs(lesson)
 
 
 async def start_services(runner: Runner, report: Report) -> None:

@@ -306,6 +306,20 @@ class Session:
             f"Restart lesson {lesson.number}", lambda backend, report: restart_lesson(backend.runner, lesson, report)
         )
 
+    def retake_exercise(self, exercise: Step) -> bool:
+        """Prepare the lab for a finished exercise once more; return False, with a notice, if that is not possible now.
+
+        The user has agreed to the last step of the unfinished lesson.
+        """
+        from pghalab.session.lab_tasks import retake_exercise
+
+        has_started = self.task_runner.run_lab_command(
+            "Prepare the exercise", lambda backend, report: retake_exercise(backend.runner, exercise, report)
+        )
+        if has_started:
+            self.progress_actions.forget_results([exercise.id])
+        return has_started
+
     def remove_ready_made_cluster(self) -> bool:
         """Remove the cluster of the first failure, so that the user builds one; return False, with a notice, if that is
         not possible now."""

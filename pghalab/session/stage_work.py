@@ -44,7 +44,8 @@ def list_stage_work(state: SessionState, lesson: Lesson, before: Step | None) ->
     due: list[Step] = []
     earlier = lesson.steps if before is None else lesson.steps[: lesson.steps.index(before)]
     for step in reversed([step for step in earlier if step.kind.acts]):
-        if is_page(step) or not state.is_due(step.id):
+        # Enter passes a page that is done, so one that is due again runs on the way.
+        if not state.is_due(step.id) or (is_page(step) and not state.is_done(step.id)):
             return due[::-1] if has_begun(progress, lesson) else []
         if not progress.record(step.id).skipped:
             due.append(step)

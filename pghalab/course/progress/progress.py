@@ -58,8 +58,8 @@ class Record:
     """How an exercise was solved, see `exercises.py`; empty if unknown. `solution` is set as soon as that is shown."""
     commands: list[str] = field(default_factory=list)
     """The last commands that were typed for an exercise, each after its shell: `postgres@pgha1 patronictl list`."""
-    offered_at: float = 0.0
-    """When the home screen first offered to take an exercise again, as `time.time`."""
+    offered_on: str = ""
+    """The day on which the home screen offered to take an exercise again: `2026-03-31`."""
     ran_by: str = ""
     """User and node of its last command, `postgres@pgha1`; empty if it has none, or if it never ran."""
     ran: str = ""
@@ -171,6 +171,10 @@ class Progress:
     def record(self, step: str) -> Record:
         """Return the saved state of a step, which the caller can change."""
         return self._records.setdefault(step, Record())
+
+    def put_back(self, step: str, record: Record) -> None:
+        """Undo the reset of a step, given the state that it had before."""
+        self._records[step] = record
 
     def set_output(self, step: Step, output: str) -> None:
         """Save the output of a step, and the values that the step keeps from it."""

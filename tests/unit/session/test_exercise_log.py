@@ -47,8 +47,8 @@ class Learner:
 
 
 @asynccontextmanager
-async def at_exercise(bench):
-    async with shell_tester(bench, BREAK, REPAIR.replace("[one]", "[one, two, three]")) as tester:
+async def at_exercise(bench, cause=BREAK):
+    async with shell_tester(bench, cause, REPAIR.replace("[one]", "[one, two, three]")) as tester:
         tester.session.progress_actions.open_step("repair")
         yield Learner(tester, (await tester.open("pgha2"))[1])
 
@@ -68,7 +68,7 @@ async def test_hints_during_the_step_before_count(bench):
     bench.done = []
     async with at_exercise(bench) as learner:
         learner.session.progress_actions.save_hints("repair", 3)
-        assert [event async for event in bench.runner.run("break", again=True)][-1].outcome == "done"
+        assert [event async for event in bench.runner.run("break", command="stop etcd")][-1].outcome == "done"
         await learner.type("ssh pgha1 etcd")
         await learner.see_repair()
         assert learner.solved == "solution"
@@ -99,13 +99,19 @@ async def test_solution_that_a_presentation_types_is_not_the_users(bench):
         assert learner.solved == "solution"
 
 
-@pytest.mark.parametrize(("done", "typed"), [(["break"], []), (["break"], ["ls", "cd /tmp"]), ([], ["ps fx"])])
-async def test_nothing_is_claimed_without_a_fault_and_a_command(bench, done, typed):
-    bench.done = done
+@pytest.mark.parametrize("typed", [[], ["ls", "cd /tmp"]])
+async def test_nothing_is_claimed_without_a_command(bench, typed):
     async with at_exercise(bench) as learner:
         await learner.type(*typed)
         await learner.see_repair()
         assert learner.solved is None
+
+
+async def test_nothing_is_claimed_without_a_fault(bench):
+    bench.done, bench.lab.nodes["pgha1"].processes["etcd"] = [], "postgres"
+    async with at_exercise(bench, BREAK + "\ndrill: true") as learner:
+        await learner.type("ps fx")
+        assert (await bench.runner.evaluate("repair")).done and learner.solved is None
 
 
 async def test_nothing_is_claimed_after_a_lab_command(bench):

@@ -1,0 +1,29 @@
+"""Offer the exercises that needed their solution once more, on a later day."""
+
+from __future__ import annotations
+
+from datetime import date
+
+from pghalab.course.models import Step
+from pghalab.course.progress.exercises import list_solved
+from pghalab.session.state import SessionState
+
+
+def offer_retakes(state: SessionState, today: date) -> list[Step]:
+    """Return the exercises that needed their solution on an earlier day, and note that they were offered.
+
+    Each is offered on one day only. A lesson without an end cannot put back the result of its exercise.
+    """
+    if state.backend is None or state.read_only:
+        return []
+    progress, offered = state.backend.runner.progress, []
+    for lesson, step, solved in list_solved(progress, state.backend.runner.course.lessons):
+        record = progress.record(step.id)
+        if solved != "solution" or not lesson.end or date.fromtimestamp(record.at) >= today:
+            continue
+        if not record.offered_on:
+            record.offered_on = today.isoformat()
+            progress.save()
+        if record.offered_on == today.isoformat():
+            offered.append(step)
+    return offered

@@ -1,0 +1,120 @@
+"""Exercises that needed their solution are offered once more, and can be taken again."""
+
+from contextlib import asynccontextmanager
+from datetime import date, timedelta
+
+import pytest
+
+from pghalab.course.progress.exercises import get_solved
+from pghalab.lab.types import CommandResult
+from pghalab.session.retake import offer_retakes
+from pghalab.session.session import Session
+from tests.fake_lab.backend import Bench
+from tests.fake_lab.course import write_course
+from tests.unit.course.running.test_repair_step import BREAK, REPAIR
+from tests.unit.session.test_session import PublishedEvents
+from tests.unit.session.test_shells import ShellTester
+
+END = "id: end\nkind: lab\nnode: pgha1\ncommand: start etcd\nsilent: true\nno_check: A test."
+STEPS = (
+    BREAK.replace("id: break", "id: first-break"), REPAIR.replace("id: repair", "id: first-repair"), BREAK, REPAIR, END
+)  # fmt: skip
+
+
+def obey(node, command):
+    if command == "start etcd":
+        node.processes["etcd"] = "postgres"
+    elif command == "stop etcd":
+        node.processes.pop("etcd", None)
+    return [CommandResult("exited", 0, 0.1)]
+
+
+def write_lesson(folder, *, end=True):
+    write_course(folder, *STEPS)
+    path = folder / "01-one.md"
+    path.write_text(path.read_text().replace("credit:", "end: end\n" * end + "credit:"))
+    return folder
+
+
+@pytest.fixture
+def bench(tmp_path, lab, sources):
+    lab.nodes["pgha1"].script, lab.nodes["pgha1"].processes["etcd"] = obey, "postgres"
+    return Bench(tmp_path / "state", lab, sources)
+
+
+@asynccontextmanager
+async def finished_lesson(bench, *, end=True):
+    """Open a session in which pghalab has run the lesson, apart from its first exercise."""
+    session = Session("pgha", connect=bench.connect, lessons=write_lesson(bench.folder.parent / "lessons", end=end))
+    published = PublishedEvents(session)
+    await session.open()
+    try:
+        await published.until(lambda: bench.opened)
+        for step in session.state.course.steps:
+            assert [event async for event in bench.runner.run(step.id)][-1].outcome in ("done", "already")
+        bench.runner.progress.record("first-repair").solved = "alone"
+        yield ShellTester(bench, session, published)
+    finally:
+        await session.close()
+
+
+def offer(session, days):
+    return [step.id for step in offer_retakes(session.state, date.today() + timedelta(days))]
+
+
+def list_solved(bench):
+    runner = bench.runner
+    return [get_solved(runner.progress, runner.course.step(step)) for step in ("first-repair", "repair")]
+
+
+async def retake(session):
+    assert session.retake_exercise(session.state.course.step("repair"))
+    session.progress_actions.open_step("repair")
+    await session.task_runner.wait()
+
+
+async def test_solution_is_offered_on_one_later_day(bench):
+    async with finished_lesson(bench) as tester:
+        today = date.fromtimestamp(bench.runner.progress.record("repair").at)
+        assert offer_retakes(tester.session.state, today) == []
+        assert [offer(tester.session, days) for days in (3, 3, 4)] == [["repair"], ["repair"], []]
+        assert '"offered_on": "2' in (bench.folder / "progress.json").read_text()
+
+
+async def test_exercise_whose_result_stays_is_not_offered(bench):
+    async with finished_lesson(bench, end=False) as tester:
+        assert offer(tester.session, 1) == []
+
+
+async def test_only_the_exercise_is_open_again_and_has_its_fault(bench):
+    async with finished_lesson(bench) as tester:
+        session, processes = tester.session, bench.lab.nodes["pgha1"].processes
+        await retake(session)
+        await session.step_watcher.check_now("repair")
+        assert "etcd" not in processes and "repair" not in session.task_runner.runs
+        assert [step for step, state in session.state.steps.items() if state != "done"] == ["repair"]
+        assert bench.runner.find_unfinished_lesson() is not None, "its end has to put everything back"
+        _, terminal = await tester.open()
+        await tester.type(terminal, "ssh pgha1 etcd")
+        processes["etcd"] = "postgres"
+        await session.step_watcher.check_now("repair")
+        assert list_solved(bench) == ["alone", "alone"]
+        session.stage_work.go_on(session.state.course.step("end"))
+        await session.stage_work.wait()
+        assert bench.runner.find_unfinished_lesson() is None
+
+
+async def test_second_solution_is_not_offered_again(bench):
+    async with finished_lesson(bench) as tester:
+        assert offer(tester.session, 1) == ["repair"]
+        await retake(tester.session)
+        assert [event async for event in bench.runner.run("repair")][-1].outcome == "done"
+        assert list_solved(bench) == ["alone", "solution"] and offer(tester.session, 2) == []
+
+
+async def test_exercise_stays_done_if_its_fault_cannot_be_caused(bench):
+    async with finished_lesson(bench) as tester:
+        bench.lab.nodes["pgha1"].script = lambda node, command: [CommandResult("exited", 1, 0.1)]
+        await retake(tester.session)
+        assert tester.session.task_runner.lab_outcome()[1]
+        assert tester.session.state.is_done("repair") and list_solved(bench) == ["alone", "solution"]
