@@ -219,6 +219,10 @@ PATRONI = (
     Mistake("max-connections", "max_connections is 150", f"$ {CTL} edit-config --force -q --pg max_connections=150",
             f"$ {CTL} edit-config --force -q --pg max_connections=null"),
     Mistake("tls", "TLS is on for Patroni", *edit(YAML, "s/^restapi:/&\\n  certfile: none/")),
+    Mistake("postgres-setting-misplaced", "work_mem has no effect", f"$ {CTL} edit-config --force -q -s work_mem=8MB",
+            f"$ {CTL} edit-config --force -q -s work_mem=null"),
+    Mistake("patroni-setting-misplaced", "ttl has no effect", f"$ {CTL} edit-config --force -q -p ttl=40",
+            f"$ {CTL} edit-config --force -q -p ttl=null"),
     Mistake("hba-top-level", "beside postgresql", f"$ {CTL} edit-config --force -q -s pg_hba=x",
             f"$ {CTL} edit-config --force -q -s pg_hba=null"),
 )  # fmt: skip

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any
 
 from pghalab.course.checks.node_files import get_value
 from pghalab.course.checks.probe import ClusterProbe
@@ -18,6 +17,7 @@ from pghalab.course.diagnostics.base import (
     nodes_with_patroni,
     read_config,
 )
+from pghalab.course.diagnostics.dynamic_config import get_parameters
 from pghalab.course.diagnostics.patroni_yaml import PATRONI_YAML, PATRONICTL
 from pghalab.course.diagnostics.postgres import AS_POSTGRES, EDIT_CONFIG
 from pghalab.lab.types import LabError, Node
@@ -35,7 +35,7 @@ async def is_set(context: DiagnosisContext, name: str) -> Sequence[Symptom]:
 
 async def other_connections(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect another `max_connections` than the default."""
-    value = str(_get_parameters(await cluster_config(context.probe)).get("max_connections", _DEFAULT_CONNECTIONS))
+    value = str(get_parameters(await cluster_config(context.probe)).get("max_connections", _DEFAULT_CONNECTIONS))
     return [Symptom((), f"max_connections is {value}")] if value != _DEFAULT_CONNECTIONS else []
 
 
@@ -44,17 +44,10 @@ async def uses_tls(context: DiagnosisContext) -> Sequence[Symptom]:
     users = {
         "etcd": await _has_setting(context.probe, context.all_nodes, ETCD_YAML, "client-transport-security"),
         "Patroni": await _has_setting(context.probe, context.probe.data_nodes(), PATRONI_YAML, "restapi", "certfile"),
-        "PostgreSQL": bool(_get_parameters(await cluster_config(context.probe)).get("ssl")),
+        "PostgreSQL": bool(get_parameters(await cluster_config(context.probe)).get("ssl")),
     }
     names = [name for name, uses in users.items() if uses]
     return [Symptom((), f"TLS is on for {join_words(names)}")] if names else []
-
-
-def _get_parameters(config: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return the settings of PostgreSQL in Patroni's configuration."""
-    section = config.get("postgresql")
-    parameters = section.get("parameters") if isinstance(section, Mapping) else None
-    return parameters if isinstance(parameters, Mapping) else {}
 
 
 async def _has_setting(probe: ClusterProbe, nodes: Sequence[Node], path: str, *keys: str) -> bool:

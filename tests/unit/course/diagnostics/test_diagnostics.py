@@ -65,6 +65,25 @@ async def test_misplaced_and_invalid_hba_rules(lab, sources):
     assert words.startswith("PostgreSQL on pgha2 cannot read a pg_hba rule (line 9: invalid IP mask)")
 
 
+async def test_setting_of_postgres_among_those_of_patroni(lab, sources):
+    sources.rows[("pgha1", "from pg_settings")] = [("archive_command",), ("work_mem",)]
+    configured(sources, ttl=30, slots={}, postgresql={"parameters": {"work_mem": "8MB"}})
+    assert await problems(lab, sources, "postgres-setting-misplaced") == []
+    configured(sources, ttl=30, archive_command="cp %p /backup")
+    (words,) = await problems(lab, sources, "postgres-setting-misplaced")
+    assert words.startswith("archive_command has no effect") and "needs -p, not -s" in words
+    assert words.endswith("edit-config -s archive_command=null -p 'archive_command=cp %p /backup' --force")
+
+
+async def test_setting_of_patroni_among_those_of_postgres(lab, sources):
+    configured(sources, synchronous_mode=True, postgresql={"parameters": {"synchronous_commit": "on"}})
+    assert await problems(lab, sources, "patroni-setting-misplaced") == []
+    configured(sources, postgresql={"parameters": {"synchronous_mode": True}})
+    (words,) = await problems(lab, sources, "patroni-setting-misplaced")
+    assert words.startswith("synchronous_mode has no effect") and "needs -s, not -p" in words
+    assert words.endswith("edit-config -p synchronous_mode=null -s synchronous_mode=true --force")
+
+
 async def test_outdated_hba_file(lab, sources):
     configured(sources, postgresql={"pg_hba": RULES})
     lab.nodes["pgha2"].answers["pg_hba.conf"] = "regular file|postgres|600\n0\n# a comment\n" + "\n".join(RULES)
