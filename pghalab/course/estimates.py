@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from functools import lru_cache
 
 from pghalab.course.kept_values import search_output
-from pghalab.course.models import Lesson
+from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.progress import Progress
-from pghalab.course.steps import EstimateStep
+from pghalab.course.steps import EstimateStep, QuestionStep
 
 _NUMBER = re.compile(r"(?=.)[0-9]{0,9}(?:[.,][0-9]{1,9})?")
 _log = logging.getLogger(__name__)
@@ -46,6 +46,14 @@ def list_predictions(lesson: Lesson, progress: Progress, get_output: Callable[[s
             measured = find_measurement(lesson, step.kind, get_output)
             predictions.append(Prediction(step.id, step.kind, progress.record(step.id).estimate, measured))
     return predictions
+
+
+def find_repeated_estimate(course: Course, step: Step) -> Step | None:
+    """Return the estimate that a question repeats; None if it repeats none, or if the course hides that lesson."""
+    if not isinstance(step.kind, QuestionStep) or not step.kind.repeats:
+        return None
+    ids = (step.kind.repeats, course.get_full_id(step.kind.repeats))
+    return next((other for other in course.steps if other.id in ids and isinstance(other.kind, EstimateStep)), None)
 
 
 def find_measurement(lesson: Lesson, question: EstimateStep, get_output: Callable[[str], str | None]) -> float | None:

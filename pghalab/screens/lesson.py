@@ -204,6 +204,7 @@ class LessonScreen(PaneScreen):
         self.step_view.set_answer_hidden(hidden=state.hides_answer(step.id))
         if (choice := session.progress_actions.get_answer(step.id)) is not None:
             self.step_view.recall_answer(choice)
+        self.step_view.show_earlier_guess(state.find_earlier_guess(step))
         self.step_view.show_predictions(state.predictions_at(step))
         self._show_run()
         self.step_view.show_own_commands(list_own_commands(state, step))
@@ -639,6 +640,8 @@ class LessonScreen(PaneScreen):
     def _mark_read(self) -> None:
         if isinstance(self.step.kind, ReadStep):
             self.console.session.progress_actions.mark_read(self._step_id)
+        elif self.console.session.state.find_earlier_guess(self.step) is not None:
+            self.console.session.progress_actions.pass_question(self._step_id)
 
     def _show_next(self, page: Step | None) -> None:
         """Show the next page. After the last one, open the end of the course."""

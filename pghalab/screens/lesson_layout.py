@@ -113,7 +113,8 @@ class FocusManager:
             target = table
         if not is_done:
             for card in self._screen.query(QuestionCard):
-                target = card.query_one(OptionList)
+                if card.earlier_guess is None:
+                    target = card.query_one(OptionList)
             for field in self._screen.query("EstimateCard TextField"):
                 target = field
         target.focus(scroll_visible=False)

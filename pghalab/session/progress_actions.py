@@ -70,6 +70,11 @@ class ProgressActions:
         if not self._state.read_only and not self._state.is_done(step_id):
             self._save(step_id, lambda runner: runner.complete(step_id), done=True)
 
+    def pass_question(self, step_id: str) -> None:
+        """Mark a question as done that was not asked, so that it has no answer."""
+        if not self._state.is_done(step_id):
+            self._save(step_id, lambda runner: runner.mark_done(step_id))
+
     def save_hints(self, step_id: str, count: int) -> None:
         """Save how many hints the user has seen for an exercise that is not done. The last one shows the solution."""
 

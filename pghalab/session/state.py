@@ -9,7 +9,7 @@ from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.render import build_headline
 from pghalab.cluster.tables import Line
-from pghalab.course.estimates import Prediction, list_predictions
+from pghalab.course.estimates import Prediction, find_repeated_estimate, list_predictions
 from pghalab.course.events import StepState
 from pghalab.course.failures import MeasuredFailure, list_failures
 from pghalab.course.kept_values import describe_unknown_value, name_unknown_values
@@ -259,6 +259,16 @@ class SessionState:
             return []
         runner = self.backend.runner
         return list_failures(self.course, lambda step: runner.get_output(step) if self.is_done(step) else None)
+
+    def find_earlier_guess(self, step: Step) -> Prediction | None:
+        """Return the user's estimate that makes a question needless; None if the question is to be asked."""
+        if self.backend is None or self.course is None or step.id == self.presented_question:
+            return None
+        repeated = find_repeated_estimate(self.course, step)
+        if repeated is None or self.backend.runner.progress.record(step.id).choice is not None:
+            return None
+        predictions = self.predictions(self.course.lesson_of(repeated.id))
+        return next((guess for guess in predictions if guess.step == repeated.id and guess.estimate is not None), None)
 
     def predictions_at(self, step: Step) -> list[Prediction]:
         """Return the estimates to show at a step: its own, and those that it has measured."""

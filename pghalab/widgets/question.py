@@ -16,12 +16,14 @@ from textual.widgets import Button, OptionList, Static
 from textual.widgets.option_list import Option
 
 from pghalab.cluster.models import EtcdView
+from pghalab.course.estimates import Prediction
 from pghalab.course.steps import QuestionStep
 from pghalab.theme import BAD, OK, QUIET
 from pghalab.widgets.keys import bindings, label
 from pghalab.widgets.text import paragraph
 
 HOW = "Choose with ↑ ↓ and Enter, or a letter. A wrong answer costs nothing."
+GUESSED = "You have guessed that before."
 SAVED = "Your answer is saved. Your instructor will show the right one."
 
 
@@ -56,6 +58,8 @@ class QuestionCard(Vertical):
     BINDINGS: ClassVar[list[BindingType]] = bindings("question")
     hides_answer: reactive[bool] = reactive(False)
     """The right answer is not shown yet."""
+    earlier_guess: reactive[Prediction | None] = reactive(None, init=False)
+    """The user's estimate of the same value, which replaces the choices."""
 
     class Answered(Message):
         """The user selected a choice."""
@@ -95,6 +99,12 @@ class QuestionCard(Vertical):
         if self._answer is not None:
             self._explain(self._answer)
 
+    def watch_earlier_guess(self, guess: Prediction | None) -> None:
+        """Show either the estimate or the choices."""
+        self.query_one(OptionList).display = guess is None
+        text = Content.styled(HOW, QUIET) if guess is None else paragraph(self._text(f"{GUESSED} {guess.describe()}"))
+        self.query_one(".explain", Static).update(text)
+
     def _explain(self, choice: int) -> None:
         self._answer = choice
         right = choice == self.question.right and not self.hides_answer
@@ -108,7 +118,7 @@ class QuestionCard(Vertical):
 
     def action_choose(self, index: int) -> None:
         """Select a choice by its letter."""
-        if index < len(self.question.choices):
+        if index < len(self.question.choices) and self.earlier_guess is None:
             self.post_message(self.Answered(index))
 
     @on(OptionList.OptionSelected)

@@ -336,6 +336,13 @@ class StepView(KeyScroll, can_focus=True):
         for card in self.query_children(QuestionCard) if self.ready else ():
             card.hides_answer = hidden
 
+    def show_earlier_guess(self, guess: Prediction | None) -> None:
+        """Show the user's earlier estimate instead of the question's choices and hints; None asks the question."""
+        for card in self.query_children(QuestionCard) if self.ready else ():
+            card.earlier_guess = guess
+        for hints in self.query_children(".hints") if guess is not None else ():
+            hints.display = False
+
     def recall_answer(self, choice: int) -> None:
         """Show the answer of an earlier visit."""
         for card in self.query_children(QuestionCard) if self.ready else ():

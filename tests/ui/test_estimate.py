@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from textual.widgets import Input, Static
 
 from pghalab.lab.types import CommandResult, Output
@@ -100,6 +101,50 @@ async def test_estimate_is_typed_and_compared(folder, tmp_path):
         await until(pilot, lambda: isinstance(console.app.screen, CourseEndScreen) and RESULT in shown(console))
         await pilot.press("escape")
         await until(pilot, lambda: isinstance(console.app.screen, HomeScreen))
+
+
+QUESTION = """
+## Guess again
+
+```yaml step
+id: one-again
+kind: question
+repeats: one-guess
+question:
+  text: How many rows, once more?
+  choices:
+    - {text: Some hundreds., explain: It depends on the rate., right: true}
+    - {text: None at all., explain: No commit waits.}
+```
+"""
+
+
+@pytest.mark.parametrize("has_guessed", [True, False])
+async def test_same_guess_is_asked_only_once(folder, tmp_path, has_guessed):
+    (tmp_path / "lessons").mkdir()
+    (tmp_path / "lessons/01-one.md").write_text(f"{LESSON}{QUESTION}\n## Go on\n\nThe end.\n")
+    console = Console(folder, lessons=tmp_path / "lessons")
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        session = console.app.session
+        await at_step(console, pilot, "one-guess")
+        if has_guessed:
+            session.progress_actions.estimate("one-guess", 500)
+        screen = await at_step(console, pilot, "one-again")
+        choices = screen.query_one("QuestionCard OptionList")
+        if has_guessed:
+            await until(pilot, lambda: "You have guessed that before. You said 500 rows." in shown(console))
+            assert not choices.display
+            # An instructor who presents the question needs the vote.
+            session.progress_actions.set_presented_question("one-again")
+            await until(pilot, lambda: choices.display)
+            session.progress_actions.set_presented_question("")
+            await until(pilot, lambda: not choices.display)
+        else:
+            await until(pilot, lambda: choices.display and choices.has_focus)
+        await pilot.press("enter" if has_guessed else "n")
+        await until(pilot, lambda: screen.step.id == "one-go-on")
+        assert session.state.is_done("one-again") == has_guessed
+        assert session.progress_actions.get_answer("one-again") is None
 
 
 async def test_projector_shows_the_estimates_of_the_audience(console, folder, tmp_path, monkeypatch):

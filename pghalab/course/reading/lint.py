@@ -12,7 +12,7 @@ from pghalab.course.checks.output import PatternError, check_pattern
 from pghalab.course.definition import BUILTIN, FILE_NAME, CourseDefinition, to_local_id
 from pghalab.course.diagnostics import MISTAKES
 from pghalab.course.diagnostics.from_course import to_checks
-from pghalab.course.estimates import measure
+from pghalab.course.estimates import find_repeated_estimate, measure
 from pghalab.course.kept_values import find_values
 from pghalab.course.known_names import suggest
 from pghalab.course.models import CheckSpec, Course, Lesson, Problem, Step
@@ -25,7 +25,7 @@ from pghalab.course.reading.file_changes import check_file_change
 from pghalab.course.reading.lesson_file import find_key_line, is_lesson_file
 from pghalab.course.reading.loader import LESSONS_FOLDER, load_nights, read_titles
 from pghalab.course.reading.plain_commands import find_script_parts
-from pghalab.course.steps import EVERY_NODE, EstimateStep, is_page
+from pghalab.course.steps import EVERY_NODE, EstimateStep, QuestionStep, is_page
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, PLACEHOLDERS, LabNames, find_placeholders, list_lesson_nodes
 from pghalab.lab.types import LabError
 
@@ -72,6 +72,7 @@ def lint(course: Course) -> list[Problem]:
         ]
         messages += [*_check_aliases(lesson, order, aliases), *_check_estimates(lesson)]
         messages += _check_kept_values(lesson, course)
+        messages += _check_repeats(lesson, course) if ids_known else ()
         messages += _check_condition(lesson, definition)
         for step in lesson.steps:
             messages += [(step.line, message) for message in _check_output(step)]
@@ -179,6 +180,12 @@ def _check_kept_values(lesson: Lesson, course: Course) -> Iterator[tuple[int, st
                 yield line, f"`keeps`: the pattern of `{name}` needs one group, which finds the value"
             elif step.expect and name not in find_values(step, step.expect):
                 yield line, f"`keeps`: the pattern of `{name}` finds no value in the expected output"
+
+
+def _check_repeats(lesson: Lesson, course: Course) -> Iterator[tuple[int, str]]:
+    for step in lesson.steps:
+        if isinstance(step.kind, QuestionStep) and step.kind.repeats and not find_repeated_estimate(course, step):
+            yield step.line_of("repeats"), f"`repeats`: the course has no estimate `{step.kind.repeats}`"
 
 
 def _check_estimates(lesson: Lesson) -> Iterator[tuple[int, str]]:

@@ -101,9 +101,11 @@ class QuestionStep(StepType):
     """Index into `choices`."""
     explain: tuple[str, ...]
     """One explanation for each choice."""
+    repeats: str = ""
+    """The id of an estimate that asks the same. A user who gave that estimate is not asked again."""
 
     name: ClassVar[str] = "question"
-    keys: ClassVar[dict[str, Types]] = {"question": MAPPING}
+    keys: ClassVar[dict[str, Types]] = {"question": MAPPING, "repeats": TEXT}
     required_keys: ClassVar[tuple[str, ...]] = ("question",)
     acts: ClassVar[bool] = False
 
@@ -128,7 +130,7 @@ class QuestionStep(StepType):
             raise LessonError(line, f"a question needs 2 to {MOST_CHOICES} choices, one of them correct; {counts}")
         return cls(
             data["text"].strip(), tuple(str(choice["text"]).strip() for choice in choices), right[0],
-            tuple(str(choice["explain"]).strip() for choice in choices),
+            tuple(str(choice["explain"]).strip() for choice in choices), block.data.get("repeats", ""),
         )  # fmt: skip
 
     def is_completed(self, record: Record) -> bool:

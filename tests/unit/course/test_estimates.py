@@ -5,7 +5,14 @@ import json
 import pytest
 
 from pghalab.course.audience_answers import ValueCount, compare_estimates
-from pghalab.course.estimates import Prediction, format_value, list_predictions, measure, read_estimate
+from pghalab.course.estimates import (
+    Prediction,
+    find_repeated_estimate,
+    format_value,
+    list_predictions,
+    measure,
+    read_estimate,
+)
 from pghalab.course.journal.reader import GivenEstimate, read_journal
 from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.lint import lint
@@ -172,6 +179,18 @@ def test_lint_reports_problems_of_estimates(tmp_path, old, new, words):
     steps = [step.replace(old, new) for step in (GUESS, MEASURES)]
     problems = [str(problem) for problem in lint(write_course(tmp_path, *steps))]
     assert any(words in problem for problem in problems), problems
+
+
+def test_failover_repeats_the_guess_of_the_first_failure():
+    course = shipped_course()
+    assert find_repeated_estimate(course, course.step("failover-question")) is course.step("first-estimate")
+
+
+def test_lint_reports_a_question_that_repeats_no_estimate(tmp_path):
+    choices = "[{text: a, explain: b, right: true}, {text: c, explain: d}]"
+    question = f"id: again\nkind: question\nrepeats: measures\nquestion: {{text: Again, choices: {choices}}}"
+    problems = [problem.message for problem in lint(write_course(tmp_path, GUESS, MEASURES, question))]
+    assert "`repeats`: the course has no estimate `measures`" in problems
 
 
 async def test_audience_sees_its_estimates_beside_the_measured_value(lab, sources, tmp_path):

@@ -11,7 +11,7 @@ from tests.shipped import shipped_course
 COURSE = shipped_course()
 TERMS = {
     r"Patroni(?! Training)": "watches|monitors",
-    r"etcd": "small database|stores",
+    r"etcd": "small database|it stores",
     r"members?": "five",
     r"quorum": "more than half",
     r"leader key": "leader's name|names the leader",
