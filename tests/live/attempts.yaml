@@ -5,21 +5,30 @@
 #   solution: another way to do the step
 #   answers:  the answer to each question of the solution
 
-switchover-replicas: {mistake: [" pgha_patroni_cluster", ""], names: Missing argument}
+switchover-replicas:
+  mistake: patronictl restart pgha_patroni_cluster {{replica}} --force
+  names: has not restarted
+  solution: for n in pgha1 pgha2 pgha3; do [ $n = {{leader}} ] || ssh $n sudo systemctl restart patroni; done
 switchover-pgha2: {mistake: "patronictl switchover --candidate {{leader}} --force", names: is not a replica yet}
 switchover-pgha1:
   mistake: patronictl restart pgha_patroni_cluster {{first_leader}} --force
   names: is not the leader
   solution: until curl -sf {{first_leader}}:8008/replica > /dev/null; do sleep 1; done; patronictl switchover
   answers: {"Primary [": "", "Candidate [": "{{first_leader}}", When should the switchover: "", Are you sure: "y"}
-switchover-history: {mistake: patronictl list, names: has not printed}
+switchover-history: {mistake: patronictl list, names: has not printed, solution: patronictl history -f json}
 
 failover-kill: {mistake: [patroni postgres, patroni], names: you get a split brain}
-failover-list: {mistake: patronictl status, names: No such command}
+failover-list:
+  mistake: patronictl list
+  names: has not printed
+  solution: etcdctl get --print-value-only /pgha/pgha_patroni_cluster/leader
 failover-return: {mistake: ["sudo ", ""], names: Patroni is not running}
 failover-rewind: {mistake: [patroni.log, patroni.out], names: has not printed}
 quorum-lost: {mistake: ["sudo ", ""], names: etcd still runs}
-quorum-read: {mistake: psql -c "select count(*) from writes", names: has not printed}
+quorum-read:
+  mistake: psql -Atc "select count(*) from writes" -c "insert into writes values ('me', 1)"
+  names: has not printed
+  solution: etcdctl endpoint health
 quorum-repair: {mistake: sudo systemctl start patroni, names: no majority, solution: ssh pgha5 sudo systemctl start etcd}
 
 member-empty: {mistake: [etcd.yaml, etcd.yml], names: has not printed}
@@ -46,30 +55,37 @@ back-ports: {mistake: [":8008", ":8080"], names: has not printed}
 
 lost-crash: {mistake: "iptables -I OUTPUT -p tcp --sport 5432 -d pgha1,pgha2,pgha3 -j DROP", names: No rule on}
 lost-return: {mistake: iptables -F OUTPUT, names: The firewall rule is still}
-lost-sync: {mistake: [" --force", " --quiet < /dev/null"], names: synchronous_mode}
+lost-sync:
+  mistake: [" -s ", " -p "]
+  names: It needs `-s`, not `-p`
+  undo: patronictl edit-config -p synchronous_mode=null --force
 lost-crash-sync:
   mistake: sudo iptables -I OUTPUT -p tcp --dport 5432 -d pgha1,pgha2,pgha3 -j DROP
   names: No rule on
   undo: sudo iptables -F OUTPUT
 lost-strict:
-  mistake: patronictl edit-config --pg synchronous_commit=on --force
-  names: confirm orders alone
-  undo: patronictl edit-config --pg synchronous_commit=null --force
+  mistake: patronictl edit-config --pg synchronous_commit=local --force
+  names: a commit waits for no replica
   solution: |
-    curl -s -X PATCH -d '{"synchronous_mode_strict": true}' localhost:8008/config | jq .synchronous_mode_strict
+    curl -s -X PATCH -d '{"synchronous_mode_strict": true, "postgresql": {"parameters": {"synchronous_commit": null}}}' localhost:8008/config | jq .synchronous_mode_strict
 
 two-kill: {mistake: [patroni, patronictl], names: Patroni still runs}
 two-list: {mistake: patronictl history, names: has not printed}
-two-compare: {mistake: 'psql -h {{old_leader}} -c "select pg_is_in_recovery()"', names: has not printed}
+two-compare:
+  mistake: psql -h {{old_leader}} -c "select pg_is_in_recovery()" -c "\\c - - {{replica}}" -c "select pg_is_in_recovery()"
+  names: has not printed
+  solution: psql -h {{leader}} -Atc "select pg_is_in_recovery()"
 two-rescue:
   mistake: psql -c "set default_transaction_read_only = on"
   names: still accepts writes
   solution: |
-    pg_ctl restart -s -l /tmp/fenced.log -o '-p 5433'
-    psql -p 5433 -c 'copy writes to stdout' | psql -h {{leader}} -1 -c 'create temp table saved (like writes)' \
+    sudo iptables -I INPUT -p tcp --dport 5432 -s pgha4 -j DROP
+    psql -c 'copy writes to stdout' | psql -h {{leader}} -1 -c 'create temp table saved (like writes)' \
       -c 'copy saved from stdin' -c 'insert into writes table saved on conflict do nothing'
-    pg_ctl stop
-two-return: {mistake: ["sudo ", ""], names: Patroni is not running}
+two-return:
+  mistake: sudo systemctl start patroni
+  names: If your fence is a firewall rule
+  solution: sudo iptables -D INPUT -p tcp --dport 5432 -s pgha4 -j DROP
 two-log: {mistake: [diverged, diverted], names: has not printed}
 two-stop: {mistake: ["sudo ", ""], names: Patroni still runs}
 two-restart:
@@ -126,16 +142,28 @@ clients-pause:
 clients-retry: {mistake: "patronictl restart pgha_patroni_cluster {{replica}} --force", names: has not written to a new leader}
 clients-timeout: {mistake: 'timeout -v 2 psql -h {{silent_replica}}', names: has not printed}
 
-backup-archive: {mistake: [" %p", ""], names: archive-push %p}
+backup-archive:
+  mistake: ['-p "archive', '-s "archive']
+  names: needs `-p`, not `-s`
+  solution: patronictl edit-config --force -s archive_command=null --pg 'archive_command=pgbackrest archive-push --stanza pgha "%p"'
 backup-full: {mistake: [" --reset-repo1-host", ""], names: cannot both be configured as remote}
-backup-daily: {mistake: pgbackrest info, names: has not printed}
 backup-drop: {mistake: 'psql -h {{replica}} -c "drop table writes"', names: read-only transaction}
-backup-check: {mistake: [" --log-level-console=info", ""], names: has not printed}
-backup-moment: {mistake: [Transaction, Heap], names: has not printed}
+backup-check:
+  mistake: ssh {{replica}} pgbackrest --stanza=pgha check
+  names: has archived no WAL file
+  solution: psql -c "select pg_switch_wal()"
+backup-daily: {mistake: pgbackrest info, names: has not printed}
+backup-moment:
+  mistake: pg_waldump -r Transaction {{backup_wal}} | grep rels
+  names: No command has printed
+  solution: pg_waldump {{newest_wal}} | grep rels
 backup-restore:
   mistake: [" --target-exclusive", ""]
   names: or it drops the table again
   undo: rm -r /pgha/data/restored
+  solution: |
+    pgbackrest restore --stanza=pgha --pg1-path=/pgha/data/restored --archive-mode=off --target-exclusive --type=lsn \
+      --target=$(ssh {{leader}} pg_waldump -r Transaction -x {{drop_transaction}} {{newest_wal}} | grep -oP 'lsn: \K[^,]+')
 backup-start: {mistake: [-D /pgha/data/restored, -D /pgha/data/restore], names: has finished its replay}
 backup-copy: {mistake: "pg_dump -t writes | psql -h {{replica}} -q -1", names: writes is missing}
 backup-prices:
@@ -156,16 +184,24 @@ week-pending: {mistake: patronictl show-config, names: has not printed}
 week-replicas: {mistake: [restart pgha_patroni_cluster --role replica --pending, reload pgha_patroni_cluster], names: "100"}
 week-switchover: {mistake: "patronictl switchover --candidate {{leader}} --force", names: "100"}
 week-buffers:
-  mistake: patronictl edit-config --pg shared_buffers=160MB --force
-  names: still runs with the old value
+  mistake: |
+    patronictl edit-config -s postgresql.parameters.shared_buffers=163840kB --force --quiet &&
+      until curl -s localhost:8008/cluster | jq -e '.members | all(.pending_restart)'; do sleep 1; done &&
+      patronictl restart pgha_patroni_cluster --force | grep Success
+  names: restarted in place
+  undo: until patronictl list | grep -c streaming | grep 2; do sleep 1; done
   solution: |
-    until curl -s localhost:8008/cluster | jq -e '.members | all(.pending_restart)'; do sleep 1; done
-    patronictl restart pgha_patroni_cluster --force | grep Success
+    curl -s -d '{"leader": "{{leader}}"}' localhost:8008/switchover; echo
 week-maintenance: {mistake: [pause, maintenance], names: not in maintenance mode}
 week-pause: {mistake: [postgres, postgresql], names: still accepts writes}
 week-paused: {mistake: [list, status], names: No such command}
 week-resume: {mistake: [resume, unpause], names: still in maintenance mode}
-week-reinit: {mistake: "patronictl reinit pgha_patroni_cluster {{leader}} --force", names: No replica among}
+week-reinit:
+  mistake: patronictl restart pgha_patroni_cluster {{replica}} --force
+  names: No replica has a new copy
+  undo: until patronictl list | grep -c streaming | grep 2; do sleep 1; done
+  solution: |
+    curl -s -d '{"force": true}' {{replica}}:8008/reinitialize; echo
 
 servers-login: {mistake: [" replication=true", ""], names: has not printed}
 servers-file: {mistake: ["^name|connect_address/s", "^name/s"], names: connect_address is}

@@ -134,7 +134,6 @@ async def test_endpoint_status_is_accepted_in_every_format(lab, course, step, po
         ),
         ("switchover-pgha2", 'Are you sure? [y/N]: y\n2026-11-25 13:50:25.6 Successfully switched over to "pgha2"\n'),
         ("switchover-pgha2", '2026-11-25 13:50:25.6 Successfully failed over to "pgha1"\n'),
-        ("failover-list", "| pgha2  | pgha2 | Leader  | running   |  5 |\n"),
         ("back-ports", '{"health":"true","reason":""}\n{"role":"primary"}\n/tmp:5432 - accepting connections\n'),
     ],
 )
@@ -151,6 +150,9 @@ MEMBERS = [
 ]
 VERSIONS = "pgBackRest 2.55.1\npatroni 4.1.5\netcd Version: 3.5.16\npostgres (PostgreSQL) 17.12\n"
 SETTINGS = '{"ttl": 30, "loop_wait": 10, "postgresql": {"use_pg_rewind": true}}'
+LEADER = "| pgha2  | pgha2 | Leader  | running   |  5 |\n"
+REFUSED = "ERROR:  cannot execute INSERT in a read-only transaction\n"
+COMMIT = "tx:       1376, lsn: 0/07010A28, prev 0/070109F0, desc: COMMIT 2026-12-21 06:38:50.135439 UTC"
 PORTS = '{\n  "health": "true"\n}\n{\n  "role": "primary"\n}\nlocalhost:5432 - accepting connections\n'
 
 
@@ -169,6 +171,11 @@ PORTS = '{\n  "health": "true"\n}\n{\n  "role": "primary"\n}\nlocalhost:5432 - a
             " bubba      | Superuser\n replicator | Replication\n",
         ),
         ("hba-show-config", SETTINGS, f"bootstrap:\n  dcs: {SETTINGS}"),
+        ("switchover-history", '[[1, 100663456, "no recovery target specified"]]', "| TL | LSN | Reason |\n"),
+        ("failover-list", f"pgha2\n{LEADER}", LEADER),
+        ("quorum-read", f"is unhealthy: failed to commit proposal\n1301\n{REFUSED}", f"1301\n{REFUSED}"),
+        ("two-compare", " f\n(1 row)\n\nf|501\n", " f\n(1 row)\n\nt|501\n"),
+        ("backup-moment", f"{COMMIT}; rels: base/5/16390; inval msgs\n", f"{COMMIT}; inval msgs: relcache 16390\n"),
         ("back-ports", PORTS, PORTS.replace("true", "false")),
         ("loss-list", "| pgha2 | Replica |\nf\n", "| pgha2 | Replica |\nt\n"),
         ("trap-login", 'connected to database "postgres" as user "bubba"', 'failed for user "bubba"'),
