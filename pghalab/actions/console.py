@@ -78,6 +78,7 @@ PLACES: dict[str, Place] = {
             Action("source-text", "O", "source_text", "Errors in the tutorial", in_footer=False, added=("O",)),
             Action("skip", "S", "skip", "Skip an optional step", in_footer=False),
             Action("present", "v,shift+f5", "app.present", "Present from here", in_footer=False),
+            Action("place", "M", "return_to_place", "Return to my place", in_footer=False, added=("M",)),
             Action("next-lesson", "right_square_bracket", "lesson(1)", "Next lesson", in_footer=False),
             Action("previous-lesson", "left_square_bracket", "lesson(-1)", "Previous lesson", in_footer=False),
             Action("area-lesson", "1", "area('lesson')", "Lesson", in_footer=False),

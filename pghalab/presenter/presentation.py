@@ -384,6 +384,7 @@ class Presentation(PresentationSwitches):
             self.notices.add(CONTINUED, lambda: self.is_continued)
         else:
             self._continued_step = ""
+        self.session.progress_actions.set_place(self.step.id)
         self.session.progress_actions.open_step(self.step.id)
         self.session.auto_snapshots.shell_entered(self.step.id)
         self._set_phase(phase)

@@ -71,9 +71,9 @@ class RecordedRunner(Runner):
     def _update_states(self) -> None:
         self.statuses.update({step.id: self._status(step) for step in self.course.steps})
 
-    def set_last_step(self, step_id: str) -> None:
+    def show_step(self, step_id: str) -> None:
         """Go to the moment after the step if it is done, else to the moment before it."""
-        super().set_last_step(step_id)
+        super().show_step(step_id)
         self.position.move(self._find_moment(self.course.step(step_id)))
         self._update_states()
 
@@ -118,6 +118,9 @@ class RecordedRunner(Runner):
     async def start_services(self, report: Callable[[str], object], without: Collection[str] = ()) -> bool:
         """Do nothing: the recorded cluster was running."""
         return False
+
+    def repeat(self, step_id: str) -> None:
+        """Do nothing: the shown moment decides which steps are done."""
 
     async def recognise_cluster(self) -> None:
         """Do nothing: a recording has one cluster."""

@@ -20,6 +20,7 @@ from pghalab.course.progress.course_progress import has_begun, next_step
 from pghalab.course.reading.selection import list_other_courses
 from pghalab.lab.host.paths import lab_folder
 from pghalab.screens.base import FREQUENT, ActivityLine, ConsoleScreen, SessionMessage, on_session_event
+from pghalab.screens.own_cluster import offer_own_cluster
 from pghalab.session.events import (
     ClusterSeen,
     ControlChanged,
@@ -232,6 +233,7 @@ class HomeScreen(ConsoleScreen):
     def _start_at(self, step: Step) -> None:
         """Open the step at which the user starts or continues. The first failure builds its cluster meanwhile."""
         state = self.console.session.state
+        self.console.session.progress_actions.set_place(step.id)
         self._open_step(step)
         first = state.course.first_failure if state.course is not None else None
         if first is None or step is not first.steps[0] or state.is_done(first.steps[-1].id):
@@ -248,7 +250,7 @@ class HomeScreen(ConsoleScreen):
         if state.opening:
             # A guess, so that the first screen seldom changes when the progress is read.
             return not state.route and not (lab_folder(state.lab_name) / "progress.json").exists()
-        return not state.current_step and not has_begun(state.steps)
+        return not state.place and not has_begun(state.steps)
 
     def _start(self) -> None:
         """Do what the first line offers, once the progress is known."""
@@ -383,8 +385,10 @@ class HomeScreen(ConsoleScreen):
             return
         lesson = next((lesson for lesson in state.course.lessons if lesson.id == key), None)
         if lesson is not None:
-            todo = [step for step in lesson.steps if not state.is_done(step.id)]
-            self._open_step((todo or lesson.steps)[0])
+            own = state.steps
+            step = next((step for step in lesson.steps if own.get(step.id) != "done"), lesson.steps[0])
+            self._open_step(step)
+            offer_own_cluster(self.console, step, again=True)
 
 
 def _render_name(title: str) -> Content:

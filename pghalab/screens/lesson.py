@@ -22,6 +22,7 @@ from pghalab.screens.base import ActivityLine, PaneScreen, SessionMessage, on_se
 from pghalab.screens.hints import HintController
 from pghalab.screens.lesson_layout import FocusManager, LessonHead
 from pghalab.screens.lesson_shells import ShellArea
+from pghalab.screens.own_cluster import offer_own_cluster
 from pghalab.session.events import (
     ClusterSeen,
     CommandTyped,
@@ -38,7 +39,6 @@ from pghalab.session.events import (
     StatesChanged,
 )
 from pghalab.session.exercise_log import list_own_commands
-from pghalab.session.first_failure import FIRST_BUILT, has_ready_made_cluster
 from pghalab.session.recall import ask_for_known, save_typed
 from pghalab.session.repair import find_obstacle
 from pghalab.session.step_command import StepCommand
@@ -56,10 +56,6 @@ from pghalab.widgets.step import StepView
 from pghalab.widgets.text import plain
 from pghalab.widgets.why import find_reasons
 
-BUILD_YOUR_OWN = (
-    "pghalab has built the cluster that you have now. From here on, you build your own. "
-    "Remove this one, with its data and snapshots?"
-)
 SAMPLE_NAMES = "pgha1 192.168.50.10 {{auth_method}}"
 """A text with a lab's own names. If its rendering changes, the step must be rendered again."""
 TASK_ROWS = 6
@@ -87,7 +83,6 @@ class LessonScreen(PaneScreen):
         """The names and kept values with which the current step was rendered."""
         self._rows_seen = 0.0
         """How many rows of the page, from its top, have been on the screen."""
-        self._asked_to_build = False
         self._revealed = ""
         """The id of the step whose command the user has last wanted to see, instead of being asked for it."""
 
@@ -147,9 +142,8 @@ class LessonScreen(PaneScreen):
     @work(exclusive=True, group="show step", exit_on_error=False)
     async def _show_step(self, *, again: bool = False) -> None:
         session, step = self.console.session, self.step
-        if self.lesson.id == FIRST_BUILT and not self._asked_to_build and has_ready_made_cluster(session.state):
-            self._asked_to_build = True
-            self.console.confirm(BUILD_YOUR_OWN, "Remove it", session.remove_ready_made_cluster, danger=True)
+        if self.is_active and not again and session.state.find_way_back(step.id) is None:
+            offer_own_cluster(self.console, step)
         self._names = self._render_names()
         self.query_one(PaneColumn).put_first(step.watch)
         await self.step_view.show(self.lesson, step, session.state.text)
@@ -376,6 +370,10 @@ class LessonScreen(PaneScreen):
         """Run the step, or open the pending question of its last run."""
         if self.focus_manager.reveal_step() or self.catch_up():
             return
+        if self.console.session.state.statuses[self._step_id].prepared and offer_own_cluster(
+            self.console, self.step, again=True
+        ):
+            return
         if self.console.session.describe_ending(self.lesson):
             # The step would be refused while another lesson is unfinished.
             self.console.prepare_lesson(self.lesson)
@@ -467,6 +465,8 @@ class LessonScreen(PaneScreen):
         if self.focus_manager.is_shell_focused or self.focus_manager.reveal_step():
             return
         session, step, view = self.console.session, self.step, self.step_view
+        if offer_own_cluster(self.console, step):
+            return
         progress = session.stage_work.get_progress(step)
         self._note_rows_seen()
         if progress is not None and progress.state in ("failed", "stopped"):
@@ -648,9 +648,19 @@ class LessonScreen(PaneScreen):
         from pghalab.screens.course_end import CourseEndScreen
 
         if page is not None:
+            self.console.session.progress_actions.move_on(self._step_id, page.id)
             self.go_to(page.id)
         else:
             self.app.push_screen(CourseEndScreen())
+
+    def action_return_to_place(self) -> None:
+        """Return from a lesson that the user only looks at."""
+        if (place := self.console.session.state.find_way_back(self._step_id)) is None:
+            self.show_notice("You are in the lesson that you work on.")
+            return
+        self.console.session.progress_actions.set_place(place[1].id)
+        self.go_to(place[1].id)
+        self.focus_manager.minimize_and_show("lesson")
 
     def action_lesson(self, by: int) -> None:
         """Go to the first step of another lesson, in the order of the user's route."""

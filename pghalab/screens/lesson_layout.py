@@ -17,7 +17,7 @@ from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from pghalab.text import clean
 from pghalab.theme import WARN
-from pghalab.widgets.banner import describe_problem
+from pghalab.widgets.banner import describe_problem, describe_way_back
 from pghalab.widgets.cluster_map import MapStrip
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.headline import Headline
@@ -47,6 +47,7 @@ class LessonHead(Vertical):
         yield MapStrip()
         yield Static("", id="tabs")
         yield StableStatic("", id="banner")
+        yield StableStatic("", id="place")
 
     def show_area(self, area: str) -> None:
         """Highlight the tab of the visible area."""
@@ -56,7 +57,7 @@ class LessonHead(Vertical):
         self.query_one("#tabs", Static).update(tabs)
 
     def show(self, headline: Line, state: SessionState) -> None:
-        """Show the lab's condition and the most severe problem."""
+        """Show the lab's condition, the most severe problem, and the way back from another lesson."""
         prefix = Content("")
         if state.paused:
             prefix += link_keys(self, "‖ PAUSED, {lesson.pause} continues  ", f"bold {WARN}")
@@ -67,10 +68,10 @@ class LessonHead(Vertical):
         if (repair := find_repair(state)) is not None and repair.by == "lesson":
             parts.append(Cell("this lesson has caused it", "warn"))
         self.query_one(Headline).show(join_cells(parts), prefix)
-        problem = describe_problem(self, state)
-        banner = self.query_one("#banner", StableStatic)
-        banner.display = bool(problem.plain)
-        banner.set_text(problem)
+        for name, text in (("banner", describe_problem(self, state)), ("place", describe_way_back(self, state))):
+            line = self.query_one(f"#{name}", StableStatic)
+            line.display = bool(text.plain)
+            line.set_text(text)
 
 
 class FocusManager:

@@ -1,10 +1,8 @@
-"""The lesson in which new users see a failure, and the way from its cluster to one of their own."""
+"""The lesson in which new users see a failure, and the lessons that build its cluster."""
 
 from __future__ import annotations
 
 from pghalab.course.models import Course, Lesson
-from pghalab.lab.types import Report
-from pghalab.session.backend import Backend
 from pghalab.session.state import SessionState
 
 FIRST_BUILT, LAST_BUILT = "deploy", "replication"
@@ -29,11 +27,3 @@ def find_building_lessons(course: Course) -> tuple[Lesson, ...]:
     if not {FIRST_BUILT, LAST_BUILT} <= set(ids):
         return ()
     return course.lessons[ids.index(FIRST_BUILT) : ids.index(LAST_BUILT) + 1]
-
-
-async def remove_ready_made_cluster(backend: Backend, report: Report) -> None:
-    """Remove the lab with its data, and reset the steps that built it and an unfinished lesson."""
-    await backend.lab.down(report, volumes=True)
-    runner = backend.runner
-    for lesson in filter(None, (*find_building_lessons(runner.course), runner.find_unfinished_lesson())):
-        runner.reset_runs(lesson)

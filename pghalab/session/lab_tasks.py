@@ -9,7 +9,7 @@ from pathlib import Path
 
 from pghalab.course.events import SUCCESSFUL, StepEnded
 from pghalab.course.models import Lesson, Step
-from pghalab.course.running.preparation import Preparation, is_passive
+from pghalab.course.running.preparation import Preparation, find_goal, is_passive
 from pghalab.course.running.runner import Runner
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.types import LabError, ProgressText, Report, report_nothing
@@ -66,6 +66,13 @@ class StepLines:
 async def run_prerequisites(
     runner: Runner, place: str, report: Report = report_nothing, *, ends_lesson: bool = False
 ) -> None:
+    """Prepare the lab like `prepare_lab`, and let the user continue there."""
+    await prepare_lab(runner, place, report, ends_lesson=ends_lesson)
+    runner.set_last_step(find_goal(runner.course, place).id)
+    runner.progress.save()
+
+
+async def prepare_lab(runner: Runner, place: str, report: Report, *, ends_lesson: bool = False) -> None:
     """Prepare the lab for a lesson or a step; raises LabError if something fails, and KeyError for an unknown place.
 
     With `ends_lesson`, the user has agreed to the last step of the unfinished lesson, also in another course.
@@ -83,8 +90,6 @@ async def run_prerequisites(
     )
     if not await preparation.prepare():
         raise LabError(last, kind="reported")
-    runner.set_last_step(preparation.goal.id)
-    runner.progress.save()
 
 
 async def restart_lesson(runner: Runner, lesson: Lesson, report: Report = report_nothing) -> None:

@@ -120,8 +120,8 @@ async def return_to_start(
 async def _restore(lab: LocalLab, runner: Runner, snapshot: SnapshotInfo, report: Report) -> None:
     await restore_without_console(lab, report, name=snapshot.name)
     # The runner would write its old progress over the restored one.
-    if snapshot.place.done is not None:
-        runner.reset_to(snapshot.place.done, snapshot.place.last, snapshot.place.values)
+    if (place := snapshot.place).done is not None:
+        runner.reset_to(place.done, place.last, place.values, place.prepared)
     await wait_for_replicas(lab, snapshot, report)
 
 

@@ -1,4 +1,4 @@
-"""Record what the user reads, answers and skips."""
+"""Record the user's place, and what they read, answer and skip."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from pghalab.course.models import Lesson
 from pghalab.course.progress.course_progress import next_step
 from pghalab.course.progress.exercises import note_solution
 from pghalab.course.progress.step_status import StepStatus
-from pghalab.course.steps import QuestionStep
+from pghalab.course.steps import QuestionStep, ReadStep
 from pghalab.session.command_tracker import CommandTracker
-from pghalab.session.events import HintShown, StatesChanged, StepOpened
+from pghalab.session.events import HintShown, RunFinished, SessionEvent, StatesChanged, StepOpened, TaskStarted
 from pghalab.session.state import SessionState
 from pghalab.session.step_watcher import StepWatcher
 from pghalab.session.task_runner import TaskRunner
@@ -34,6 +34,7 @@ class ProgressActions:
         self._command_tracker = command_tracker
         self._pending: list[Callable[[Runner], object]] = []
         """Actions from before the runner was available."""
+        state.bus.listen(self._on_event)
 
     def apply_pending(self) -> None:
         """Apply the actions from before the runner was available."""
@@ -42,17 +43,59 @@ class ProgressActions:
             self._apply(action)
 
     def open_step(self, step_id: str) -> None:
-        """Open a step: run its checks, and continue there next time."""
+        """Open a step and run its checks. The user's place follows only within its lesson."""
         self._state.shown = step_id
         self._apply(lambda runner: self._open_step(runner, step_id))
         self._step_watcher.check_soon()
         self._state.bus.publish(StepOpened(step_id))
 
     def _open_step(self, runner: Runner, step_id: str) -> None:
-        runner.set_last_step(step_id)
+        if self._state.is_at_place(step_id):
+            runner.progress.last = step_id
+        runner.show_step(step_id)
         self._task_runner.restore_run(step_id, runner.get_recorded_run(step_id))
         if step_id not in self._task_runner.runs:
             self._task_runner.restore_run(step_id, runner.find_interrupted_run(step_id))
+
+    def set_place(self, step_id: str) -> None:
+        """Continue at this step next time."""
+
+        def save(runner: Runner) -> None:
+            runner.progress.last = step_id
+
+        self._save(step_id, save)
+
+    def work_on(self, step_id: str) -> None:
+        """Move the user's place into the lesson of a step: to the open step if it is there, or else to this one."""
+        state = self._state
+        if state.course is None or state.is_at_place(step_id):
+            return
+        current = state.current_step
+        is_open = bool(current) and state.course.lesson_of(current) is state.course.lesson_of(step_id)
+        self.set_place(current if is_open else step_id)
+
+    def move_on(self, step_id: str, page_id: str) -> None:
+        """Let the user's place follow from a step to the next page, unless they only look at that lesson."""
+        if self._state.find_way_back(step_id) is None:
+            self.set_place(page_id)
+
+    def _on_event(self, event: SessionEvent) -> None:
+        """Move the user's place to the open lesson once they run a step, type its command, or answer a question."""
+        state = self._state
+        if state.course is None or state.backend is None or not state.shown:
+            return
+        match event:
+            case TaskStarted() if state.running_step:
+                is_work = state.course.lesson_of(state.running_step) is state.course.lesson_of(state.shown)
+            case RunFinished(step=step):
+                is_work = step == state.shown
+            case StatesChanged(done=done) if state.shown in done:
+                is_read = isinstance(state.course.step(state.shown).kind, ReadStep)
+                is_work = not is_read and not state.statuses[state.shown].prepared
+            case _:
+                is_work = False
+        if is_work:
+            self.work_on(state.shown)
 
     def follow_route(self, route: str) -> None:
         """Choose a route, and continue on it instead of in a lesson beside it; empty for the whole course."""
@@ -61,9 +104,9 @@ class ProgressActions:
         if not route or state.course is None or (place := state.next_step()) is None:
             return
         if place[0] not in state.course.find_route(route):
-            todo = next_step(state.course, state.statuses.states, "", state.skipped, route)
+            todo = next_step(state.course, state.steps, "", state.skipped, route)
             if todo is not None:
-                self._apply(lambda runner: runner.set_last_step(todo[1].id))
+                self.set_place(todo[1].id)
 
     def mark_read(self, step_id: str) -> None:
         """Mark a step as read."""

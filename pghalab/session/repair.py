@@ -23,22 +23,23 @@ class Repair:
     """`prepare`: prepare the open lesson; `continue`: bring back what the unfinished lesson needs; `start`: start what
     has stopped; `doctor`: look for the cause; `lesson`: the open lesson has caused it, and continues with it."""
     lesson: int = 0
-    """The number of the lesson to continue."""
+    """The number of the lesson to prepare or to continue."""
 
 
 def find_repair(state: SessionState) -> Repair | None:
     """Return the lab's most severe problem; None if there is none, or if the user is looking for it."""
+    shown = state.course.lesson_of(state.shown).number if state.course is not None and state.shown else 0
     # No lesson stops the whole lab, so this gives no exercise away.
     if is_lab_stopped(state.cluster):
         if find_obstacle(state):
-            return Repair("The lab is stopped", "prepare")
+            return Repair("The lab is stopped", "prepare", shown)
         if (step := find_step_to_continue(state)) is not None and state.course is not None:
             return Repair("The lab is stopped", "continue", state.course.lesson_of(step.id).number)
         return Repair("The lab is stopped", "start")
     if state.in_exercise:
         return None
     if obstacle := find_obstacle(state):
-        return Repair(obstacle, "prepare")
+        return Repair(obstacle, "prepare", shown)
     problems = state.critical_problems()
     if not problems:
         return None

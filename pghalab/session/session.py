@@ -280,7 +280,8 @@ class Session:
         `title` names the task on the screen. With `ends_lesson`, the user has agreed to the last step of the unfinished
         lesson. Return False, with a notice, if that is not possible now.
         """
-        from pghalab.session.lab_tasks import run_prerequisites
+        from pghalab.course.running.preparation import find_goal
+        from pghalab.session.lab_tasks import prepare_lab
 
         if refusal := self.task_runner.refusal():
             self.bus.notice(refusal, "warning")
@@ -289,8 +290,11 @@ class Session:
         if not place:
             self.bus.notice("No step is open. Open the step for which to prepare the lab.", "warning")
             return False
+        assert self.state.course is not None
+        # The user may read on meanwhile, so the place moves now and not when the lab is ready.
+        self.progress_actions.work_on(find_goal(self.state.course, place).id)
         return self.task_runner.run_lab_command(
-            title, lambda backend, report: run_prerequisites(backend.runner, place, report, ends_lesson=ends_lesson)
+            title, lambda backend, report: prepare_lab(backend.runner, place, report, ends_lesson=ends_lesson)
         )
 
     def prepare_lesson(self, lesson: Lesson, *, ends_lesson: bool = False) -> bool:
@@ -302,6 +306,7 @@ class Session:
         now."""
         from pghalab.session.lab_tasks import restart_lesson
 
+        self.progress_actions.work_on(lesson.steps[0].id)
         return self.task_runner.run_lab_command(
             f"Restart lesson {lesson.number}", lambda backend, report: restart_lesson(backend.runner, lesson, report)
         )
@@ -320,12 +325,15 @@ class Session:
             self.progress_actions.forget_results([exercise.id])
         return has_started
 
-    def remove_ready_made_cluster(self) -> bool:
-        """Remove the cluster of the first failure, so that the user builds one; return False, with a notice, if that is
-        not possible now."""
-        from pghalab.session.first_failure import remove_ready_made_cluster
+    def replace_lab(self, lesson: Lesson) -> bool:
+        """Replace the lab with one that is built up to a lesson; return False, with a notice, if that is not possible
+        now."""
+        from pghalab.session.own_cluster import replace_lab
 
-        return self.task_runner.run_lab_command("Remove the cluster", remove_ready_made_cluster)
+        forget = self.progress_actions.forget_results
+        return self.task_runner.run_lab_command(
+            f"New lab for lesson {lesson.number}", lambda backend, report: replace_lab(backend, lesson, report, forget)
+        )
 
     def describe_ending(self, lesson: Lesson) -> str:
         """Return what the last step of the unfinished lesson does before `lesson` can begin; empty if there is none."""

@@ -74,7 +74,8 @@ def read_position(lab: SessionLab, before: str = "") -> CoursePosition:
     with contextlib.suppress(LabError):  # A snapshot can be saved without a valid course.
         progress.course = (read_chosen_definition() or CourseDefinition()).id
     # An unreadable progress file does not prove that nothing was done.
-    return CoursePosition(before, progress.last, None if progress.notices else progress.done(), progress.values())
+    done = None if progress.notices else progress.done()
+    return CoursePosition(before, progress.last, done, progress.values(), progress.prepared())
 
 
 async def restore_without_console(
@@ -93,7 +94,7 @@ async def restore_without_console(
         for step in course.steps:
             progress.migrate_aliases(step)
         target = position or place
-        steps = restore_saved_progress(progress, course, target.done or (), target.last, target.values)
+        steps = restore_saved_progress(progress, course, target.done or (), target.last, target.values, target.prepared)
         progress.save()
         return steps
 
@@ -244,6 +245,19 @@ class SnapshotController:
             f"Restore {name}", lambda backend, report: restore(backend.lab, name, self._restore_progress, report)
         )
 
+    def restore_lesson(self, name: str, lesson: Lesson, keep: Collection[str]) -> bool:
+        """Restore the snapshot from before a lesson. Finished steps in `keep` stay done."""
+
+        def restore_progress(place: CoursePosition) -> Sequence[str]:
+            now = self._auto_snapshots.position()
+            done = (*(place.done or ()), *(step for step in now.done or () if step in keep))
+            values = {**now.values, **place.values}
+            return self._restore_progress(replace(place, last=lesson.steps[0].id, done=done, values=values))
+
+        return self._task_runner.run_lab_command(
+            f"Restore {name}", lambda backend, report: restore(backend.lab, name, restore_progress, report)
+        )
+
     def remove(self, name: str) -> bool:
         """Remove a snapshot."""
         return self._task_runner.run_lab_command(
@@ -253,7 +267,7 @@ class SnapshotController:
     def _restore_progress(self, place: CoursePosition) -> Sequence[str]:
         assert self._state.backend is not None
         runner = self._state.backend.runner
-        steps = runner.reset_to(place.done or (), place.last, place.values)
+        steps = runner.reset_to(place.done or (), place.last, place.values, place.prepared)
         self._auto_snapshots.lab_restored(place.before)
         # Failed runs of other steps are undone too.
         todo = [step for step, state in runner.statuses.states.items() if state == "todo"]
@@ -291,7 +305,10 @@ class AutoSnapshots:
         runner = self._state.backend.runner if self._state.backend is not None else None
         if runner is None:
             return CoursePosition(before, self._state.current_step)
-        return CoursePosition(before, self._state.current_step, runner.progress.done(), runner.progress.values())
+        progress = runner.progress
+        # A lesson can begin in a shell, before the user's place has moved to it.
+        last = self._state.current_step if before or not progress.last else progress.last
+        return CoursePosition(before, last, progress.done(), progress.values(), progress.prepared())
 
     def refusal(self) -> str:
         """Return why no snapshot can be saved now (a command is running), or an empty string."""

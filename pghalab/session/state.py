@@ -14,7 +14,7 @@ from pghalab.course.events import StepState
 from pghalab.course.failures import MeasuredFailure, list_failures
 from pghalab.course.kept_values import describe_unknown_value, name_unknown_values
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.progress.course_progress import next_step
+from pghalab.course.progress.course_progress import find_own_states, next_step
 from pghalab.course.progress.exercises import describe_effort, find_effort
 from pghalab.course.progress.lesson_progress import find_exercise
 from pghalab.course.progress.step_status import StepStatuses
@@ -42,6 +42,8 @@ class SessionState:
         self.cluster = ClusterState()
         self.route = ""
         """The id of the user's route through the course; empty for all lessons."""
+        self.keeps_cluster = False
+        """The user has declined to replace the cluster that pghalab has built."""
         self.paused = False
         self.shown = ""
         """The id of the step on the screen; empty if there is none."""
@@ -98,11 +100,13 @@ class SessionState:
 
     @property
     def steps(self) -> Mapping[str, StepState]:
-        """The state of each step, by id; none until the saved progress is known."""
-        return {} if self.opening else self.statuses.states
+        """The state of each step, by id, in which only the user's work is done; none until the progress is known."""
+        if self.opening or self.course is None:
+            return {}
+        return find_own_states(self.course, self.statuses.states, self.statuses.prepared)
 
     def is_done(self, step_id: str) -> bool:
-        """Return whether a step is done."""
+        """Return whether a step is done, by the user or by a preparation."""
         return self.statuses[step_id].done
 
     def is_due(self, step_id: str) -> bool:
@@ -119,6 +123,8 @@ class SessionState:
         """Return which command completed a step, or what an exercise took; empty if unknown."""
         if self.backend is None or not self.is_done(step_id):
             return ""
+        if self.statuses[step_id].prepared:
+            return "done by pghalab, to prepare the lab"
         runner = self.backend.runner
         if (effort := find_effort(runner.progress, runner.course, runner.course.step(step_id))) is not None:
             return describe_effort(effort)
@@ -189,17 +195,35 @@ class SessionState:
     @property
     def current_step(self) -> str:
         """The open step, or the last one if a menu covers it; empty if no step was opened yet."""
-        if self.shown or self.backend is None or self.course is None:
+        if self.shown or self.backend is None:
             return self.shown
-        last = self.backend.runner.progress.last
-        return last if any(step.id == last for step in self.course.steps) else ""
+        return self._find_id(self.backend.runner.progress.shown) or self.place
+
+    @property
+    def place(self) -> str:
+        """The step last opened in the lesson that the user works on; empty if they have not begun one."""
+        return "" if self.backend is None else self._find_id(self.backend.runner.progress.last)
+
+    def _find_id(self, step_id: str) -> str:
+        """Return the current id of a step; empty if the course does not have it."""
+        return "" if self.course is None else "".join(self.course.to_current_ids([step_id]))
+
+    def is_at_place(self, step_id: str) -> bool:
+        """Return whether a step is in the lesson that the user works on."""
+        course, place = self.course, self.place
+        return course is not None and bool(place) and course.lesson_of(place) is course.lesson_of(step_id)
+
+    def find_way_back(self, step_id: str) -> tuple[Lesson, Step] | None:
+        """Return where the user continues, if they only look at the lesson of this step; else None."""
+        if not step_id or not self.place or self.is_at_place(step_id) or (place := self.next_step()) is None:
+            return None
+        return None if any(step.id == step_id for step in place[0].steps) else place
 
     def next_step(self) -> tuple[Lesson, Step] | None:
         """Return where to continue; None if the course is done."""
         if self.course is None:
             return None
-        last = self.backend.runner.progress.last if self.backend is not None else ""
-        return next_step(self.course, self.statuses.states, last, self.skipped, self.route)
+        return next_step(self.course, self.steps, self.place, self.skipped, self.route)
 
     def find_neighbour(self, step: Step, by: int) -> Step | None:
         """Return the step before or after another one on the user's route; None at its ends.
@@ -213,7 +237,7 @@ class SessionState:
         index = steps.index(step) + by
         if index < len(steps):
             return steps[index] if index >= 0 else None
-        todo = None if lesson in route else next_step(self.course, self.statuses.states, "", self.skipped, self.route)
+        todo = None if lesson in route else next_step(self.course, self.steps, "", self.skipped, self.route)
         return None if todo is None else todo[1]
 
     @property

@@ -9,7 +9,7 @@ from textual.dom import DOMNode
 
 from pghalab.session.repair import find_repair
 from pghalab.session.state import SessionState
-from pghalab.theme import BAD, WARN
+from pghalab.theme import ACCENT, BAD, WARN
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.text import plain
@@ -23,7 +23,7 @@ def describe_problem(node: DOMNode, state: SessionState) -> Content:
     if (repair := find_repair(state)) is None or repair.by == "lesson":
         return Content("")
     keys = {
-        "prepare": "Press {app.repair} to prepare this lesson.",
+        "prepare": f"Press {{app.repair}} to prepare lesson {repair.lesson}.",
         "continue": f"Press {{app.repair}} to continue lesson {repair.lesson}.",
         "start": "Press {app.repair} to start what has stopped.",
         "doctor": "Press {app.doctor} for details.",
@@ -36,6 +36,15 @@ def describe_problem(node: DOMNode, state: SessionState) -> Content:
     # A lesson that cannot begin yet is no fault of the lab.
     sign, style = ("!", WARN) if repair.by == "prepare" else ("✗", BAD)
     return (plain(f"{sign} {text}. ") + key).stylize(f"bold {style}")
+
+
+def describe_way_back(node: DOMNode, state: SessionState) -> Content:
+    """Return the key that leads back to the user's place; empty unless they only look at the open lesson."""
+    if (place := state.find_way_back(state.shown)) is None:
+        return Content("")
+    lesson, step = place
+    where = f"lesson {lesson.number}, step {lesson.steps.index(step) + 1}"
+    return link_keys(node, f"Your place is {where}. Press {{lesson.place}} to return there.", ACCENT)
 
 
 class RecordedMark(StableStatic):

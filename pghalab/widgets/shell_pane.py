@@ -250,7 +250,7 @@ class ShellPane(Vertical):
             line.update(link_keys(self, warning, WARN))
         elif below:
             line.update(link_keys(self, f"↓ {below} lines below · {{shell.page-down}} scrolls · {_KEYS}", WARN))
-        elif self.has_focus_within and self._session.state.steps.get(self._session.state.shown) == "done":
+        elif self.has_focus_within and self._session.state.is_done(self._session.state.shown):
             line.update(plain("✓ this step is done", OK) + link_keys(self, f" · {_KEYS}", QUIET))
         else:
             line.update(link_keys(self, _KEYS, QUIET))

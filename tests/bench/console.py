@@ -117,6 +117,7 @@ async def measure_keys(lab, presses=120):
     latencies = []
     async with open_console(lab.name, (120, 24)) as (app, _):
         runner = app.session.task_runner
+        app.session.state.keeps_cluster = True
         app.open_step("replicas-list-final")
         await until(lambda: not runner.busy, 60)
         assert runner.run_step("replicas-list-final", command=STREAM, again=True)
@@ -162,6 +163,7 @@ async def measure_leader(lab, changes=5):
 
         for key, value in keys.items():
             await put(key, value)
+        app.session.state.keeps_cluster = True
         app.open_step("replicas-streaming")
         await until(lambda: app.screen.query(MapPane), 60)
         shown = {}

@@ -45,6 +45,8 @@ def shows_step(screen):
 
 async def open_step(app, step):
     """Open a step, and wait until it is on the screen."""
+    # In a random order, a building lesson may follow a preparation that has built the cluster.
+    app.session.state.keeps_cluster = True
     app.open_step(step.id)
     await until(lambda: shows_step(app.screen) and app.screen.step is step)
 

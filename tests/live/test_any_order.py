@@ -114,7 +114,7 @@ class Learner:
         if acting:
             await self.pilot.press("r")
             await until(lambda: isinstance(self.app.screen, ModalScreen), 120)
-            await self.pilot.press("n")
+            await self.pilot.press("escape")
             await until(lambda: not isinstance(self.app.screen, ModalScreen))
         await self.pilot.press("h", "B")
         await self.session.task_runner.wait()

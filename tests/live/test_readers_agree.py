@@ -91,7 +91,7 @@ class Readers:
 def compare_with_file(state):
     """Fail if a command such as `pghalab status` would read another progress than the console shows."""
     saved = Progress.load(state_dir(state.lab_name) / "progress.json", read_only=True).done()
-    assert set(saved) == {step for step, shown in state.steps.items() if shown == "done"}
+    assert set(saved) == {step for step, shown in state.statuses.states.items() if shown == "done"}
 
 
 @pytest.mark.soak

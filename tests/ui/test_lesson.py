@@ -418,7 +418,7 @@ async def test_step_selected_below_another_screen_is_not_shown(folder):
         console.app.go_home()
         await until(pilot, lambda: not state.shown)
         console.app.select_step("second-edit")
-        await until(pilot, lambda: console.runner.progress.last == "second-edit")
+        await until(pilot, lambda: state.current_step == "second-edit")
         assert state.shown == "", "commands in other terminals do not belong to it"
         console.app.open_step("second-edit")
         await until(pilot, lambda: state.shown == "second-edit")

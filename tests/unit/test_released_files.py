@@ -1,5 +1,6 @@
-"""Files that release 6865ad4 wrote open whole."""
+"""Files that earlier releases wrote open whole, by default those of 6865ad4."""
 
+import gzip
 import json
 import shutil
 from collections import Counter
@@ -12,6 +13,7 @@ from pghalab.course import events
 from pghalab.course.journal import Journal
 from pghalab.course.journal.cluster_history import ClusterTimeline
 from pghalab.course.journal.reader import read_journal
+from pghalab.course.progress.course_progress import lesson_state
 from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.loader import load_course
 from pghalab.course.recording import read_recording, use_current_ids
@@ -19,6 +21,8 @@ from pghalab.lab.settings import load_settings
 from pghalab.lab.snapshots.store import SnapshotInfo
 from pghalab.presenter.settings import load as load_demo_settings
 from pghalab.session.layout import Layout
+from pghalab.session.session import Session
+from tests.fake_lab.backend import Bench
 from tests.fake_lab.recording import RECORDINGS
 from tests.unit.moments import parse_readings
 
@@ -52,6 +56,36 @@ def test_progress(state):
     assert progress.notices == []
     assert set(progress.done()) == {step for step, record in released.items() if record["done"]}
     assert "leader-bootstrapped" in progress.done()
+
+
+@pytest.mark.parametrize(
+    ("release", "lessons", "grown"),
+    [
+        ("6865ad4", 17, {1, *range(14, 18)}),
+        ("0898047", 27, {1, *range(14, 26), 27}),
+        ("1a2d8377", 30, {1, *range(14, 26), *range(28, 31)}),
+        ("ca722ed4", 36, set()),
+        ("cb596354", 41, set()),
+    ],
+)
+async def test_finished_course_is_still_the_users_work(tmp_path, lab, sources, release, lessons, grown):
+    """Each file was saved by the code of its release, with all steps of that course completed.
+
+    The lessons in `grown` have steps of later releases that are not marked as `added`.
+    """
+    saved = gzip.decompress((RECORDINGS / "released-progress" / f"{release}.json.gz").read_bytes())
+    (tmp_path / "progress.json").write_bytes(saved)
+    session = Session("pgha", connect=Bench(tmp_path, lab, sources).connect)
+    await session.open()
+    try:
+        state, course = session.state, session.state.course
+        own, skipped = state.steps, state.skipped
+        assert not state.notices and not state.statuses.prepared and state.place
+        assert [name for name in json.loads(saved)["steps"] if own[course.step(name).id] != "done"] == []
+        done = [lesson.number for lesson in course.lessons if lesson_state(lesson, own, skipped)[0] == "done"]
+        assert done == [number for number in range(1, lessons + 1) if number not in grown]
+    finally:
+        await session.close()
 
 
 def test_journal(state):

@@ -26,7 +26,7 @@ _ACTIONS: Mapping[str, str] = {
     "lesson": (
         "onward stop run next previous hint shell type wide zoom left right home edit copy copy-output log expected "
         "look elsewhere pause time source-text skip next-lesson previous-lesson area-lesson area-outline area-shell "
-        "area-output another-shell next-shell previous-shell why find checks"
+        "area-output another-shell next-shell previous-shell why find checks place"
     ),
     "live": "back pause time look zoom stop",
     "end": "home back live lab",

@@ -2,15 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Collection, Container, Iterable, Mapping
 from dataclasses import dataclass
 from itertools import dropwhile
 
 from pghalab.cluster.models import ClusterEvent
 from pghalab.course.events import StepState
 from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.steps import ActionStep
 
 States = Mapping[str, StepState]
+
+
+def find_own_states(course: Course, states: States, prepared: Collection[str]) -> States:
+    """Return the states in which only the user's work is done, given the steps that a preparation has done.
+
+    pghalab always runs stage work and commands on the lab itself, so these count in a lesson that the user has begun.
+    """
+    own = dict(states)
+    for lesson in course.lessons if prepared else ():
+        is_begun = any(states.get(step.id) == "done" and step.id not in prepared for step in lesson.steps)
+        for step in lesson.steps:
+            if step.id in prepared and not (is_begun and (step.kind.stage_work or isinstance(step.kind, ActionStep))):
+                own[step.id] = "todo"
+    return own
 
 
 def lesson_state(lesson: Lesson, states: States, skipped: Container[str] = ()) -> tuple[str, str]:

@@ -62,15 +62,21 @@ def find_cause(course: Course, step: Step) -> Step | None:
 
 
 def restore_progress(
-    progress: Progress, course: Course, done: Collection[str], last: str, values: KeptValues
+    progress: Progress,
+    course: Course,
+    done: Collection[str],
+    last: str,
+    values: KeptValues,
+    prepared: Collection[str] = (),
 ) -> list[str]:
     """Return to the progress that was saved with a snapshot, and return the steps that are no longer done.
 
-    `done` and `last` may be ids of an earlier release. Pages read and questions answered are kept.
+    The ids may be those of an earlier release. Pages read and questions answered are kept.
     """
     saved = course.update_saved_ids(done)
     read = {step.id for step in course.steps if not step.kind.acts}
-    reopened = progress.reset_to(saved - read, "".join(course.to_current_ids([last])), values)
+    place = "".join(course.to_current_ids([last]))
+    reopened = progress.reset_to(saved - read, place, values, course.update_saved_ids(prepared))
     keep_finished_lessons(progress, course)
     return [step for step in reopened if not progress.record(step).done]
 
@@ -83,7 +89,8 @@ def keep_finished_lessons(progress: Progress, course: Course) -> None:
         if not earlier or any(step.kind.acts and progress.record(step.id).done for step in added):
             continue
         records = [progress.record(step.id) for step in earlier]
-        if not any(record.done for record in records) or not all(record.done or record.skipped for record in records):
+        is_own = any(record.done and not record.prepared for record in records)
+        if not is_own or not all(record.done or record.skipped for record in records):
             continue
         for step in added:
             if step.kind.exercise:

@@ -32,6 +32,10 @@ class Record:
     done: bool = False
     at: float = 0.0
     """When it was first seen done, as `time.time`."""
+    prepared: bool = False
+    """pghalab has done it to prepare the lab, so it is not the user's work. Earlier releases did not save this."""
+    was_own: bool = False
+    """The user had done it before its effect was lost, so it stays theirs if a preparation repeats it."""
     is_due_again: bool = False
     """The last step of a lesson is done, but an earlier one has changed the lab since."""
     read: bool = False
@@ -86,7 +90,9 @@ class Progress:
         self.course = BUILTIN
         """The id of the open course, for `last`."""
         self._last: dict[str, str] = {}
-        """The step of each course that was last on the screen."""
+        """The user's place in each course."""
+        self.shown = ""
+        """The step that was opened since the place was last set; empty if none was. Not saved."""
         self.nodes = ""
         """The containers that were last recognised as the containers of `cluster`."""
         self.cluster = ""
@@ -100,12 +106,12 @@ class Progress:
 
     @property
     def last(self) -> str:
-        """The step of the open course that was last on the screen."""
+        """The user's place in the open course: the step last opened in the lesson that they work on."""
         return self._last.get(self.course, "")
 
     @last.setter
     def last(self, step: str) -> None:
-        self._last[self.course] = step
+        self._last[self.course], self.shown = step, ""
 
     @classmethod
     def load(cls, path: Path, *, read_only: bool = False) -> Progress:
@@ -201,13 +207,18 @@ class Progress:
         elif step.kind.is_still_completed(old[-1]):
             step.kind.mark_completed(record)
             record.done = True
+        elif all(earlier.done for earlier in old):
+            # A question with other choices has no answer yet, but its lesson stays finished.
+            record.done = record.read = True
         record.at = old[-1].at if record.done else 0.0
+        record.prepared = record.done and all(earlier.prepared for earlier in old)
         self._records[step.id] = record
 
-    def mark_done(self, step: str) -> None:
-        """Mark a step as done."""
+    def mark_done(self, step: str, *, prepared: bool = False) -> None:
+        """Mark a step as done by the user, or by a preparation. A step of the user stays theirs."""
         record = self.record(step)
         record.is_due_again = False
+        record.prepared = prepared and not _is_own(record)
         if not record.done:
             record.done, record.at = True, time.time()
 
@@ -221,15 +232,22 @@ class Progress:
         """Return the ids of all steps that are done, and need not run again."""
         return tuple(step for step, record in self._records.items() if record.done and not record.is_due_again)
 
-    def reset_to(self, done: Collection[str], last: str, values: KeptValues) -> list[str]:
+    def prepared(self) -> tuple[str, ...]:
+        """Return the ids of the steps that only a preparation has done."""
+        return tuple(step for step, record in self._records.items() if record.prepared)
+
+    def reset_to(
+        self, done: Collection[str], last: str, values: KeptValues, prepared: Container[str] = ()
+    ) -> list[str]:
         """Mark exactly the steps in `done` as done, with their `values`, and return those that no longer are.
 
-        Pages read and questions answered are kept. `last` becomes the step that was last on the screen.
+        Pages read and questions answered are kept. `last` becomes the user's place. The steps in `prepared` were not
+        the user's work.
         """
         later = {step: record.done for step, record in self._records.items() if step not in done and _has_run(record)}
         self.forget_runs(later)
         for step in done:
-            self.mark_done(step)
+            self.mark_done(step, prepared=step in prepared or self.record(step).prepared)
             self.record(step).values = dict(values.get(step, {}))
         self.last = last or self.last
         self.set_cluster("", "")
@@ -244,7 +262,16 @@ class Progress:
             record.output = None if theirs.output is None else adapt(theirs.output)
             record.exit_status = theirs.exit_status
             record.ran_by, record.ran = theirs.ran_by, adapt(theirs.ran)
-            self.mark_done(step)
+            self.mark_done(step, prepared=True)
+
+    def reopen(self, steps: Iterable[str]) -> None:
+        """Open steps whose effect is lost, but keep who has done them and how."""
+        self.resets += 1
+        for record in map(self.record, steps):
+            record.was_own = _is_own(record)
+            record.done = record.prepared = record.is_due_again = False
+            record.at, record.exit_status, record.output, record.values = 0.0, None, None, {}
+            record.ran_by = record.ran = ""
 
     def forget_runs(self, steps: Iterable[str]) -> None:
         """Forget that some steps were run, but not the user's choices."""
@@ -303,10 +330,14 @@ class Progress:
         _log.warning("%s", notice)
 
 
+def _is_own(record: Record) -> bool:
+    return record.was_own or (record.done and not record.prepared)
+
+
 def _has_run(record: Record) -> bool:
     """Return whether a record belongs to a step that acts on the lab and was run."""
     has_run = record.done or bool(record.ran) or record.exit_status is not None or record.output is not None
-    return has_run and not record.read and not record.right
+    return (has_run or record.was_own) and not record.read and not record.right
 
 
 def _parse_record(item: Any) -> Record:

@@ -17,6 +17,8 @@ class StepStatus:
     results: tuple[CheckResult, ...] = ()
     at: float = 0.0
     """When it was done, as `time.time`; 0 if it is not."""
+    prepared: bool = False
+    """It was done to prepare the lab, and not by the user."""
 
     @property
     def done(self) -> bool:
@@ -40,6 +42,11 @@ class StepStatuses:
     def states(self) -> Mapping[str, StepState]:
         """The state of every step, by id."""
         return {step: status.state for step, status in self._statuses.items()}
+
+    @property
+    def prepared(self) -> set[str]:
+        """The ids of the steps that only a preparation has done."""
+        return {step for step, status in self._statuses.items() if status.prepared}
 
     def update(self, statuses: Mapping[str, StepStatus]) -> None:
         """Store new statuses."""

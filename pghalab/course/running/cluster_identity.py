@@ -14,6 +14,7 @@ from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics.base import ETCD_YAML
 from pghalab.course.diagnostics.patroni_yaml import PATRONI_YAML
 from pghalab.course.models import Course
+from pghalab.course.progress.lesson_progress import has_ended
 from pghalab.course.progress.progress import Progress
 from pghalab.course.running.evaluator import StepEvaluator
 from pghalab.course.steps import ActionStep
@@ -83,8 +84,9 @@ def _forget_runs(course: Course, progress: Progress) -> None:
 
 
 def _has_servers(course: Course, progress: Progress) -> bool:
-    """Return whether a step has started Patroni."""
-    return any(step.kind.starts_patroni_on and progress.record(step.id).done for step in course.steps)
+    """Return whether a step has started Patroni. A lesson that has ended may have been taken on an earlier cluster."""
+    steps = (step for lesson in course.lessons if not has_ended(progress, lesson) for step in lesson.steps)
+    return any(step.kind.starts_patroni_on and progress.record(step.id).done for step in steps)
 
 
 async def _is_blank(probe: ClusterProbe) -> bool:

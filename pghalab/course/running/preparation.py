@@ -169,13 +169,13 @@ class Preparation:
             return False
 
     async def _restart_lesson(self) -> bool:
-        """Put back what the lesson has changed, and forget its runs."""
+        """Put back what the lesson has changed, and open its steps."""
         self._report(
             f"Lesson {self._lesson.number} starts again, because the state that its steps had created is gone."
         )
         if not await self._run(self._runner.course.step(self._lesson.end), False):
             return False
-        self._runner.reset_runs(self._lesson)
+        self._runner.reopen(self._lesson.steps)
         return True
 
     async def _end_lesson(self, unfinished: Lesson | None) -> bool:
@@ -199,7 +199,7 @@ class Preparation:
             return await self._run_missing([step for step in self._building if get_course_id(step.id) != BUILTIN])
         if await runner.remove_incomplete_cluster(self._report):
             # The steps that had begun to create it have to run again.
-            runner.reset([step.id for step in self._building if await is_effect_gone(runner, step)])
+            runner.reopen([step for step in self._building if await is_effect_gone(runner, step)])
         elif lack is not None and _needs_user(lack):
             self._report_problem(lack.describe())
             return False

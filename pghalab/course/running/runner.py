@@ -70,6 +70,8 @@ class Runner:
         """The latest status of each step, at first from the saved progress."""
         self._sources = sources
         self._running: list[str] = []
+        self._preparing: set[str] = set()
+        """The running steps that prepare the lab for another one."""
         self._versions_noted = False
         """The journal has the current versions."""
         self._finished_runs = 0
@@ -87,7 +89,7 @@ class Runner:
         records = {step.id: self.progress.record(step.id) for step in self.course.steps}
         self.statuses.update(
             {
-                step: StepStatus("done", at=record.at) if record.done else StepStatus()
+                step: StepStatus("done", at=record.at, prepared=record.prepared) if record.done else StepStatus()
                 for step, record in records.items()
             }
         )
@@ -135,8 +137,13 @@ class Runner:
         return read_history(self.journal, lines)
 
     def set_last_step(self, step_id: str) -> None:
-        """Set the step that is on the screen; the next save stores it."""
+        """Make a step the user's place, and show it; the next save stores it."""
         self.progress.last = step_id
+        self.show_step(step_id)
+
+    def show_step(self, step_id: str) -> None:
+        """Set the step that is on the screen."""
+        self.progress.shown = step_id
         self._evaluator.hand_work.open_step(step_id)
 
     def command_typed(self, step_id: str) -> None:
@@ -174,9 +181,9 @@ class Runner:
         if passes and not record.done:
             if step.kind.acts:
                 self.journal.append(StepSeen(step.id, "done", results))
-            self.progress.mark_done(step.id)
+            self.progress.mark_done(step.id, prepared=step.id in self._preparing)
             self.progress.save()
-        status = StepStatus("done" if record.done else "todo", results, record.at)
+        status = StepStatus("done" if record.done else "todo", results, record.at, record.prepared)
         self.statuses.update({step.id: status})
         return status
 
@@ -259,7 +266,7 @@ class Runner:
 
     def _find_open_lessons(self) -> set[str]:
         """Return the ids of the unfinished lesson and of the one that was last on the screen."""
-        unfinished, last = self.find_unfinished_lesson(), self.progress.last
+        unfinished, last = self.find_unfinished_lesson(), self.progress.shown or self.progress.last
         return {
             lesson.id
             for lesson in self.course.lessons
@@ -306,9 +313,11 @@ class Runner:
 
     def mark_done(self, step_id: str, results: tuple[CheckResult, ...] = ()) -> None:
         """Mark a step as done, with the results of its checks if it has any."""
-        self.progress.mark_done(step_id)
-        self.progress.record(step_id).by = ""
-        self.statuses.update({step_id: StepStatus("done", results, at=time.time())})
+        self.progress.mark_done(step_id, prepared=step_id in self._preparing)
+        record = self.progress.record(step_id)
+        if step_id not in self._preparing:
+            record.by = ""
+        self.statuses.update({step_id: StepStatus("done", results, time.time(), record.prepared)})
 
     def complete(self, step_id: str) -> None:
         """Mark a step as done that the user reads or answers."""
@@ -327,6 +336,12 @@ class Runner:
         self.progress.save()
         self.show_progress()
 
+    def reopen(self, steps: Iterable[Step]) -> None:
+        """Open steps whose effect is lost. Those of the user stay theirs when a preparation runs them again."""
+        self.progress.reopen(step.id for step in steps if step.kind.acts)
+        self.progress.save()
+        self.show_progress()
+
     def repeat(self, step_id: str) -> None:
         """Open the steps that the user has to do again, because a step is repeated on purpose.
 
@@ -339,9 +354,11 @@ class Runner:
         elif (exercise := find_exercise(self.course, step)) is not None:
             self.reset([exercise.id])
 
-    def reset_to(self, done: Collection[str], last: str, values: KeptValues) -> list[str]:
+    def reset_to(
+        self, done: Collection[str], last: str, values: KeptValues, prepared: Collection[str] = ()
+    ) -> list[str]:
         """Return to the progress that was saved with a snapshot, and return the steps that are no longer done."""
-        steps = restore_progress(self.progress, self.course, done, last, values)
+        steps = restore_progress(self.progress, self.course, done, last, values, prepared)
         self.progress.save()
         self.show_progress()
         return steps
@@ -363,7 +380,8 @@ class Runner:
         - `again`: run the step even if it is already done, as `repeat` describes.
         - `free_subnet`: create the nodes on the next free subnet.
         - `without`: start Patroni even if these nodes are unreachable. Rows that exist only there may be lost.
-        - `concurrent`: prepare the lab for another step; several of these steps can run at the same time.
+        - `concurrent`: prepare the lab for another step; several of these steps can run at the same time. They are not
+          the user's work.
         """
         step = self.course.step(step_id)
         execution = self._create_execution(
@@ -373,6 +391,8 @@ class Runner:
             yield execution.end("refused", f"step {self._running[0]} is still running", code="busy")
             return
         self._running.append(step_id)
+        if concurrent:
+            self._preparing.add(step.id)
         is_done = None if again or command is not None else partial(self._is_done_already, step)
         try:
             await self.recognise_cluster()
@@ -394,6 +414,7 @@ class Runner:
                     yield event
         finally:
             self._running.remove(step_id)
+            self._preparing.discard(step.id)
             self._finished_runs += 1
             # An action may have built a new image.
             self._versions_noted = self._versions_noted and not isinstance(step.kind, ActionStep)
@@ -491,7 +512,10 @@ class Runner:
             self.progress.save()
 
     def _save_outcome(self, run: Run) -> None:
-        if run.outcome == "done":
+        if run.outcome == "already" and self.statuses[run.step].prepared:
+            # `run` may reach a step that it has needed earlier, and then it is the user's as all its other steps.
+            self.mark_done(run.step, self.statuses[run.step].results)
+        elif run.outcome == "done":
             self.mark_done(run.step, run.results)
             exercise = find_exercise(self.course, self.course.step(run.step))
             if exercise is not None and not self.progress.record(exercise.id).done:

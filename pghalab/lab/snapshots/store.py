@@ -40,11 +40,13 @@ class CoursePosition:
     before: str = ""
     """The ID of the lesson that begins here, or empty."""
     last: str = ""
-    """The ID of the step that was shown."""
+    """The ID of the step at which the user continues."""
     done: tuple[str, ...] | None = None
     """The IDs of the completed steps; None if unknown."""
     values: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     """The values that these steps have kept, by step and name."""
+    prepared: tuple[str, ...] = ()
+    """The IDs of the completed steps that were not the user's work."""
 
 
 NOWHERE = CoursePosition()

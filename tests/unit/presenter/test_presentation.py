@@ -747,7 +747,7 @@ async def test_jump_runs_the_prerequisites(bench):
         tester.show.jump("read")
         assert tester.show.step.id == "quorum", "only one jump at a time"
         await tester.wait_for("say", "quorum")
-        await tester.until(lambda: tester.session.state.steps["start"] == "done")
+        await tester.until(lambda: tester.session.state.is_done("start"))
         with pytest.raises(KeyError):
             tester.show.jump("nowhere")
 
@@ -768,7 +768,7 @@ async def test_half_a_presentation_does_not_stop_the_next_one(bench):
     )[1]  # fmt: skip
     async with presentation(bench, READ, first=1) as tester:
         await tester.wait_for("say", "read")
-        assert tester.session.state.steps["back"] == "done"
+        assert tester.session.state.is_done("back")
 
 
 async def test_jump_to_an_earlier_lesson_keeps_the_history(bench):

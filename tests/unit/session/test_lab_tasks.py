@@ -35,8 +35,8 @@ async def test_missing_steps_are_run(bench):
         part = session.task_runner.lab_progress
         assert (part.number, part.of, part.words) == (2, 2, "Step 3")
         assert session.task_runner.lab_outcome()[1] is False
-        await published.until(lambda: session.state.steps["pgha2"] == "done")
-        assert session.state.steps == {"read": "todo", "pgha1": "done", "pgha2": "done", "pgha3": "todo"}
+        await published.until(lambda: session.state.is_done("pgha2"))
+        assert session.state.statuses.states == {"read": "todo", "pgha1": "done", "pgha2": "done", "pgha3": "todo"}
         assert await jumped(session) == []
 
 

@@ -193,7 +193,7 @@ async def test_text_read_before_the_lab_is_open_counts(bench, tmp_path):
     session.progress_actions.mark_read("read")
     session.progress_actions.open_step("start")
     await session.open()
-    assert (session.state.steps["read"], bench.runner.progress.last) == ("done", "start")
+    assert (session.state.steps["read"], bench.runner.progress.shown) == ("done", "start")
     await session.close()
 
 

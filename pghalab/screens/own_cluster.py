@@ -1,0 +1,81 @@
+"""The question before a lesson whose steps pghalab has run to build the cluster."""
+
+from __future__ import annotations
+
+import time
+from typing import TYPE_CHECKING
+
+from pghalab.course.models import Lesson, Step
+from pghalab.lab.types import LabError
+from pghalab.session.own_cluster import find_snapshot, is_built_beyond, list_lasting_steps
+
+if TYPE_CHECKING:
+    from textual.screen import ModalScreen
+
+    from pghalab.lab.snapshots.store import SnapshotInfo
+    from pghalab.screens.base_app import BaseApp, KeyPress
+
+
+def offer_own_cluster(console: BaseApp, step: Step, *, again: bool = False) -> bool:
+    """Offer a cluster on which the user can do a step that a preparation has passed; return whether it is offered.
+
+    After the user has declined, it is offered only with `again`.
+    """
+    state = console.session.state
+    if (state.keeps_cluster and not again) or not console.policy.own_machine or console.session.task_runner.busy:
+        return False
+    if state.course is None or state.lab_error is not None or not is_built_beyond(state, step):
+        return False
+    question = _ask(console, state.course.lesson_of(step.id), console.last_press)
+    console.run_worker(question, group="own cluster", exclusive=True, exit_on_error=False)
+    return True
+
+
+async def _ask(console: BaseApp, lesson: Lesson, press: KeyPress) -> None:
+    session, state = console.session, console.session.state
+    assert state.course is not None and state.backend is not None
+    try:
+        snapshot = find_snapshot(state.course, lesson, await state.backend.lab.snapshots())
+    except LabError as error:
+        # The user can still read the lesson.
+        state.keeps_cluster = True
+        state.bus.notice(str(error), "warning")
+        return
+    if console.last_press != press:
+        # The dialog would take keys that were meant for the lesson. The next Enter asks again.
+        return
+    state.keeps_cluster, unfinished = True, state.backend.runner.find_unfinished_lesson()
+    answer = await console.push_screen_wait(_create_dialog(lesson, snapshot, unfinished))
+    if answer == "restore" and snapshot is not None:
+        keep = list_lasting_steps(state.backend.runner)
+        has_started = session.snapshot_controller.restore_lesson(snapshot.name, lesson, keep)
+    else:
+        has_started = answer in (True, "new") and session.replace_lab(lesson)
+    if has_started:
+        state.keeps_cluster = False
+        session.progress_actions.set_place(lesson.steps[0].id)
+        console.select_step(lesson.steps[0].id)
+
+
+def _create_dialog(
+    lesson: Lesson, snapshot: SnapshotInfo | None, unfinished: Lesson | None
+) -> ModalScreen[bool] | ModalScreen[str | None]:
+    from pghalab.screens.dialogs import Choose, Confirm
+
+    problem = (
+        f"pghalab has built this cluster for you. To do lesson {lesson.number} yourself, you need the lab as it was "
+        "before that lesson. Lessons that you have finished on the built cluster stay done."
+    )
+    if unfinished is not None:
+        problem += f" Lesson {unfinished.number} is unfinished, and begins again."
+    if snapshot is None:
+        return Confirm(
+            f"{problem}\n\nRemove this lab with its data and snapshots, and prepare a new one?", "New lab", danger=True
+        )
+    at = time.strftime("%H:%M on %d %b", time.localtime(snapshot.made))
+    choices = [
+        ("keep", "Keep the cluster, and only read"),
+        ("restore", f"Restore the snapshot of {at}; later changes are lost"),
+        ("new", "Prepare a new lab; all data and snapshots are lost"),
+    ]
+    return Choose(problem, choices)

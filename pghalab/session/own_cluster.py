@@ -1,0 +1,82 @@
+"""The way from a cluster that pghalab has built to one that the user builds."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from typing import TYPE_CHECKING
+
+from pghalab.course.definition import BUILTIN, get_course_id
+from pghalab.course.models import Course, Lesson, Step
+from pghalab.lab.types import Report
+from pghalab.session.backend import Backend
+from pghalab.session.first_failure import FIRST_BUILT, find_building_lessons, has_ready_made_cluster
+from pghalab.session.state import SessionState
+
+if TYPE_CHECKING:
+    from pghalab.course.running.runner import Runner
+    from pghalab.lab.snapshots.store import SnapshotInfo
+
+
+def is_built_beyond(state: SessionState, step: Step) -> bool:
+    """Return whether a preparation has done what the user would do from this step of a building lesson on."""
+    if state.course is None or state.read_only or not (ahead := _list_ahead(state.course, step)):
+        return False
+    lesson, own = state.course.lesson_of(step.id), state.steps
+    is_left = any(
+        other.kind.acts and own.get(other.id) != "done" and (lesson.optional or not other.optional)
+        for other in lesson.steps[lesson.steps.index(step) :]
+    )
+    if is_left and any(state.statuses[other.id].prepared for other in ahead):
+        return True
+    # The progress of earlier releases does not say who has run a step.
+    return lesson.id == FIRST_BUILT and has_ready_made_cluster(state)
+
+
+def find_snapshot(course: Course, lesson: Lesson, snapshots: Sequence[SnapshotInfo]) -> SnapshotInfo | None:
+    """Return the newest snapshot from before a building lesson. One of a cluster that was built further is no help."""
+    ahead = {step.id for step in _list_ahead(course, lesson.steps[0]) if step.kind.acts}
+    for snapshot in reversed(snapshots):
+        done = snapshot.place.done
+        if snapshot.before == lesson.id and done is not None and ahead.isdisjoint(course.update_saved_ids(done)):
+            return snapshot
+    return None
+
+
+def list_lasting_steps(runner: Runner) -> set[str]:
+    """Return the steps that stay done on another cluster, because no other lesson relies on their effect."""
+    bound = (*find_building_lessons(runner.course), runner.find_unfinished_lesson())
+    lessons = [lesson for lesson in runner.course.lessons if lesson not in bound]
+    # A lesson of another course may have changed the cluster for good.
+    return {step.id for lesson in lessons if lesson.end or get_course_id(lesson.id) == BUILTIN for step in lesson.steps}
+
+
+async def replace_lab(
+    backend: Backend, lesson: Lesson, report: Report, forget_results: Callable[[Collection[str]], object]
+) -> None:
+    """Remove the lab with its data, and build a new one up to a lesson; raises LabError.
+
+    `forget_results` is called with the steps that are open again.
+    """
+    from pghalab.session.lab_tasks import prepare_lab
+
+    runner = backend.runner
+    course, progress, lasting = runner.course, runner.progress, list_lasting_steps(runner)
+    await backend.lab.down(report, volumes=True)
+    lost = [step for step in course.steps if step.id not in lasting and step.kind.acts]
+    # Without a mark, the next cluster does not count as another one, which would reset all lessons.
+    progress.set_cluster("", "")
+    progress.forget_all_runs(keep={step.id for step in course.steps})
+    runner.reopen(lost)
+    forget_results([step.id for step in lost])
+    await prepare_lab(runner, lesson.id, report)
+    # A preparation leaves out drills, and steps that only print.
+    for step in course.steps[: course.steps.index(lesson.steps[0])]:
+        if progress.record(step.id).was_own and not progress.record(step.id).done:
+            runner.mark_done(step.id)
+    progress.save()
+
+
+def _list_ahead(course: Course, step: Step) -> list[Step]:
+    """Return the steps of the building lessons from this one on; none if it is in another lesson."""
+    steps = [other for lesson in find_building_lessons(course) for other in lesson.steps]
+    return steps[steps.index(step) :] if step in steps else []

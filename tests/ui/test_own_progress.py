@@ -1,0 +1,123 @@
+"""The user's progress and place in the built-in course, on a cluster that pghalab has built."""
+
+from textual.command import CommandPalette
+from textual.widgets import OptionList
+
+from pghalab.course.progress.course_progress import lesson_state
+from pghalab.course.progress.progress import Progress
+from pghalab.course.reading.loader import LESSONS_FOLDER
+from pghalab.course.running.preparation import find_building_steps
+from pghalab.lab.snapshots.store import CoursePosition
+from pghalab.screens.dialogs import Choose, Confirm
+from pghalab.screens.lesson import LessonScreen
+from pghalab.session import lab_tasks
+from tests.shipped import shipped_course
+from tests.ui.console import Console, at_step, opened, shown, until
+from tests.ui.test_home import continue_label, list_lines, list_step_ids, select
+
+COURSE = shipped_course()
+EVENING = [lesson.id for lesson in COURSE.find_route("evening")]
+
+
+def console_after(folder, *lessons, last=""):
+    """Return a console whose user has pressed `b`, and has done some lessons."""
+    progress = Progress(folder / "progress.json")
+    for step in find_building_steps(COURSE, COURSE.first_failure):
+        progress.mark_done(step.id, prepared=True)
+    folder.mkdir(parents=True, exist_ok=True)
+    progress.save()
+    done = list_step_ids(*lessons)
+    return Console(folder, lessons=LESSONS_FOLDER, done=done, last=last or COURSE.lesson_of(done[-1]).steps[-1].id)
+
+
+def list_counted(console):
+    states = {lesson.id: lesson_state(lesson, console.app.session.state.steps)[0] for lesson in COURSE.lessons}
+    return {lesson: word for lesson, word in states.items() if word != "todo"}
+
+
+async def asks(console, pilot, dialog):
+    await until(pilot, lambda: isinstance(console.app.screen, dialog))
+    return shown(console)
+
+
+async def test_home_shows_only_the_lessons_of_the_route(folder):
+    console = console_after(folder, *EVENING, last=list_step_ids(EVENING[-1])[-1])
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        await opened(console, pilot)
+        await pilot.press("r")
+        await asks(console, pilot, Choose)
+        await pilot.press("down", "enter")
+        await until(pilot, lambda: continue_label(console).endswith("“One evening” is done"))
+        assert list_counted(console) == dict.fromkeys(EVENING, "done")
+        assert next(line for line in list_lines(console) if line.startswith("Build it ›")).endswith("2 of 17 done")
+
+
+async def test_search_does_not_move_the_place(folder):
+    console = console_after(folder, "welcome", last="first-kill")
+    number = list_step_ids("first-failure").index("first-kill") + 1
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        screen = await at_step(console, pilot, "first-kill")
+        assert "Your place" not in shown(console)
+        await pilot.press("slash")
+        await until(pilot, lambda: isinstance(console.app.screen, CommandPalette))
+        await pilot.press(*"system id")
+        found = console.app.screen.query_one(OptionList)
+        await until(pilot, lambda: found.option_count and "system ID mismatch" in str(found.options[0].prompt))
+        await pilot.press("enter")
+        await until(pilot, lambda: f"Your place is lesson 36, step {number}. Press M" in shown(console))
+        await pilot.press("n", "escape")
+        await until(pilot, lambda: continue_label(console).startswith("Continue Your first failure"))
+        await at_step(console, pilot, "answers-system-id")
+        await pilot.press("M")
+        await until(pilot, lambda: screen.step.id == "first-kill" and "Your place" not in shown(console))
+
+
+async def test_building_lesson_gets_a_new_lab_after_a_question(folder, monkeypatch):
+    prepared = []
+
+    async def prepare_lab(runner, place, report):
+        prepared.append((place, runner.statuses["deploy-up"].done))
+
+    monkeypatch.setattr(lab_tasks, "prepare_lab", prepare_lab)
+    console = console_after(folder, "deploy", "failover")
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        screen = await at_step(console, pilot, list_step_ids("etcd-config")[2])
+        assert console.app.screen is screen, "a look asks nothing"
+        await pilot.press("enter")
+        assert "To do lesson 7 yourself" in await asks(console, pilot, Confirm)
+        await pilot.press("n", "escape")
+        for title in ("Build it ›", "#7"):
+            await select(console, pilot, title)
+            await pilot.press("enter")
+        await asks(console, pilot, Confirm)
+        assert not console.lab.acted
+        await pilot.press("y")
+        await until(pilot, lambda: prepared and not console.app.session.task_runner.busy)
+        assert (console.lab.acted, prepared) == (["down volumes"], [("etcd-config", False)])
+        # The new cluster does not reset the lessons of the old one.
+        await console.runner.forget_removed_cluster()
+        await console.runner.recognise_cluster()
+        assert list_counted(console) == {"deploy": "done", "failover": "done"}
+        state = console.app.session.state
+        assert state.statuses.prepared == {"image-build"}
+        assert state.place == screen.step.id == list_step_ids("etcd-config")[0]
+
+
+async def test_building_lesson_can_begin_from_its_snapshot(folder):
+    console = console_after(folder, "failover")
+    lesson = COURSE.lesson_of(list_step_ids("leader")[0])
+    before = tuple(step.id for step in find_building_steps(COURSE, lesson))
+    await console.lab.snapshot("early", place=CoursePosition("leader", "", before, prepared=before))
+    await console.lab.snapshot("built", place=CoursePosition("leader", "", (*before, *list_step_ids("replicas"))))
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        await at_step(console, pilot, lesson.steps[1].id)
+        await pilot.press("r")
+        await asks(console, pilot, Choose)
+        await pilot.press("down", "enter")
+        state, work = console.app.session.state, console.app.session.task_runner
+        await until(pilot, lambda: work.lab_command == "Restore early" and not work.busy)
+        assert state.statuses.prepared == set(before) and list_counted(console) == {"failover": "done"}
+        assert isinstance(console.app.screen, LessonScreen) and console.app.screen.step is state.course.step(
+            state.place
+        )
+        assert state.place == lesson.steps[0].id

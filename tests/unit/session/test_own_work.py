@@ -1,0 +1,119 @@
+"""Only the user's own work counts as their progress, and only their work moves their place."""
+
+import pytest
+
+from pghalab.course.progress.course_progress import find_own_states, lesson_state
+from pghalab.course.running.preparation import find_building_steps
+from pghalab.course.running.reporting import SilentReporter, run_steps
+from pghalab.course.steps import ActionStep
+from tests.fake_lab.backend import Bench, runner_on
+from tests.fake_lab.staged_lesson import LESSON, play_on
+from tests.shipped import shipped_course
+from tests.unit.session.test_done_stays_done import learning
+from tests.unit.session.test_stage_work import opened
+
+
+@pytest.fixture
+def bench(tmp_path, lab, sources):
+    return Bench(tmp_path / "state", lab, sources)
+
+
+def list_own(state):
+    return [step for step, word in state.steps.items() if word == "done"]
+
+
+async def prepare(session, place):
+    assert session.run_prerequisites(place)
+    await session.task_runner.wait()
+    assert not session.task_runner.lab_outcome()[1], session.task_runner.lab_output.lines
+
+
+async def test_prepared_steps_are_done_but_do_not_count(bench):
+    async with learning(bench) as learner:
+        # This one is found done, and does not run.
+        learner.node.processes["pgbouncer"] = "postgres"
+        await prepare(learner.session, "one-history")
+        assert learner.list_open() == ["one-history", "one-close"] and list_own(learner.state) == []
+        assert learner.state.describe_completion("one-kill") == "done by pghalab, to prepare the lab"
+        learner.show("one-repair")
+        await learner.session.step_watcher.check_now("one-repair")
+        assert list_own(learner.state) == []
+        reopened = runner_on(bench.lab, bench.sources, bench.folder, learner.course)
+        assert reopened.statuses.prepared == {"one-open", "one-kill", "one-repair"}
+        await learner.type_step("one-kill")
+        assert list_own(learner.state) == ["one-open", "one-kill"], "with the stage work of its lesson"
+
+
+async def test_lesson_counts_if_the_next_preparation_has_ended_it(bench):
+    async with learning(bench) as learner:
+        await learner.take("one-kill", "one-repair", "one-history")
+        await prepare(learner.session, "two")
+        assert learner.state.statuses.prepared == {"one-close"} and "one-close" in list_own(learner.state)
+
+
+async def test_steps_of_run_count_also_after_a_preparation(bench):
+    async with learning(bench) as learner:
+        await prepare(learner.session, "one-repair")
+        lesson = learner.course.lessons[0]
+        await run_steps(bench.runner, lesson.steps, SilentReporter(), [])
+        assert not learner.state.statuses.prepared and lesson_state(lesson, learner.state.steps)[0] == "done"
+
+
+async def test_own_step_counts_after_a_preparation_has_repeated_it(bench):
+    play_on(bench.lab)
+    async with opened(bench, LESSON) as (session, _, _):
+        for step in ("choose", "start"):
+            session.task_runner.run_step(step)
+            await session.task_runner.wait()
+        bench.lab.nodes["pgha2"].processes.clear()
+        await prepare(session, "solve")
+        assert [run.step for run in bench.runner.ran].count("start") == 2
+        assert list_own(session.state) == ["choose", "start"]
+
+
+async def test_snapshot_knows_the_prepared_steps(bench):
+    async with learning(bench) as learner:
+        session = learner.session
+        await prepare(session, "one-repair")
+        await learner.type_step("one-repair")
+        assert session.snapshot_controller.save("later")
+        await session.task_runner.wait()
+        assert session.progress_actions.reset_progress() and session.snapshot_controller.restore("later")
+        await session.task_runner.wait()
+        assert learner.state.is_done("one-kill") and list_own(learner.state) == ["one-open", "one-repair"]
+
+
+def test_lesson_that_builds_the_image_can_be_finished_after_a_preparation():
+    course = shipped_course()
+    built = find_building_steps(course, course.first_failure)
+    lesson = course.lesson_of(built[0].id)
+    assert isinstance(built[0].kind, ActionStep)
+    states = dict.fromkeys((step.id for step in (*built, *lesson.steps)), "done")
+    own = find_own_states(course, states, {step.id for step in built})
+    assert [step for step, word in own.items() if word == "done"] == [built[0].id, lesson.steps[0].id]
+
+
+async def test_place_moves_to_another_lesson_only_with_work(bench):
+    async with learning(bench) as learner:
+        state, actions = learner.state, learner.session.progress_actions
+        learner.show("two-history")
+        assert state.place == "" and state.find_way_back("two-history") is None
+        await learner.take("one-kill", "one-repair")
+        learner.show("one-history")
+        learner.show("two-look-back")
+        actions.mark_read("two-look-back")
+        actions.move_on("two-look-back", "two-history")
+        learner.show("two-history")
+        await learner.type(learner.terminal, "ls")
+        assert state.place == state.next_step()[1].id == state.find_way_back("two-history")[1].id == "one-history"
+        state.shown = ""
+        assert state.current_step == "two-history", "a menu acts on the step that it covers"
+        await learner.type_step("two-history")
+        assert state.place == "two-history" and state.find_way_back("two-begin") is None
+
+
+async def test_preparation_keeps_the_place_in_its_lesson(bench):
+    async with learning(bench) as learner:
+        learner.show("one-kill")
+        await prepare(learner.session, "one")
+        assert learner.state.place == "one-kill"
