@@ -111,7 +111,7 @@ async def retake_exercise(runner: Runner, exercise: Step, report: Report = repor
     runner.reset([exercise.id])
     try:
         await _end_lesson(runner, lesson, report)
-        await run_prerequisites(runner, lesson.id, report, ends_lesson=True)
+        await prepare_lab(runner, lesson.id, report, ends_lesson=True)
         lines = StepLines(runner, report)
         lines.add(sum(not is_passive(step) for step in commands))
         for step in commands:
@@ -128,7 +128,6 @@ async def retake_exercise(runner: Runner, exercise: Step, report: Report = repor
             # The time of the exercise starts now.
             progress.record(step.id).at = time.time()
     finally:
-        runner.set_last_step(exercise.id)
         progress.save()
         runner.show_progress()
 

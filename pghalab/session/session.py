@@ -323,6 +323,7 @@ class Session:
         )
         if has_started:
             self.progress_actions.forget_results([exercise.id])
+            self.progress_actions.set_place(exercise.id)
         return has_started
 
     def replace_lab(self, lesson: Lesson) -> bool:
