@@ -49,6 +49,9 @@ class Entry:
         return self.key.startswith("group:")
 
 
+_ABOUT_NIGHTS = (
+    "The cluster is broken, and you have only a shell. A night has nodes of its own: your lab does not change."
+)
 _SEARCH = Entry("search:", "Ask a question", summary="Find the step that answers it")
 
 
@@ -100,6 +103,9 @@ class HomeMenu:
         if (chosen := course.definition.routes.get(self._state.route)) is not None:
             group = self._describe_lessons("group:route", chosen.title, course.find_route(self._state.route))
             route = [replace(group, about=chosen.summary, is_unfolded=True)]
+            if group.state == "done":
+                lines = (_describe_night(night) for night in nights if night.name == chosen.night)
+                route += (replace(line, summary=line.summary or "The night that ends the route") for line in lines)
         # Among the ways, the first failure needs no part of its own.
         parts = self._list_parts(without=course.first_failure if ways else None)
         if ways and not is_new:
@@ -215,22 +221,18 @@ class HomeMenu:
 
 def _describe_nights(nights: Sequence[ListedNight]) -> Entry:
     shortest, longest = min(night.minutes for night in nights), max(night.minutes for night in nights)
-    about = "The cluster is broken, and you have only a shell. A night has nodes of its own: your lab does not change."
     return Entry(
         "group:nights",
         "A night on call",
         f"{shortest} min" if shortest == longest else f"{shortest}-{longest} min",
         "An alert, a shell and a clock",
-        about=about,
-        contents=tuple(
-            Entry(
-                f"night:{night.name}",
-                night.title,
-                format_minutes(night.minutes),
-                night.best,
-                "done" if night.best else "todo",
-                about=about,
-            )
-            for night in nights
-        ),
+        about=_ABOUT_NIGHTS,
+        contents=tuple(map(_describe_night, nights)),
+    )
+
+
+def _describe_night(night: ListedNight) -> Entry:
+    state = "done" if night.best else "todo"
+    return Entry(
+        f"night:{night.name}", night.title, format_minutes(night.minutes), night.best, state, about=_ABOUT_NIGHTS
     )

@@ -431,6 +431,7 @@ async def test_finished_route_leads_to_the_next_one(folder):
         await pilot.press("down", "enter")
         await until(pilot, lambda: continue_label(console).endswith("“One evening” is done"))
         assert list_lines(console)[1].endswith("7 of 7 done")
+        await until(pilot, lambda: list_lines(console)[9].endswith("are missing 10 min The night that ends the route"))
         await pilot.press("enter")
         await until(pilot, lambda: isinstance(console.app.screen, Choose))
         await pilot.press("escape")
