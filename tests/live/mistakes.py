@@ -230,7 +230,6 @@ BY_HAND = {
     "nodelist-lost", "endpoints-old-shell", "node-stopped", "superuser-password", "replicator-rule",
     "hba-no-localhost", "hba-old", "hba-error", "etcd-waits", "patroni-no-majority", "nobody-writes",
     "patroni-led-last", "patroni-ended", "etcd-unstarted", "etcd-added-too-early", "archiving-failed", "nofailover",
-    "out-of-memory",
 }  # fmt: skip
 """Mistakes in a cluster that have functions of their own."""
 FIRST_BY_HAND = {
@@ -243,3 +242,5 @@ FIRST_BY_HAND = {
 """Mistakes before the first leader that have functions of their own."""
 ON_CLUSTER = frozenset(mistake.name for mistake in (*FILES, *ETCD, *PATRONI)) | BY_HAND
 BEFORE = frozenset(mistake.name for mistake in FIRST) | FIRST_BY_HAND
+WITHOUT_SERVICES = frozenset({"out-of-memory"})
+"""Mistakes that are made on a node where nothing else runs."""

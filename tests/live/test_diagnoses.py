@@ -32,6 +32,7 @@ from tests.live.mistakes import (
     ON_CLUSTER,
     PATRONI,
     PROFILE,
+    WITHOUT_SERVICES,
 )
 
 
@@ -173,8 +174,6 @@ async def test_mistakes_in_a_cluster_are_diagnosed(lab, engine, alone):
     await tester.wait_until_gone()
     await check_stopped_cluster(tester)
     await tester.wait_until_gone()
-    # Last, because the kernel's counter stays.
-    await check_memory(tester, engine)
     assert tester.reported == ON_CLUSTER
 
 
@@ -196,6 +195,23 @@ async def test_mistakes_before_the_first_leader_are_diagnosed(make_settings):
         await check_md5(tester.third)
     finally:
         await lab.close()
+
+
+@pytest.mark.nodes(3)
+async def test_lack_of_memory_is_diagnosed(lab, engine):
+    """The node is idle, and the process starts without SSH.
+
+    Before the kernel kills a process, it evicts the code of the running programs for as long as they read it again.
+    Meanwhile sshd does not answer.
+    """
+    await lab.up()
+    tester = MistakeTester(lab)
+    assert await tester.diagnose("out-of-memory") == []
+    container = engine.client.containers.get(tester.third.name)
+    await asyncio.to_thread(container.update, mem_limit="400m", memswap_limit="400m")
+    await engine.run_in(container.id, ["bash", "-c", "choom -n 1000 -- tail /dev/zero; test $? = 137"])
+    await tester.wait_for("out-of-memory", "since the node started (limit: 400 MB)")
+    assert tester.reported == WITHOUT_SERVICES
 
 
 async def check_md5(node):
@@ -381,14 +397,6 @@ async def check_paused_node(tester, engine):
     finally:
         await asyncio.to_thread(container.unpause)
     await tester.lab.wait_for_connections()
-
-
-async def check_memory(tester, engine):
-    """A process needs more memory than its node may use."""
-    container = engine.client.containers.get(tester.third.name)
-    await asyncio.to_thread(container.update, mem_limit="400m", memswap_limit="400m")
-    await tester.run("choom -n 1000 -- tail /dev/zero; test $? = 137")
-    await tester.wait_for("out-of-memory", "since the node started (limit: 400 MB)")
 
 
 async def check_lost_majority(tester):

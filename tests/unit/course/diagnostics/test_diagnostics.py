@@ -15,7 +15,7 @@ from pghalab.course.running.patroni_start_order import MemberData, Situation
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandOutput, LabError
 from tests.fake_lab.sources import cluster_of_three
-from tests.live.mistakes import BEFORE, ON_CLUSTER
+from tests.live.mistakes import BEFORE, ON_CLUSTER, WITHOUT_SERVICES
 from tests.shipped import shipped_course
 
 RULES = [
@@ -278,7 +278,7 @@ async def test_file_content_is_not_formatted(lab, sources):
 
 
 def test_every_mistake_has_a_live_test():
-    assert set(MISTAKES) == ON_CLUSTER | BEFORE
+    assert set(MISTAKES) == ON_CLUSTER | BEFORE | WITHOUT_SERVICES
 
 
 def test_step_nodes_come_from_checks(lab, sources):
