@@ -119,11 +119,6 @@ class Step:
         return any(spec.name == "output" for spec in self.checks)
 
     @property
-    def changes_lab(self) -> bool:
-        """Whether its command may have an effect besides its output."""
-        return self.drill or any(spec.name != "output" for spec in self.checks)
-
-    @property
     def has_goals(self) -> bool:
         """Whether its author wrote a goal. Then checks without one only protect the lesson."""
         return any(spec.goal for spec in self.checks)

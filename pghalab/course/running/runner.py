@@ -439,7 +439,8 @@ class Runner:
         `command` is None if its result is unknown. `waited` is the number of seconds since it ended.
         """
         step = self.course.step(step_id)
-        if step.changes_lab:
+        # A command that is typed for its output leaves nothing to put back.
+        if step.drill or not step.reads_output:
             self._resume_lesson(step, time.time() - waited)
         record = self.progress.record(step.id)
         proven = (record.output, record.values) if record.done else None

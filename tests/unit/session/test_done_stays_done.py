@@ -68,7 +68,7 @@ id: ID-history
 kind: command
 node: pgha1
 command: show history
-checks: [{output: {contains: [timeline]}}]
+checks: [{output: {contains: [timeline]}}, {process: {on: [pgha1], name: sshd}, within: 0.01}]
 ```
 
 ## Close the shop
