@@ -377,15 +377,14 @@ class CommandTracker:
     def _set_last_run(self, step: Step, command: ShellCommand) -> LiveRun:
         """Make a typed command the step's last run, and return it."""
         run = LiveRun.restore(replace(command, step=step.id), fails=step.kind.fails)
-        # A different command may complete the step too; its output is not compared.
+        # A different command may complete the step too.
         run.is_own = is_own = _is_own(step, command)
         if is_own:
             _, run.command = describe_typed_command(step, command)
         if command.alone and (step.reads_output or is_own):
             comparison = compare_output(self._state, run)
-            # Nor is the same information in another format, such as `-w table`.
-            has_other_format = comparison is not None and comparison.has_no_common_line and not is_own
-            run.comparison = None if has_other_format else comparison
+            # Another command may rightly print more or in another format: without `grep`, or with `-w table`.
+            run.comparison = comparison if comparison is not None and (is_own or comparison.fits) else None
             if run.comparison is not None and self._state.backend is not None:
                 self._state.backend.runner.save_comparison(step.id, run.comparison)
         self._task_runner.runs[step.id] = run

@@ -58,11 +58,6 @@ class Comparison:
         return not self.uncompared_lines and all(row.verdict in FITTING for row in self.rows)
 
     @property
-    def has_no_common_line(self) -> bool:
-        """Whether the outputs have no line in common."""
-        return all(row.expected is None or row.printed is None for row in self.rows)
-
-    @property
     def allowed_differences(self) -> int:
         """The number of values that differ, as allowed. An optional line counts as one."""
         return sum(max(1, len(row.differences)) for row in self.rows if row.verdict == "allowed")

@@ -134,3 +134,17 @@ async def test_command_with_a_continued_line_is_the_own_one(bench):
         _, terminal = await tester.open("pgha2", "postgres")
         await tester.type(terminal, "etcdctl   member list", "pgha1 started\n")
         assert tester.session.task_runner.runs["prints"].is_own
+
+
+@pytest.mark.parametrize(
+    ("command", "is_compared"), [("etcdctl member list | grep pgha1", True), ("etcdctl member list", False)]
+)
+async def test_only_the_steps_own_command_can_print_unexpected_output(bench, command, is_compared):
+    """A user who types from memory leaves out the filter, and is still right."""
+    step = substitute(PRINTS, {"command: etcdctl member list": "command: etcdctl member list | grep pgha1"})
+    async with shell_tester(bench, f"{step}\nexpect: pgha1 started") as tester:
+        tester.session.progress_actions.open_step("prints")
+        _, terminal = await tester.open("pgha2", "postgres")
+        await tester.type(terminal, command, "pgha1 started\npgha2 started\n")
+        assert tester.session.state.is_done("prints")
+        assert (tester.session.task_runner.runs["prints"].comparison is not None) == is_compared
