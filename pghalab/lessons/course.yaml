@@ -240,16 +240,16 @@ synonyms:
   - [reinit, rebuild, reinitialize, resync]
 widgets: [quorum-table, failover]
 by_heart:
-  patronictl list: show the servers with their roles and states
-  patronictl history: show the past changes of the leader
-  patronictl switchover: make a replica the leader, as a planned change
+  patronictl list: show the servers and their roles
+  patronictl history: show the past promotions
+  patronictl switchover: change the leader on purpose
   patronictl restart: restart PostgreSQL through Patroni
   patronictl edit-config: change a setting for all servers
-  patronictl reinit: replace a replica's data with a new copy
+  patronictl reinit: give a replica a new copy
   sudo systemctl start patroni: start Patroni
   sudo systemctl stop patroni: stop Patroni normally
-  killall -9 patroni postgres: kill the programs, so that none can react
-  etcdctl member list: show the members of etcd with their IDs
+  killall -9 patroni postgres: kill the programs at once
+  etcdctl member list: show etcd's members and their IDs
   etcdctl endpoint status: show the state of etcd's members
   pgbackrest info: show the backups
 at_work:
