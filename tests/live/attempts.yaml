@@ -393,7 +393,7 @@ lost-all-method:
   undo: "sed -i '/method: restore/,/keep_existing/d' /pgha/config/patroni.yaml"
 lost-all-restore: {mistake: ["sudo ", ""], names: is not the leader}
 lost-all-check:
-  mistake: psql -Atc "show archive_command"; pgbackrest check
+  mistake: psql -Atc "show archive_command"; pgbackrest --stanza=shop check
   names: has not printed
   solution: pgbackrest --stanza=pgha check
 lost-all-archive:

@@ -46,7 +46,7 @@ WRONG = [
     ("sites-compare", "f|719\nt|2073"),
     ("sites-positions", " t                 | 0/B0000A0\n(1 row)\n\n t                 | 0/B0000A\n(1 row)"),
     ("sites-positions", "f|0/B0000A0\nt|0/B0000A0"),
-    ("lost-all-check", "/bin/true\nP00  ERROR: [037]: check command requires option: stanza"),
+    ("lost-all-check", "/bin/true\nP00  ERROR: [037]: check command requires option: pg1-path"),
     ("subscribers-copy", "slot_name | shop\ntemporary | t\nsynced    | t"),
     ("answers-delayed-drop", "postgres=# DROP TABLE invoices;\nERROR:  cannot execute DROP TABLE in a read-only"),
     ("servers-left", MEMBER_KEY + "| 29111f285fc78706 | started | pgha4 | http://192.168.50.13:2380 |"),
