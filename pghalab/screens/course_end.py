@@ -9,6 +9,7 @@ from typing import ClassVar
 from textual import work
 from textual.app import ComposeResult
 from textual.binding import BindingType
+from textual.containers import Horizontal, Vertical
 from textual.content import Content
 from textual.widgets import Static
 
@@ -53,6 +54,8 @@ class CourseEndScreen(ConsoleScreen):
 
     DEFAULT_CSS = """
     CourseEndScreen Static { height: auto; width: 1fr; max-width: 110; padding: 0 1; }
+    CourseEndScreen Horizontal, CourseEndScreen Vertical { height: auto; }
+    CourseEndScreen Static.key { width: auto; }
     CourseEndScreen .head { text-style: bold; background: $panel; max-width: 100%; }
     CourseEndScreen .part { margin: 1 0 0 0; }
     CourseEndScreen #predicted { padding: 0 1 0 3; }
@@ -84,8 +87,8 @@ class CourseEndScreen(ConsoleScreen):
                 yield Static(_describe_nights(read_results()), classes="part")
             if course is not None and course.definition.at_work:
                 tasks = [*course.definition.at_work.items()]
-                yield Static(_format_list("On Monday, on your own cluster", tasks), classes="part")
-            yield Static(_format_list("Next steps", self._choose_next_steps()), id="next", classes="part")
+                yield _create_list("On Monday, on your own cluster", tasks, id="at-work")
+            yield _create_list("Next steps", self._choose_next_steps(), id="next")
         yield KeyLine()
 
     def _choose_next_steps(self) -> list[tuple[str, str]]:
@@ -256,7 +259,7 @@ def _describe_measurements(summary: Summary) -> Content:
         lines.append(Content(f"  A leader was elected {summary.leaders} times."))
     if summary.gaps:
         lines.append(Content(f"  {describe_outages(summary.gaps)}"))
-        words = "  Measured about once a second. For exact times, run a writer as in the lessons."
+        words = "  Measured about once a second. The lessons' writer has the exact times."
         lines.append(Content.styled(words, QUIET))
     if len(lines) == 1:
         lines.append(Content.styled("  No write outage so far.", QUIET))
@@ -281,8 +284,11 @@ def _describe_nights(results: Mapping[str, str]) -> Content:
     )
 
 
-def _format_list(title: str, ways: Sequence[tuple[str, str]]) -> Content:
+def _create_list(title: str, ways: Sequence[tuple[str, str]], *, id: str) -> Vertical:  # noqa: A002
+    """Return a list in two columns, so that a long explanation wraps within its own."""
     width = max(len(key) for key, _ in ways)
-    lines = [Content.styled(title, "bold")]
-    lines += [Content.assemble(("  " + key.ljust(width + 2), f"bold {ACCENT}"), plain(words)) for key, words in ways]
-    return Content("\n").join(lines)
+    rows = [
+        Horizontal(Static(plain(f"  {key:<{width}}", f"bold {ACCENT}"), classes="key"), Static(plain(words)))
+        for key, words in ways
+    ]
+    return Vertical(Static(Content.styled(title, "bold")), *rows, id=id, classes="part")

@@ -39,7 +39,7 @@ async def test_finished_route_tells_exercises_apart_and_ends_with_its_night(fold
         assert f"with the solution  23 {shipped_course().step('backup-prices').title}" in text
         assert "How many rows can a failover lose?" in text and "What does maintenance mode do?" in text
         assert "dropped table" not in text and "prevent a split brain" not in text
-        assert len(str(screen.query_one("#next").content).splitlines()[1:]) == 5
+        assert len(screen.query("#next .key")) == 5
         assert NIGHT in text
         await pilot.press("n")
         await until(pilot, lambda: isinstance(console.app.screen, Confirm))
