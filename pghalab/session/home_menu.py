@@ -99,18 +99,18 @@ class HomeMenu:
                 contents=tuple(self._list_parts()),
             )
             return [[replace(ways[0], key=START), *ways[1:], *on_call], [everything, _SEARCH, *others]]
-        route = []
+        start, route = [self._describe_start(is_new=is_new)], []
         if (chosen := course.definition.routes.get(self._state.route)) is not None:
             group = self._describe_lessons("group:route", chosen.title, course.find_route(self._state.route))
             route = [replace(group, about=chosen.summary, is_unfolded=True)]
             if group.state == "done":
                 lines = (_describe_night(night) for night in nights if night.name == chosen.night)
-                route += (replace(line, summary=line.summary or "The night that ends the route") for line in lines)
+                start += (replace(line, summary=line.summary or "The night that ends the route") for line in lines)
         # Among the ways, the first failure needs no part of its own.
         parts = self._list_parts(without=course.first_failure if ways else None)
         if ways and not is_new:
             ways = [Entry("group:routes", "Routes", summary="Other ways through the course", contents=tuple(ways))]
-        return [[self._describe_start(is_new=is_new)], route, parts, [*ways, *on_call, _SEARCH, *others]]
+        return [start, route, parts, [*ways, *on_call, _SEARCH, *others]]
 
     def describe_retakes(self, exercises: Sequence[Step]) -> Entry:
         """Return the line that offers some exercises once more."""
