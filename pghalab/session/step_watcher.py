@@ -10,6 +10,7 @@ from pghalab.cluster.models import ClusterState
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import find_cause, has_begun
 from pghalab.course.steps import WaitStep
+from pghalab.lab.polling import rest_after
 from pghalab.session.events import ClusterSeen, LabCommandFinished, ObstacleChanged, RunFinished, SessionEvent
 from pghalab.session.stage_work import list_stage_work
 from pghalab.session.state import SessionState
@@ -18,7 +19,7 @@ from pghalab.session.task_runner import TaskRunner
 OPEN_STEP_INTERVAL = 2.0
 """Seconds between two checks of the open step while it is not done. Some commands change it without an event."""
 LONGEST_REST = 20.0
-"""Longest pause in seconds after a check. It is as long as the check, so that a busy machine can recover."""
+"""Longest pause in seconds after a check."""
 _WITH_SIDE_EFFECTS = ("login", "marker")
 """Checks with side effects: they write to the database, or to its log when they fail."""
 
@@ -91,7 +92,7 @@ class StepWatcher:
             self._changed.clear()
             began = time.monotonic()
             await self.check_open_step()
-            await asyncio.sleep(min(LONGEST_REST, time.monotonic() - began))
+            await rest_after(began, 0, LONGEST_REST)
 
     async def check_open_step(self) -> None:
         """Check the open step if that can complete it, and find out whether its lesson can begin."""

@@ -37,13 +37,14 @@ from pghalab.course.running.patroni_start_order import StartOrderGuard
 from pghalab.course.steps import EVERY_NODE, ActionStep, CommandStep, CommandTarget, EditStep
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, LabNames, fill_placeholders, find_placeholders
 from pghalab.lab.parallel import run_on_all
+from pghalab.lab.polling import rest_after
 from pghalab.lab.types import CommandResult, CommandStream, Lab, LabError, Node, Output, Report
 from pghalab.text import HeadTailBuffer
 
 _log = logging.getLogger(__name__)
 
 INTERVALS = (0.1, 0.2, 0.4)
-"""Seconds between two rounds of checks; the last value repeats."""
+"""Least seconds between two rounds of checks; the last value repeats."""
 REPAIR_NODE = "Run `pghalab start` to start or resume the node, or `pghalab doctor` to find other problems."
 
 _UNCHANGED = "Not changed"
@@ -353,7 +354,7 @@ class StepExecution:
         start = time.monotonic() - waited
         attempt = 0
         while True:
-            links = self._evaluator.links()
+            began, links = time.monotonic(), self._evaluator.links()
             (groups,) = await self._evaluator.check_steps([self.step])
             current = tuple(result for group in groups for result in group)
             spent = time.monotonic() - start
@@ -375,7 +376,7 @@ class StepExecution:
                 yield self.report(ChecksSeen(self.step.id, current, settled))
             if settled:
                 break
-            await asyncio.sleep(INTERVALS[min(attempt, len(INTERVALS) - 1)])
+            await rest_after(began, INTERVALS[min(attempt, len(INTERVALS) - 1)])
             attempt += 1
         failed = [result for result in results if not result.ok]
         if failed:

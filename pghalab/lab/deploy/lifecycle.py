@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import time
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
 from typing import Any
 
@@ -14,6 +15,7 @@ from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.resources import SNAPSHOT_LABEL, FoundContainer
 from pghalab.lab.lab_lock import remove_dead_locks
 from pghalab.lab.settings import LabSettings
+from pghalab.lab.polling import rest_after
 from pghalab.lab.types import LabError, ProgressReporter, Report
 from pghalab.text import join_words
 
@@ -297,6 +299,7 @@ async def wait_ready(
     try:
         async with asyncio.timeout(limit):
             while waiting:
+                began = time.monotonic()
                 containers = await fetch_nodes(engine, settings)
                 for name in waiting:
                     await _require_alive(engine, settings, name, containers.get(name))
@@ -306,7 +309,7 @@ async def wait_ready(
                         ready[name] = containers[name]
                 waiting -= ready.keys()
                 if waiting:
-                    await asyncio.sleep(POLL_SECONDS)
+                    await rest_after(began, POLL_SECONDS)
     except TimeoutError as error:
         late, first = ", ".join(sorted(waiting)), min(waiting)
         container = (await fetch_nodes(engine, settings)).get(first)

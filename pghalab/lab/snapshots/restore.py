@@ -19,6 +19,7 @@ from pghalab.lab.settings import LabSettings
 from pghalab.lab.snapshots import scripts, store
 from pghalab.lab.snapshots.create import RESERVE, disk_space_error
 from pghalab.lab.snapshots.store import FORMAT, RESTORE_LABEL, SnapshotInfo, megabytes, restore_volume
+from pghalab.lab.polling import rest_after
 from pghalab.lab.types import LabError, ProgressReporter, Report
 
 ETCD_SECONDS = 20.0
@@ -202,6 +203,7 @@ async def wait_on_nodes(engine: Engine, nodes: Mapping[str, FoundContainer], scr
 
     async def succeeds_in_time(container: FoundContainer) -> bool:
         while True:
+            began = time.monotonic()
             try:
                 await scripts.run_script(engine, container.id, script)
                 return True
@@ -210,7 +212,7 @@ async def wait_on_nodes(engine: Engine, nodes: Mapping[str, FoundContainer], scr
                     raise
             if time.monotonic() > until:
                 return False
-            await asyncio.sleep(POLL_SECONDS)
+            await rest_after(began, POLL_SECONDS)
 
     answers = await asyncio.gather(*map(succeeds_in_time, nodes.values()))
     return [name for name, answered in zip(nodes, answers, strict=True) if not answered]

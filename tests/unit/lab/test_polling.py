@@ -1,0 +1,20 @@
+"""The pause between two attempts of a poll."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from pghalab.lab import polling
+
+
+@pytest.mark.parametrize(("attempt", "pause"), [(0.05, 0.2), (1.5, 1.5), (60, polling.LONGEST_REST)])
+async def test_pause_is_as_long_as_the_attempt_within_limits(monkeypatch, attempt, pause):
+    pauses = []
+
+    async def sleep(seconds):
+        pauses.append(seconds)
+
+    monkeypatch.setattr(polling, "asyncio", SimpleNamespace(sleep=sleep))
+    monkeypatch.setattr(polling, "time", SimpleNamespace(monotonic=lambda: attempt))
+    await polling.rest_after(0, 0.2)
+    assert pauses == [pause]
