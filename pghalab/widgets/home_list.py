@@ -14,7 +14,7 @@ from pghalab.session.home_menu import START, Entry, format_count
 from pghalab.theme import ACCENT, OK, QUIET, WARN, state_symbol
 from pghalab.widgets.columns import GAP, arrange_in_columns
 from pghalab.widgets.outline import Choices
-from pghalab.widgets.text import paragraph, plain
+from pghalab.widgets.text import paragraph, plain, remove_emphasis
 
 TITLE_WIDTH = 21
 """The least width of the titles, so that the columns stay in place while lines are added."""
@@ -143,7 +143,8 @@ class Preview(Widget):
         entry, (width, height) = self._entry, self.size
         if entry is None or not width:
             return Content()
-        lines = [line.rstrip() for line in paragraph(entry.about).wrap(width)] if entry.about else []
+        about = paragraph(remove_emphasis(entry.about))
+        lines = [line.rstrip() for line in about.wrap(width)] if entry.about else []
         if lines and len(lines) + 4 < height:
             lines.append(Content())
         return Content("\n").join([*lines, *_render_contents(entry.contents, width, height - len(lines))])

@@ -11,6 +11,9 @@ from textual.filter import LineFilter
 
 from pghalab.text import clean, remove_control_characters
 
+_EMPHASIS = re.compile(r"(`[^`]*`)|(?<![\w*])(\*\*?)(\w(?:[^*]{0,200}[^*\s])?)\2(?![\w*])")
+"""Code, which has no emphasis, or emphasised words."""
+
 
 def plain(text: str, style: str = "") -> Content:
     """Return text without control characters, and not interpreted as markup."""
@@ -44,6 +47,11 @@ def paragraph(text: str) -> Content:
     """Return a paragraph of a lesson as flowing text, with code between backticks highlighted."""
     pieces = clean(join_wrapped_lines(text)).split("`")
     return Content.assemble(*((piece, "$text-accent" if index % 2 else "") for index, piece in enumerate(pieces)))
+
+
+def remove_emphasis(markdown: str) -> str:
+    """Return Markdown without the asterisks around emphasised words."""
+    return _EMPHASIS.sub(r"\1\3", markdown)
 
 
 def render_qr_code(address: str) -> Content:

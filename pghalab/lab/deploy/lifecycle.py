@@ -14,8 +14,8 @@ from pghalab.lab.deploy.planning import NodeSpec, by_number
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.resources import SNAPSHOT_LABEL, FoundContainer
 from pghalab.lab.lab_lock import remove_dead_locks
-from pghalab.lab.settings import LabSettings
 from pghalab.lab.polling import rest_after
+from pghalab.lab.settings import LabSettings
 from pghalab.lab.types import LabError, ProgressReporter, Report
 from pghalab.text import join_words
 

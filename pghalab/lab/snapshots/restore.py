@@ -15,11 +15,11 @@ from pghalab.lab.deploy.lifecycle import join_names
 from pghalab.lab.deploy.planning import VolumeSpec, plan_deployment
 from pghalab.lab.docker.client import Engine, finish_uncancelled
 from pghalab.lab.docker.resources import LAB_LABEL, FoundContainer
+from pghalab.lab.polling import rest_after
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.snapshots import scripts, store
 from pghalab.lab.snapshots.create import RESERVE, disk_space_error
 from pghalab.lab.snapshots.store import FORMAT, RESTORE_LABEL, SnapshotInfo, megabytes, restore_volume
-from pghalab.lab.polling import rest_after
 from pghalab.lab.types import LabError, ProgressReporter, Report
 
 ETCD_SECONDS = 20.0
