@@ -107,8 +107,9 @@ async def retake_exercise(runner: Runner, exercise: Step, report: Report = repor
     before = progress.record(exercise.id)
     earlier = lesson.steps[: lesson.steps.index(exercise)]
     commands = [step for step in earlier if step.kind.acts and not step.optional]
-    # At once, because a finished exercise shows its solution.
-    runner.reset([exercise.id])
+    # At once, because a finished exercise shows its solution. `reset` would also forget that it is the user's place.
+    progress.forget_runs([exercise.id])
+    runner.show_progress()
     try:
         await _end_lesson(runner, lesson, report)
         await prepare_lab(runner, lesson.id, report, ends_lesson=True)

@@ -104,6 +104,12 @@ async def test_only_the_exercise_is_open_again_and_has_its_fault(bench):
         assert bench.runner.find_unfinished_lesson() is None
 
 
+async def test_place_moves_to_the_exercise(bench):
+    async with finished_lesson(bench) as tester:
+        await retake(tester.session)
+        assert tester.session.state.place == "repair"
+
+
 async def test_second_solution_is_not_offered_again(bench):
     async with finished_lesson(bench) as tester:
         assert offer(tester.session, 1) == ["repair"]
