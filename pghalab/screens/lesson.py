@@ -383,6 +383,10 @@ class LessonScreen(PaneScreen):
             self.console.prepare_lesson(self.lesson)
         elif self.step.kind.acts and self.console.session.state.is_done(self._step_id):
             self._offer_repeat()
+        elif self.step.kind.exercise and (cause := self.console.session.state.find_missing_cause(self.step)):
+            # Its checks would pass, and it would stay done when its fault appears.
+            title = self.console.session.state.text(cause.title)
+            self.notify(f"There is nothing to solve yet. Do the step “{title}” first.", markup=False)
         elif self.step_view.concealed:
             self.console.confirm("Show and run the solution? It repairs the lab.", "Run the solution", self._run)
         else:

@@ -16,7 +16,7 @@ from pghalab.course.kept_values import describe_unknown_value, name_unknown_valu
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.course_progress import find_own_states, next_step
 from pghalab.course.progress.exercises import describe_effort, find_effort
-from pghalab.course.progress.lesson_progress import find_exercise
+from pghalab.course.progress.lesson_progress import find_cause, find_exercise
 from pghalab.course.progress.step_status import StepStatuses
 from pghalab.course.steps import CommandTarget
 from pghalab.lab.types import LabError
@@ -166,6 +166,13 @@ class SessionState:
             return False
         # The lesson's last step repairs what the user has left out.
         return self.is_due(self.course.lesson_of(step.id).end)
+
+    def find_missing_cause(self, step: Step) -> Step | None:
+        """Return the drill or stage work that a step waits for; None if that is done, or if a check fails anyway."""
+        cause = find_cause(self.course, step) if self.course is not None else None
+        if cause is None or self.is_done(cause.id):
+            return None
+        return None if any(result.verdict == "fails" for result in self.statuses[step.id].results) else cause
 
     def repairs_hidden_fault(self, step: Step) -> bool:
         """Return whether a step is the exercise for a fault whose cause its checks would give away."""

@@ -8,7 +8,7 @@ import time
 
 from pghalab.cluster.models import ClusterState
 from pghalab.course.models import Lesson, Step
-from pghalab.course.progress.lesson_progress import find_cause, has_begun
+from pghalab.course.progress.lesson_progress import has_begun
 from pghalab.course.steps import WaitStep
 from pghalab.lab.polling import rest_after
 from pghalab.session.events import ClusterSeen, LabCommandFinished, ObstacleChanged, RunFinished, SessionEvent
@@ -69,10 +69,7 @@ class StepWatcher:
         assert self._state.backend is not None
         runner = self._state.backend.runner
         step = runner.course.step(step_id)
-        cause = find_cause(runner.course, step)
-        if cause is None or self._state.is_done(cause.id) or step.reads_output:
-            return False
-        if any(result.verdict == "fails" for result in runner.statuses[step.id].results):
+        if step.reads_output or self._state.find_missing_cause(step) is None:
             return False
         return all(result.ok for result in (await runner.check([step.id]))[step.id])
 

@@ -115,6 +115,16 @@ async def test_solution_runs_after_a_question(console):
         assert "Ours" not in shown(console), "nothing was typed"
 
 
+async def test_solution_waits_for_its_fault(console):
+    console.start_etcd("pgha1")
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        await at_step(console, pilot, "third-repair")
+        await pilot.press("r")
+        await until(pilot, lambda: isinstance(console.app.screen, Confirm) or notified(console))
+        assert "Do the step “Break it” first." in notified(console)
+        assert console.runner.ran == [] and not console.app.session.state.is_done("third-repair")
+
+
 async def test_checks_do_not_name_the_fault_before_its_repair(console):
     console.start_etcd("pgha1")
     console.lab.nodes["pgha1"].script = lambda node, command: [CommandResult("exited", 0, 0.1)]
