@@ -228,7 +228,9 @@ class CommandTracker:
             self._matching_output[step_id] = command, matching
         self._step_watcher.command_ended(step)
         whole = matching or (self._find_own_command(step, command) if there else None)
-        if whole is not None and not state.read_only:
+        # Before its fault exists, the checks of an exercise pass whatever was typed.
+        is_early = step.kind.exercise and state.find_missing_cause(step) is not None
+        if whole is not None and not state.read_only and not is_early:
             await self._judge(step, whole)
         else:
             await self._step_watcher.check_now(step_id)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from datetime import date
+from datetime import date, datetime, time
 
 from pghalab.course.models import Step
 from pghalab.course.progress.exercises import list_solved
@@ -17,9 +17,10 @@ def offer_retakes(state: SessionState, today: date) -> list[Step]:
     if state.backend is None or state.read_only:
         return []
     progress, offered = state.backend.runner.progress, []
+    midnight = datetime.combine(today, time.min).timestamp()
     for lesson, step, solved in list_solved(progress, state.backend.runner.course.lessons):
         record = progress.record(step.id)
-        if solved != "solution" or not lesson.end or date.fromtimestamp(record.at) >= today:
+        if solved != "solution" or not lesson.end or record.at >= midnight:
             continue
         if not record.offered_on:
             record.offered_on = today.isoformat()

@@ -114,6 +114,14 @@ async def test_nothing_is_claimed_without_a_fault(bench):
         assert (await bench.runner.evaluate("repair")).done and learner.solved is None
 
 
+async def test_solution_that_is_typed_before_the_fault_solves_nothing(bench):
+    bench.done, bench.lab.nodes["pgha1"].processes["etcd"] = [], "postgres"
+    async with at_exercise(bench, BREAK + "\ndrill: true") as learner:
+        _, terminal = await learner.tester.open(learner.step.kind.target.node)
+        await learner.tester.type(terminal, learner.step.kind.target.command)
+        assert not learner.session.state.is_done("repair")
+
+
 async def test_nothing_is_claimed_after_a_lab_command(bench):
     async def start_services(backend, report):
         bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
