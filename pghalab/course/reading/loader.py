@@ -114,7 +114,7 @@ def load_course(folder: Path | None = None, *, strict: bool = True) -> Course:
 
 def load_nights(course: Course) -> dict[str, Lesson]:
     """Return the nights that `pghalab night` lists for a course, by name."""
-    if all(lesson.path.parent == LESSONS_FOLDER for lesson in course.lessons):
+    if all(lesson.path.parent.resolve() == LESSONS_FOLDER for lesson in course.lessons):
         # Loading them as a course would read all built-in lessons again.
         lessons = [load_lesson(path) for path in list_lesson_files(NIGHTS_FOLDER)]
     else:

@@ -3,6 +3,7 @@ import json
 import os
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -14,7 +15,7 @@ from pghalab.course.places import find_place
 from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.file_watch import FileWatch
 from pghalab.course.reading.lint import lint
-from pghalab.course.reading.loader import LESSONS_FOLDER, load_course, read_titles
+from pghalab.course.reading.loader import LESSONS_FOLDER, load_course, load_nights, read_titles
 from pghalab.course.reading.selection import (
     VARIABLE,
     find_chosen_course,
@@ -135,6 +136,11 @@ def test_unknown_places_of_routes_and_questions_are_reported(tmp_path):
         "`routes`: The course has no lesson and no step `backupp`.",
         "`questions`: The course has no lesson and no step `rules-chek`.",
     ]
+
+
+def test_builtin_course_has_its_nights_under_a_relative_path(monkeypatch):
+    monkeypatch.chdir(LESSONS_FOLDER.parent)
+    assert "power-cut" in load_nights(load_course(Path(LESSONS_FOLDER.name)))
 
 
 @pytest.mark.parametrize("night", ["rules", "power-cut"])
