@@ -162,7 +162,7 @@ backup-restore:
   names: or it drops the table again
   undo: rm -r /pgha/data/restored
   solution: |
-    pgbackrest restore --stanza=pgha --pg1-path=/pgha/data/restored --archive-mode=off --target-exclusive --type=lsn \
+    pgbackrest restore --stanza=pgha --pg1-path=/pgha/data/restored --archive-mode=off --target-exclusive --target-action=promote --type=lsn \
       --target=$(ssh {{leader}} pg_waldump -r Transaction -x {{drop_transaction}} {{newest_wal}} | grep -oP 'lsn: \K[^,]+(?=.*COMMIT)')
 backup-start: {mistake: [-D /pgha/data/restored, -D /pgha/data/restore], names: has finished its replay}
 backup-copy: {mistake: "pg_dump -t writes | psql -h {{replica}} -q -1", names: writes is missing}
