@@ -190,7 +190,7 @@ class CommandTracker:
         self._cluster_watcher.refresh()
         self._note_wrong_shell(step, command)
         state.bus.publish(CommandTyped(replace(command, step=step)))
-        for mistake in _find_mistakes(command) if command.status else ():
+        for mistake in self._find_mistakes(step, command) if command.status else ():
             state.bus.notice(f"{mistake.problem} {mistake.todo}", "warning")
         is_unfinished = bool(step) and step == self.unfinished_step
         if state.backend is not None and state.course is not None and not is_unfinished:
@@ -333,7 +333,16 @@ class CommandTracker:
     def find_mistyped(self, step_id: str) -> tuple[Diagnosis, ...]:
         """Return the mistake in the last command that was typed for a step, if its output shows one."""
         last = next((command for step, command in reversed(self._recent) if step == step_id), None)
-        return () if last is None else _find_mistakes(last)
+        return () if last is None else self._find_mistakes(step_id, last)
+
+    def _find_mistakes(self, step_id: str, command: ShellCommand) -> tuple[Diagnosis, ...]:
+        # Imported here because the first screen does not need it.
+        from pghalab.course.diagnostics.typed_commands import find_in_output
+
+        if self.misplaced_commands.get(step_id) is command:
+            # The advice would make the command work on the wrong node.
+            return ()
+        return find_in_output(command.node, command.command, command.output)
 
     def _on_event(self, event: SessionEvent) -> None:
         if isinstance(event, RunFinished):
@@ -391,13 +400,6 @@ class CommandTracker:
                 self._state.backend.runner.save_comparison(step.id, run.comparison)
         self._task_runner.runs[step.id] = run
         return run
-
-
-def _find_mistakes(command: ShellCommand) -> tuple[Diagnosis, ...]:
-    # Imported here because the first screen does not need it.
-    from pghalab.course.diagnostics.typed_commands import find_in_output
-
-    return find_in_output(command.node, command.command, command.output)
 
 
 def _save_typed_command(progress: Progress, step_id: str, command: ShellCommand | None) -> None:

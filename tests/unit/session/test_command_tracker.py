@@ -55,6 +55,18 @@ async def test_systemctl_is_reported(bench):
         assert Noticed(f"{found.problem} {found.todo}", "warning") in published
 
 
+async def test_wrong_node_gets_no_advice_to_start_the_service_there(bench):
+    step = substitute(START, {"command: start etcd": "command: sudo systemctl start etcd"})
+    async with shell_tester(bench, step) as tester:
+        tester.session.progress_actions.open_step("start")
+        _, shell = await tester.open("pgha2", "postgres")
+        published = []
+        tester.session.bus.listen(published.append)
+        await tester.type(shell, "sudo systemctl start etcd", "Unit etcd.service not found.\n", 5)
+        assert [found.name for found in await tester.session.diagnose("start")] == ["typed-elsewhere"]
+        assert not [event for event in published if isinstance(event, Noticed)]
+
+
 async def test_wrong_node_does_not_matter_once_the_step_is_done(bench):
     step = substitute(START, {"command: start etcd": "command: |\n  cd /tmp\n  start etcd"})
     async with shell_tester(bench, step) as tester:
