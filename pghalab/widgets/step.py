@@ -45,6 +45,7 @@ FOLLOW_UNTIL_STILL = 0.9
 """Seconds after which a widget that did not move is considered in place."""
 JUST_BEGUN = 1.0
 """Seconds within which a run counts as just started."""
+_CONTINUE = "{lesson.onward}: continue · {lesson.previous}: back"
 
 
 class StepView(KeyScroll, can_focus=True):
@@ -342,6 +343,7 @@ class StepView(KeyScroll, can_focus=True):
             card.earlier_guess = guess
         for hints in self.query_children(".hints") if guess is not None else ():
             hints.display = False
+        self._show_next_keys()
 
     def recall_answer(self, choice: int) -> None:
         """Show the answer of an earlier visit."""
@@ -548,6 +550,8 @@ class StepView(KeyScroll, can_focus=True):
             elif self._is_asking:
                 subject = "command" if self.is_command_visible else "task"
                 text = f"{{lesson.onward}}: show the {subject} · {{lesson.shell}}: type it · {{lesson.next}}: next"
+            elif any(card.earlier_guess is not None for card in self.query_children(QuestionCard)):
+                text = _CONTINUE
             else:
                 text = _next_keys(self.step, self._status, question, running=running, in_sight=self.is_command_visible)
             button, _, others = text.partition(" · ")
@@ -578,7 +582,7 @@ def _next_keys(step: Step, status: StepStatus, question: str, *, running: bool, 
         return "running… · {lesson.stop}: stop · {lesson.next}: next · {lesson.previous}: back"
     if isinstance(step.kind, ReadStep) or status.done:
         again = " · {lesson.run}: run again" if step.kind.acts else ""
-        return f"{{lesson.onward}}: continue · {{lesson.previous}}: back{again}"
+        return _CONTINUE + again
     if step.kind.card is None:
         return "{lesson.next}: skip the question · {lesson.previous}: back"
     if not in_sight:

@@ -134,9 +134,10 @@ async def test_same_guess_is_asked_only_once(folder, tmp_path, has_guessed):
         if has_guessed:
             await until(pilot, lambda: "You have guessed that before. You said 500 rows." in shown(console))
             assert not choices.display
+            await until(pilot, lambda: "Enter: continue" in str(screen.step_view.border_subtitle))
             # An instructor who presents the question needs the vote.
             session.progress_actions.set_presented_question("one-again")
-            await until(pilot, lambda: choices.display)
+            await until(pilot, lambda: choices.display and "n: skip" in str(screen.step_view.border_subtitle))
             session.progress_actions.set_presented_question("")
             await until(pilot, lambda: not choices.display)
         else:
