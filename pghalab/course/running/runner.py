@@ -457,6 +457,7 @@ class Runner:
                         self.journal.append(StepSeen(step_id, self.statuses[step_id].state, execution.run.results))
                     yield event
         finally:
+            self._finished_runs += 1
             # Later steps and the summary show figures from the output of a finished step.
             if proven is not None and execution.run.outcome != "done":
                 record.output, record.values = proven

@@ -311,6 +311,22 @@ async def test_output_is_saved_for_its_check(make, lab):
     assert end(await run(runner, "show")).outcome == "already"
 
 
+async def test_slow_checks_do_not_replace_the_results_of_a_typed_command(make, monkeypatch):
+    runner = make(SHOW.replace("no_check: only shows", "checks: [{output: {contains: [value]}}]"))
+    check = runner.check
+
+    async def check_while_the_user_types(steps):
+        results = await check(steps)
+        monkeypatch.setattr(runner, "check", check)
+        typed = runner.judge("show", CommandResult("exited", 0, 0.1), "value 42\n", waited=0)
+        assert end([event async for event in typed]).outcome == "done"
+        return results
+
+    monkeypatch.setattr(runner, "check", check_while_the_user_types)
+    status = await runner.evaluate("show")
+    assert [result.ok for result in status.results] == [True]
+
+
 async def test_closing_a_run_stops_the_command(make, lab):
     node = lab.nodes["pgha1"]
     node.script = lambda node, command: [Output("stdout", "x")] * 1000
