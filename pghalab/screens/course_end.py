@@ -22,7 +22,7 @@ from pghalab.course.progress.course_progress import Summary, count_done, list_le
 from pghalab.course.progress.exercises import LABELS, count_solved, list_solved
 from pghalab.course.progress.progress import Progress
 from pghalab.screens.base import ConsoleScreen, on_session_event
-from pghalab.session.events import StatesChanged
+from pghalab.session.events import RunFinished, StatesChanged, TaskStarted
 from pghalab.session.night_list import ListedNight, list_playable_nights
 from pghalab.session.state import SessionState
 from pghalab.theme import ACCENT, OK, QUIET, WARN, state_symbol
@@ -143,7 +143,8 @@ class CourseEndScreen(ConsoleScreen):
         state, route, is_finished = self.console.session.state, self._route, self._has_finished_route
         if route is None:
             head = "The end of the course"
-            lessons = _describe_lessons(course, course_summary, list_lessons(course, state.steps, state.route))
+            listed = list_lessons(course, state.steps, state.route)
+            lessons = _describe_lessons(course, course_summary, listed, _describe_rest(state))
         else:
             head = f"{'You have finished' if is_finished else 'The end of'} the route “{route.title}”"
             lessons = _describe_route(state, course.find_route(state.route), is_finished=is_finished)
@@ -169,7 +170,7 @@ class CourseEndScreen(ConsoleScreen):
         answered = list_answered_questions(course, progress, state.steps, state.skipped)
         self._show_part("answered", _describe_answers(answered, len(course.definition.questions)))
 
-    @on_session_event(StatesChanged)
+    @on_session_event(StatesChanged, TaskStarted, RunFinished)
     def _show(self) -> None:
         state = self.console.session.state
         if state.course is None:
@@ -196,11 +197,18 @@ class CourseEndScreen(ConsoleScreen):
         self.console.go_home()
 
 
+def _describe_rest(state: SessionState) -> str:
+    """Return what finishes the course. The screen opens while the last lesson still puts everything back."""
+    if state.course is not None and state.running_step:
+        return f"Still running: {state.text(state.course.step(state.running_step).title)}."
+    return "Go home to continue."
+
+
 def _describe_route(state: SessionState, lessons: Sequence[Lesson], *, is_finished: bool) -> Content:
     sign, style = state_symbol("done" if is_finished else "begun")
     done = count_done(lessons, state.steps, state.skipped)
     line = Content.assemble((f"{sign} ", style), f"{done} of {len(lessons)} lessons done.")
-    return line if is_finished else line + Content.styled(" Go home to continue.", QUIET)
+    return line if is_finished else line + Content.styled(f" {_describe_rest(state)}", QUIET)
 
 
 def _describe_exercises(progress: Progress, lessons: Sequence[Lesson], text: Callable[[str], str]) -> Content | None:
@@ -227,7 +235,7 @@ def _describe_answers(answered: Sequence[str], total: int) -> Content | None:
     return Content("\n").join(lines)
 
 
-def _describe_lessons(course: Course, course_summary: Summary, listed: Sequence[Lesson]) -> Content:
+def _describe_lessons(course: Course, course_summary: Summary, listed: Sequence[Lesson], rest: str) -> Content:
     """Return how many of the listed lessons are done in each part, and how many steps are left."""
     lines = [Content.styled("Your lessons", "bold")]
     words = {lesson.id: word for lesson, word, _ in course_summary.lessons}
@@ -241,7 +249,7 @@ def _describe_lessons(course: Course, course_summary: Summary, listed: Sequence[
         lines.append(Content.assemble((f"  {sign} ", style), plain(text)))
     if left := course_summary.left:
         count = "One step is" if left == 1 else f"{left} steps are"
-        lines.append(Content.styled(f"  {count} left. Go home to continue.", QUIET))
+        lines.append(Content.styled(f"  {count} left. {rest}", QUIET))
     return Content("\n").join(lines)
 
 

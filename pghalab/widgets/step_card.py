@@ -133,7 +133,9 @@ class StepCard(Vertical):
         elif reason := name_unknown(command.unknown):
             view.show(command, plain(f"{reason[0].upper()}{reason[1:]}.", WARN))
         else:
-            view.show(command, plain("Hidden, because you have typed it before.", QUIET) if command.asked else None)
+            view.show(
+                command, plain("A command that you have typed before is hidden.", QUIET) if command.asked else None
+            )
 
     def show_own_commands(self, commands: Sequence[tuple[str, str]], *, ran_solution: bool) -> None:
         """Show the user's commands beside the solution. The ones that ran last stand above the status and output."""

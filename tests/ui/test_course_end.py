@@ -10,6 +10,7 @@ from pghalab.classroom.screens.participant import PARTICIPANT
 from pghalab.course.reading.loader import LESSONS_FOLDER
 from pghalab.screens.course_end import CourseEndScreen
 from pghalab.screens.dialogs import Confirm
+from pghalab.session.events import RunFinished, TaskStarted
 from tests.shipped import shipped_course
 from tests.ui.console import Console, opened, shown, until
 
@@ -45,6 +46,20 @@ async def test_finished_route_tells_exercises_apart_and_ends_with_its_night(fold
         await until(pilot, lambda: isinstance(console.app.screen, Confirm))
         await pilot.press("y")
         await until(pilot, lambda: console.app.next_night == "power-cut")
+
+
+async def test_last_step_that_still_runs_is_named(folder):
+    last = shipped_course().step(shipped_course().find_route("evening")[-1].end)
+    console = Console(folder, lessons=LESSONS_FOLDER, done=[step for step in EVENING if step != last.id])
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        await open_end(console, pilot)
+        state = console.app.session.state
+        state.running_step = last.id
+        state.bus.publish(TaskStarted())
+        await until(pilot, lambda: f"6 of 7 lessons done. Still running: {last.title}." in shown(console))
+        state.running_step = ""
+        state.bus.publish(RunFinished(last.id, "failed"))
+        await until(pilot, lambda: "6 of 7 lessons done. Go home to continue." in shown(console))
 
 
 @pytest.mark.parametrize("reason", ["unfinished", "class", "replay"])
