@@ -170,7 +170,8 @@ async def measure_leader(lab, changes=5):
 
         def painted():
             drawing = str(app.screen.query_one(MapPane).query_one(MapView).visual)
-            for name in re.findall(r"│ (\S+) +★", drawing):
+            # The boxes shorten the long names of this lab.
+            for name in re.findall(r"★ (\S+) holds the leader key", drawing):
                 shown.setdefault(name, time.time())
 
         for change in range(1, changes + 1):
