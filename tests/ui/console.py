@@ -6,7 +6,8 @@ import asyncio
 from dataclasses import dataclass
 from pathlib import Path
 
-from textual.widgets import Static
+from textual.command import CommandPalette
+from textual.widgets import OptionList, Static
 
 from pghalab.app import PghalabApp
 from pghalab.lab.types import CommandResult, Output
@@ -97,3 +98,13 @@ def held_back(function):
         return await function(*args, **options)
 
     return gate, late
+
+
+async def open_first_hit(console, pilot, words, title):
+    """Search for some words, and open the first hit once it has this title."""
+    await pilot.press("slash")
+    await until(pilot, lambda: isinstance(console.app.screen, CommandPalette))
+    await pilot.press(*words)
+    found = console.app.screen.query_one(OptionList)
+    await until(pilot, lambda: found.option_count and title in str(found.options[0].prompt))
+    await pilot.press("enter")

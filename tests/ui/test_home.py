@@ -29,7 +29,7 @@ from pghalab.widgets.home_list import HomeList, Preview
 from pghalab.widgets.outline import Outline
 from tests.fake_lab.lab import FakeLab
 from tests.shipped import shipped_course
-from tests.ui.console import COURSE, Console, at_step, held_back, notified, opened, shown, until
+from tests.ui.console import COURSE, Console, at_step, held_back, notified, open_first_hit, opened, shown, until
 
 CONFIGURED = '{"postgresql": {"parameters": {"max_connections": 200}}}'
 
@@ -455,12 +455,7 @@ async def test_question_leads_to_its_step(folder):
     console = Console(folder, lessons=LESSONS_FOLDER)
     async with console.app.run_test(size=(100, 30)) as pilot:
         await opened(console, pilot)
-        await pilot.press("slash")
-        await until(pilot, lambda: isinstance(console.app.screen, CommandPalette))
-        await pilot.press(*"system id")
-        found = console.app.screen.query_one(OptionList)
-        await until(pilot, lambda: found.option_count and "system ID mismatch" in str(found.options[0].prompt))
-        await pilot.press("enter")
+        await open_first_hit(console, pilot, "system id", "system ID mismatch")
         await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
         assert console.app.screen.step.id == "answers-system-id"
 

@@ -1,8 +1,5 @@
 """The user's progress and place in the built-in course, on a cluster that pghalab has built."""
 
-from textual.command import CommandPalette
-from textual.widgets import OptionList
-
 from pghalab.course.progress.course_progress import lesson_state
 from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.loader import LESSONS_FOLDER
@@ -12,7 +9,7 @@ from pghalab.screens.dialogs import Choose, Confirm
 from pghalab.screens.lesson import LessonScreen
 from pghalab.session import lab_tasks
 from tests.shipped import shipped_course
-from tests.ui.console import Console, at_step, opened, shown, until
+from tests.ui.console import Console, at_step, open_first_hit, opened, shown, until
 from tests.ui.test_home import continue_label, list_lines, list_step_ids, select
 
 COURSE = shipped_course()
@@ -58,12 +55,7 @@ async def test_search_does_not_move_the_place(folder):
     async with console.app.run_test(size=(80, 24)) as pilot:
         screen = await at_step(console, pilot, "first-kill")
         assert "Your place" not in shown(console)
-        await pilot.press("slash")
-        await until(pilot, lambda: isinstance(console.app.screen, CommandPalette))
-        await pilot.press(*"system id")
-        found = console.app.screen.query_one(OptionList)
-        await until(pilot, lambda: found.option_count and "system ID mismatch" in str(found.options[0].prompt))
-        await pilot.press("enter")
+        await open_first_hit(console, pilot, "system id", "system ID mismatch")
         await until(pilot, lambda: f"Your place is lesson 36, step {number}. Press M" in shown(console))
         await pilot.press("n", "escape")
         await until(pilot, lambda: continue_label(console).startswith("Continue Your first failure"))
