@@ -20,8 +20,8 @@ RUN groupadd --system --gid 101 etcd \
 RUN apt-get update -q \
  && apt-get install -y -q --no-install-recommends -o Dpkg::Options::=--force-confold -o Dpkg::Use-Pty=0 \
         ca-certificates curl etcd-client etcd-server haproxy iproute2 iptables iputils-ping jq less nano nftables \
-        openssh-client openssh-server pgbackrest pgbouncer postgresql-17 procps psmisc python3 python3-venv sudo \
-        systemd-standalone-sysusers tini vim-tiny \
+        openssh-client openssh-server pgbackrest pgbouncer postgresql-17 postgresql-17-pgvector procps psmisc python3 \
+        python3-venv sudo systemd-standalone-sysusers tini vim-tiny \
  && update-ca-certificates \
  && rm -f /etc/ssh/ssh_host_* /usr/sbin/policy-rc.d \
  && rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/cache/debconf/*-old /var/log/* /var/lib/etcd /usr/share/man \
