@@ -219,29 +219,44 @@ def define_drill(parser: CommandParser) -> None:
     parser.usage = "pghalab drill [OPTION ...] [--image IMAGE] [-- COMMAND ...]"
     parser.describe(
         "Runs your program, unchanged, against a real Patroni cluster, and causes a switchover, a crash, a power cut, "
-        "a freeze and the loss of etcd. It reports the outage and the lost transactions of each, with cause and "
-        "remedy. The program finds its database in PGHOST, PGPORT, PGDATABASE, PGUSER and PGPASSWORD, or in "
-        "DATABASE_URL. Its arguments and --env can contain {hosts}, {hostports}, {host}, {port}, {database}, {user}, "
-        "{password}, {url} and {jdbc_url}. Without a program, only the cluster is measured. Drills have a lab of their "
-        f"own, `{DRILL_LAB}`, unless --lab names another. All five failures take about five minutes.",
+        "a freeze and the loss of etcd. After each, it has to do its earlier work again. The report has the outage and "
+        "the lost transactions, with cause and remedy. The program finds its database in PGHOST, PGPORT, PGDATABASE, "
+        "PGUSER and PGPASSWORD, or in DATABASE_URL. Commands and --env can contain {hosts}, {hostports}, {host}, "
+        "{port}, {database}, {user}, {password}, {url} and {jdbc_url}. Without a program, only the cluster is "
+        f"measured. Drills have a lab of their own, `{DRILL_LAB}`, unless --lab names another.",
         example="pghalab drill --max-outage 45 -- python manage.py worker",
-        exit_statuses={0: "all limits hold", 1: "a limit does not hold, or the drill has no verdict"},
+        exit_statuses={0: "each failure is passed", 1: "a failure is not passed, or was not tested"},
     )
-    failures = ("switchover", "crash", "power-cut", "freeze", "etcd-loss")
+    failures = ("switchover", "crash", "power-cut", "freeze", "etcd-loss", "replica-lag")
     add = parser.add_argument
     add("program", nargs=argparse.REMAINDER, metavar="COMMAND", help="the program and its arguments, after `--`")
     add("--image", default="", metavar="IMAGE", help="run a container of this local image")
+    add("--network", action="append", default=[], metavar="NAME", help="let that container reach this network, too")
     add("--env", action="append", default=[], metavar="NAME=VALUE", help="set a variable for the program")
     add("--via", choices=("direct", "haproxy", "pgbouncer"), default="direct", help="connect through a proxy")
     add("--init", metavar="FILE", help="run this SQL file before the program starts")
-    add("--probe", default="", metavar="URL", help="measure the answers of this URL, not writes")
+    add("--setup", default="", metavar="COMMAND", help="run this once before the first failure")
+    add("--restart", action="store_true", help="start the program again when it ends")
+    probes = parser.add_mutually_exclusive_group()
+    probes.add_argument("--probe", default="", metavar="URL", help="request this URL, and measure its answers")
+    probes.add_argument("--probe-command", default="", metavar="COMMAND", help="use this shell command as the probe")
+    add("--start-timeout", type=_parse_limit, default=90, metavar="SECONDS", help="limit the start (default: 90)")
+    add("--answer-timeout", type=_parse_timeout, default=10, metavar="SECONDS", help="limit an answer (default: 10)")
     add("--config", metavar="FILE", help="apply your Patroni settings; - reads standard input")
     add("--only", action="append", choices=failures, metavar="NAME", help=f"try only this: {', '.join(failures)}")
     add("--max-outage", type=_parse_limit, metavar="SECONDS", help="fail if an outage is longer")
     add("--max-lost", type=_parse_limit, metavar="N", help="fail if more transactions are lost")
+    add("--check", metavar="FILE", help="fail if this SQL file returns a row")
     add("--json", action="store_true", help="print JSON")
     add("--junit", metavar="FILE", help="also write a JUnit report")
     add("--lab", default=argparse.SUPPRESS, metavar="NAME", help=f"lab to use (default: {DRILL_LAB})")
+
+
+def _parse_timeout(text: str) -> int:
+    # A call of the container engine may take a minute.
+    if text not in map(str, range(1, 51)):
+        raise argparse.ArgumentTypeError("must be a whole number from 1 to 50")
+    return int(text)
 
 
 def _parse_limit(text: str) -> int:

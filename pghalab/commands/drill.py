@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 from collections.abc import Callable
-from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 
@@ -16,33 +15,32 @@ from pghalab.course.running.junit import write_report
 from pghalab.drill.display import DrillDisplay
 from pghalab.drill.drill import run_drill
 from pghalab.drill.lab import claim_lab, restore_cluster
-from pghalab.drill.models import FAILURES, DrillResult, Limits, Plan
+from pghalab.drill.models import FAILURES, USUAL_FAILURES, DrillResult, Limits, Plan, Probe
+from pghalab.drill.output_file import OutputFile
 from pghalab.drill.probe import check_url
 from pghalab.drill.program import check_program, open_program, remove_leftovers
-from pghalab.drill.program_spec import ProgramSpec
-from pghalab.drill.report import format_report, passes_all, to_json, write_junit
+from pghalab.drill.program_spec import ProgramSpec, split_command
+from pghalab.drill.report import describe_output_file, format_report, to_json, write_junit
 from pghalab.drill.settings import UserSettings, read_user_settings
+from pghalab.drill.verdict import passes_all
 from pghalab.lab.host.files import UnusableFile, read_text
+from pghalab.lab.host.paths import state_dir
+from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError
-from pghalab.out import say, say_json
+from pghalab.out import say, say_error, say_json
 
-LARGEST_SCHEMA = 50_000_000
-"""Bytes."""
+LARGEST_SQL = 50_000_000
+"""Bytes of a file."""
+OUTPUT_NAME = "drill-output.log"
+"""In the lab's state folder."""
+_PROGRAM_OPTIONS = ("probe", "probe-command", "env", "setup", "check", "restart")
 
 
 def drill(arguments: argparse.Namespace) -> int:
     """Run a drill and print its report; raises LabError."""
     spec = _read_program(arguments)
-    plan = Plan(
-        failures=tuple(failure for failure in FAILURES if failure in (arguments.only or FAILURES)),
-        via=arguments.via,
-        probe=arguments.probe,
-        schema=_read_schema(Path(arguments.init)) if arguments.init else "",
-        limits=Limits(arguments.max_outage, arguments.max_lost),
-    )
+    plan = _read_plan(arguments)
     settings = read_user_settings(arguments.config) if arguments.config else None
-    if arguments.probe:
-        check_url(arguments.probe)
     if arguments.junit:
         # A wrong path is reported now, and the report of an earlier drill cannot pass for this one.
         write_report(arguments.junit, "")
@@ -81,10 +79,29 @@ async def _run(
                     try:
                         display.show_activity("Preparing the cluster")
                         await restore_cluster(lab, display.report)
-                        async with nullcontext() if spec is None else open_program(spec, lab) as program:
-                            await run_drill(lab, plan, program, settings, display, on_result)
+                        if spec is None:
+                            await run_drill(lab, plan, None, settings, display, on_result)
+                        else:
+                            await _run_with_program(lab, plan, spec, settings, display, on_result)
                     finally:
                         display.show_activity("Stopping the nodes")
+
+
+async def _run_with_program(
+    lab: LocalLab,
+    plan: Plan,
+    spec: ProgramSpec,
+    settings: UserSettings | None,
+    display: DrillDisplay,
+    on_result: Callable[[DrillResult], object],
+) -> None:
+    file = OutputFile(state_dir(lab.name) / OUTPUT_NAME)
+
+    def add_file(result: DrillResult) -> None:
+        on_result(replace(result, output_file=str(file.path)))
+
+    async with open_program(spec, lab, file) as program:
+        await run_drill(lab, plan, program, settings, display, add_file)
 
 
 def _describe(error: BaseException) -> str:
@@ -98,25 +115,56 @@ def _report(result: DrillResult, arguments: argparse.Namespace) -> None:
         say_json(to_json(result), indent=2)
     elif result.outcomes:
         say(f"\n{format_report(result)}")
+    elif result.output_file:
+        say_error(describe_output_file(result))
     if arguments.junit:
         write_junit(arguments.junit, result)
 
 
 def _read_program(arguments: argparse.Namespace) -> ProgramSpec | None:
-    command = tuple(arguments.program[arguments.program[:1] == ["--"] :])
+    command = arguments.program[1:] if arguments.program[:1] == ["--"] else arguments.program
+    if arguments.network and not arguments.image:
+        todo = "A program on this machine reaches your other services at their published ports."
+        raise LabError("--network needs --image.", todo=todo, kind="bad-value")
     if arguments.image or command:
-        return ProgramSpec(arguments.image, command, tuple(arguments.env))
-    given = {"--probe": arguments.probe, "--env": arguments.env, "--via": arguments.via != "direct"}
-    if options := [option for option, value in given.items() if value]:
+        return ProgramSpec(
+            arguments.image, tuple(command), tuple(arguments.env), tuple(dict.fromkeys(arguments.network))
+        )
+    given = [name for name in _PROGRAM_OPTIONS if getattr(arguments, name.replace("-", "_"))]
+    if options := given + (["via"] if arguments.via != "direct" else []):
         todo = "Add `--image IMAGE`, or `-- COMMAND`."
-        raise LabError(f"{options[0]} needs a program.", todo=todo, kind="bad-value")
+        raise LabError(f"--{options[0]} needs a program.", todo=todo, kind="bad-value")
     return None
 
 
-def _read_schema(path: Path) -> str:
+def _read_plan(arguments: argparse.Namespace) -> Plan:
+    if arguments.probe:
+        check_url(arguments.probe)
     try:
-        return read_text(path, LARGEST_SCHEMA)
+        setup = split_command(arguments.setup)
+    except ValueError as error:
+        todo = "Example: --setup 'python manage.py migrate'"
+        raise LabError(f"The value of --setup is not a command: {error}.", todo=todo, kind="bad-value") from error
+    probe = Probe(arguments.probe, arguments.probe_command, arguments.answer_timeout)
+    check = _read_sql(arguments.check, "--check needs a file with a query.")
+    if arguments.check and not check.strip():
+        raise LabError(f"{arguments.check} is empty.", todo="--check needs a file with a query.", kind="bad-value")
+    return Plan(
+        failures=tuple(failure for failure in FAILURES if failure in (arguments.only or USUAL_FAILURES)),
+        via=arguments.via,
+        probe=probe if probe.url or probe.command else None,
+        schema=_read_sql(arguments.init, "--init needs a file of SQL, such as the output of `pg_dump --no-owner`."),
+        limits=Limits(arguments.max_outage, arguments.max_lost),
+        setup=setup,
+        check=check,
+        restarts=arguments.restart,
+        start_timeout=arguments.start_timeout,
+    )
+
+
+def _read_sql(path: str | None, todo: str) -> str:
+    try:
+        return read_text(Path(path), LARGEST_SQL) if path else ""
     except (OSError, UnusableFile) as error:
         reason = error.strerror if isinstance(error, OSError) else error
-        todo = "--init needs a file of SQL, such as the output of `pg_dump --schema-only --no-owner`."
         raise LabError(f"Cannot read {path}: {reason}", todo=todo, kind="bad-value") from error

@@ -2,28 +2,45 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 
-from pghalab.drill.models import PROXY_NAMES, Cause, Evidence, Socket
-from pghalab.drill.remedies import REMEDIES
+from pghalab.drill.cluster import READ_ONLY
+from pghalab.drill.models import PROXY_NAMES, Cause, Comparison, Evidence, Socket
+from pghalab.drill.remedies import list_remedies
 from pghalab.text import join_words
 
 QUOTED_LINES = 5
+_WAITING = ("waits-for-frozen-server", "waits-for-dead-server", "idle-connection")
+_ERROR = re.compile(r"error\b|exception\b|fatal|panic", re.IGNORECASE)
 
 
 def find_cause(evidence: Evidence) -> Cause | None:
-    """Return the cause and its remedies; None if the program is back and none of its connections waits."""
-    waiting = _explain_waiting(evidence)
-    if evidence.is_back:
-        if waiting is None:
-            return None
-        return replace(waiting, code="connections-still-wait", text=f"Your program is back, but {waiting.text}")
+    """Return the cause and its remedies; None if the program is back and nothing is to be explained."""
+    work = evidence.work
+    cause = _explain_passed(evidence, work) if work and work.is_back else _explain_failed(evidence)
+    if cause is None:
+        return None
+    cause = replace(cause, remedies=list_remedies(cause.code, evidence.description, "\n".join(evidence.output)))
+    if work and work.is_back and cause.code in _WAITING:
+        return replace(cause, code="connections-still-wait", text=f"Your program is back, but {cause.text}")
+    return cause
+
+
+def _explain_passed(evidence: Evidence, work: Comparison) -> Cause | None:
+    return (
+        _explain_waiting(evidence)
+        or (_explain_connecting(evidence) if work.is_slow else None)
+        or (_explain_reading_replica(evidence) if work.reads_only else None)
+    )
+
+
+def _explain_failed(evidence: Evidence) -> Cause:
     return (
         _explain_exit(evidence)
-        or _explain_missing_leader(evidence)
-        or waiting
+        or _explain_waiting(evidence)
         or _explain_read_only(evidence)
         or _explain_connecting(evidence)
         or _explain_proxy(evidence)
@@ -36,11 +53,15 @@ def _explain_exit(evidence: Evidence) -> Cause | None:
     if evidence.exit_status is None:
         return None
     text = f"Your program ended with status {evidence.exit_status}."
-    return _cause("program-ended", text, evidence.output[-QUOTED_LINES:])
+    return _cause("program-ended", text, _quote_output(evidence.output))
 
 
-def _explain_missing_leader(evidence: Evidence) -> Cause | None:
-    return None if evidence.leader else _cause("no-leader", "The cluster has no leader, so no program can write.")
+def _explain_reading_replica(evidence: Evidence) -> Cause | None:
+    addresses = {socket.address for socket in evidence.sockets if not socket.connecting}
+    if evidence.via != "direct" or not addresses or evidence.leader in addresses:
+        return None
+    names = join_words(sorted(_name(evidence, address) for address in addresses))
+    return _cause("connected-to-replica", f"Your program now reads from {names}, where a write would fail.")
 
 
 def _explain_waiting(evidence: Evidence) -> Cause | None:
@@ -65,10 +86,11 @@ def _explain_waiting(evidence: Evidence) -> Cause | None:
 def _explain_read_only(evidence: Evidence) -> Cause | None:
     connected = {_name(evidence, socket.address) for socket in evidence.sockets if not socket.connecting}
     for name, errors in evidence.server_errors.items():
-        refusals = [line for line in errors if "in a read-only transaction" in line]
+        refusals = [line for line in errors if READ_ONLY in line]
         # The leader can have refused writes before its promotion, and the program can have left a replica since.
         has_left = evidence.via == "direct" and connected and name not in connected
-        if not refusals or name == _name(evidence, evidence.leader) or has_left:
+        is_refusing = evidence.work is not None and name in evidence.work.refused_by
+        if not is_refusing and (not refusals or name == _name(evidence, evidence.leader) or has_left):
             continue
         if evidence.via == "direct":
             text = f"Your program sent its writes to {name}, which is a read-only replica."
@@ -101,7 +123,7 @@ def _explain_probe(evidence: Evidence) -> Cause | None:
 
 def _list_stranded(evidence: Evidence) -> list[Socket]:
     """Return the connections to a server that cannot answer. After other failures, it closes them or is back."""
-    if evidence.via != "direct" or evidence.failure not in ("power-cut", "freeze"):
+    if evidence.via != "direct" or evidence.failure not in ("power-cut", "freeze", "replica-lag"):
         return []
     return [socket for socket in evidence.sockets if socket.address == evidence.failed != evidence.leader]
 
@@ -116,7 +138,14 @@ def _describe_sockets(evidence: Evidence) -> str:
 def _quote_all(evidence: Evidence) -> list[str]:
     probe = [f"probe: {evidence.probe_error}"] if evidence.probe_error else []
     servers = [f"{name}: {errors[-1]}" for name, errors in evidence.server_errors.items() if errors]
-    return [*probe, *servers, *evidence.output[-QUOTED_LINES:]]
+    return [*probe, *servers, *_quote_output(evidence.output)]
+
+
+def _quote_output(output: Sequence[str]) -> Sequence[str]:
+    """Return the last lines. Some runtimes print a stack after the error, so an earlier error comes first."""
+    last = output[-QUOTED_LINES:]
+    errors = [line for line in output if _ERROR.search(line)]
+    return last if not errors or errors[-1] in last else [errors[-1], *last[1:]]
 
 
 def _count_waiting(sockets: Sequence[Socket]) -> str:
@@ -133,4 +162,4 @@ def _name(evidence: Evidence, address: str) -> str:
 
 
 def _cause(code: str, text: str, quotes: Sequence[str] = ()) -> Cause:
-    return Cause(code, text, tuple(quotes), REMEDIES.get(code, ()))
+    return Cause(code, text, tuple(quotes))

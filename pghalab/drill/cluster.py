@@ -1,4 +1,4 @@
-"""The cluster of a drill: its configuration, the program's database, and its repair between two failures."""
+"""The cluster of a drill: its configuration, its logs, and its repair between two failures."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ import secrets
 import shlex
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from datetime import UTC, datetime
 from typing import Any
 
 from pghalab.cluster.models import DATA_NODES
@@ -20,8 +21,8 @@ DATA = "/pgdata/17/data"
 HEALTHY_WITHIN = 240.0
 """Seconds that a repair may take, in addition to a few of Patroni's cycles."""
 POLL_EVERY = 0.5
-LONGEST_INIT = 600.0
-"""Seconds for the user's schema."""
+READ_ONLY = "in a read-only transaction"
+"""The end of a replica's error for a write."""
 SERVER_ERRORS = 3
 """How many errors of each server are kept."""
 _REPLICAS = """
@@ -66,6 +67,10 @@ class DrillCluster:
         """An upper bound of the seconds within which Patroni notices any change."""
         return float(self.config.get("ttl", 30)) + 2 * float(self.config.get("loop_wait", 10))
 
+    def node(self, name: str) -> Node:
+        """Return a node by its name."""
+        return next(node for node in self.nodes if node.name == name)
+
     async def ask(self, node: Node, path: str, body: Mapping[str, object] | None = None, method: str = "POST") -> str:
         """Send a request to a server's Patroni, and return its answer."""
         sends = "" if body is None else f"-X {method} -d @-"
@@ -83,27 +88,6 @@ class DrillCluster:
                 reason = f" {error.node}: {error.what}"
             await asyncio.sleep(POLL_EVERY)
         raise LabError(f"The drill timed out while it waited for {what}.{reason}", todo="Try again: pghalab drill")
-
-    async def create_database(self) -> int:
-        """Create the program's user and database, and return the OID of the database."""
-        script = (
-            f"create role {NAME} login password '{self.password}'; create database {NAME} owner {NAME};"
-            f"select oid from pg_database where datname = '{NAME}';"
-        )
-        return int(await run(await self.find_leader(), "psql -qAtX -v ON_ERROR_STOP=1", stdin=script))
-
-    async def load_schema(self, script: str) -> None:
-        """Run the user's SQL in the program's database, with the rights of its user."""
-        command = f"psql -qX -v ON_ERROR_STOP=1 -d {NAME} -c 'set role {NAME}' -f - > /dev/null"
-        output = await (await self.find_leader()).run(command, user="postgres", stdin=script, timeout=LONGEST_INIT)
-        if output.exit_status:
-            lines = output.stderr.replace("psql:<stdin>:", "line ").splitlines() or [""]
-            reason = next((line for line in lines if "error:" in line.lower()), lines[-1])
-            raise LabError(
-                f"The file of --init failed: {one_line(reason)}",
-                todo=f"It runs as the user {NAME}, who is no superuser. For a dump: pg_dump --no-owner --no-privileges",
-                kind="bad-value",
-            )
 
     async def configure(self, patch: Mapping[str, Any], clients: Sequence[str]) -> None:
         """Apply settings and let some addresses log in to the program's database. Wait until each server has both."""
@@ -138,11 +122,6 @@ class DrillCluster:
         streaming, synchronous = (await run(leader, "psql -AtX", stdin=_REPLICAS, timeout=10)).split("|")
         return int(streaming), int(synchronous)
 
-    async def count_sessions(self) -> int:
-        """Return how many sessions the program's database has had on all servers, including open ones."""
-        query = f"select sessions + numbackends from pg_stat_database where datname = '{NAME}'"
-        return sum(map(int, await asyncio.gather(*(run(node, "psql -AtX", stdin=query) for node in self.servers))))
-
     async def revive_first(self, *, is_replaced: bool) -> None:
         """Start the first server after its failure. If another one leads, it gets a new copy of the data."""
         # A copy works with any settings, and a lab's data is small.
@@ -172,10 +151,19 @@ class DrillCluster:
 
     async def read_errors(self, clients: Sequence[str], since: float) -> dict[str, list[str]]:
         """Return the last errors that each server has logged for some addresses, and those of PgBouncer."""
-        start = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(since))
-        hosts = shlex.quote(f"host=({'|'.join(clients)}) (ERROR|FATAL):|\\] (WARNING|ERROR) C-")
+        return await self._search_logs(f"host=({'|'.join(clients)}) (ERROR|FATAL):|\\] (WARNING|ERROR) C-", since)
+
+    async def list_refusing(self, clients: Sequence[str], since: float, leader: str) -> list[str]:
+        """Return the replicas that have refused a write from some addresses."""
+        refusals = await self._search_logs(f"host=({'|'.join(clients)}) ERROR:.* {READ_ONLY}", since)
+        return [name for name in refusals if name != leader]
+
+    async def _search_logs(self, pattern: str, since: float) -> dict[str, list[str]]:
+        start = datetime.fromtimestamp(since, UTC).isoformat(" ", "milliseconds").removesuffix("+00:00")
+        # The drill itself refuses logins, when it checks the probe.
         command = (
-            f"cat {DATA}/log/*.log /tmp/pgbouncer.log 2> /dev/null | grep -aE {hosts} | sort"
+            f"cat {DATA}/log/*.log /tmp/pgbouncer.log 2> /dev/null | grep -aE {shlex.quote(pattern)}"
+            " | grep -av 'is not permitted to log in' | sort"
             f" | awk '$1 \" \" $2 >= \"{start}\"' | sed -E 's/.*(host=[0-9.]+|C-0x[^ ]+ [^ ]+) //' | uniq"
             f" | tail -n {SERVER_ERRORS}"
         )

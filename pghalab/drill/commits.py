@@ -26,6 +26,8 @@ class Commit:
     node: str
     timeline: int
     lsn: int
+    files: tuple[int, ...] = ()
+    """The relfilenode of each table in which it has changed rows."""
 
 
 class CommitLog:
@@ -51,8 +53,8 @@ class CommitLog:
 
     def add(self, node: str, line: str) -> None:
         """Add a line of `watch-commits`; raises ValueError."""
-        kind, at, timeline, lsn = line.split()
-        commit = Commit(float(at), node, int(timeline), int(lsn))
+        kind, at, timeline, lsn, *files = line.split()
+        commit = Commit(float(at), node, int(timeline), int(lsn), tuple(map(int, files)))
         if kind == "fork":
             self._forks[commit.timeline] = commit.lsn
         elif kind == "beat":
@@ -69,10 +71,11 @@ class CommitLog:
         """Return how many of these commits the present leader lacks."""
         return sum(commit.lsn >= self._forks.get(commit.timeline, math.inf) for commit in commits)
 
-    def list_write_times(self) -> list[float]:
-        """Return when the program has written, without commits that still waited for a synchronous replica."""
+    def list_writes(self) -> list[Commit]:
+        """Return the program's commits in their order, without those that still waited for a synchronous replica."""
         begin, end = find_longest_gap([beat.at for beat in self.beats])
-        return sorted(commit.at for commit in self.commits if not begin + SLACK < commit.at < end - SLACK)
+        writes = [commit for commit in self.commits if not begin + SLACK < commit.at < end - SLACK]
+        return sorted(writes, key=lambda commit: commit.at)
 
     async def follow(self, node: Node, database: int) -> NoReturn:
         """Add the commits of a server until cancelled; raises LabError if they can no longer be seen."""

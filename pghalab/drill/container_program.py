@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
 
-from pghalab.drill import probe
-from pghalab.drill.models import Socket, Target
+from pghalab.drill.models import Probe, Socket, Target
+from pghalab.drill.output_file import OutputFile
+from pghalab.drill.probe import build_curl_command, build_shell_command, parse_curl_output, parse_shell_output
 from pghalab.drill.process_tree import STOP_SECONDS
 from pghalab.drill.program_output import ProgramOutput
-from pghalab.drill.program_spec import ProgramSpec
+from pghalab.drill.program_spec import ProgramSpec, expand
 from pghalab.drill.sockets import TABLES, parse_sockets
 from pghalab.lab.docker import drill_containers
 from pghalab.lab.docker.client import Engine, finish_uncancelled
@@ -25,6 +26,7 @@ class _Run:
     holder: str
     container: str
     target: Target
+    variables: Mapping[str, str] = field(repr=False)
 
 
 class ContainerProgram:
@@ -33,25 +35,33 @@ class ContainerProgram:
     Its containers exist only between `start` and `stop`, so a snapshot can be restored between two runs.
     """
 
-    def __init__(self, spec: ProgramSpec, engine: Engine, settings: LabSettings) -> None:
+    def __init__(self, spec: ProgramSpec, engine: Engine, settings: LabSettings, file: OutputFile) -> None:
         self.name = spec.name
         self.address = f"{settings.subnet}.{FIRST_HOST - 1}"
         self._spec = spec
         self._engine = engine
         self._settings = settings
+        self._file = file
         self._run: _Run | None = None
         self._output: Sequence[str] = ()
         self._exit_status: int | None = None
 
-    async def start(self, target: Target) -> None:
+    async def start(self, target: Target, title: str, command: Sequence[str] = ()) -> None:
         """Start it in a new container."""
         await self.stop()
         self._output, self._exit_status = (), None
         spec, engine, settings = self._spec, self._engine, self._settings
-        command, variables = spec.build_command(target), spec.build_environment(target, environment.for_user_program())
-        holder = await drill_containers.start_holder(engine, settings, self.address)
+        command = spec.build_command(target, command)
+        variables = spec.build_environment(target, environment.for_user_program())
+        self._file.begin(title, target.password)
+        holder = await drill_containers.start_holder(engine, settings, self.address, spec.networks)
         container = await drill_containers.start_program(engine, settings, holder, spec.image, command, variables)
-        self._run = _Run(holder, container, target)
+        self._run = _Run(holder, container, target, variables)
+
+    async def restart(self) -> None:
+        """Start its container again."""
+        if self._run:
+            await self._engine.call("Restarting your program", self._engine.api.start, self._run.container)
 
     async def stop(self) -> None:
         """End it and remove its containers, even if the caller is cancelled."""
@@ -79,11 +89,23 @@ class ContainerProgram:
         command = ["sh", "-c", f"cat {ipv4} && if [ -e {ipv6} ]; then cat {ipv6}; fi"]
         return parse_sockets(await self._engine.run_in(run.holder, command), run.target)
 
-    async def probe(self, url: str) -> str:
-        """Request a URL in its network, where `localhost` is the program; return why that failed, or nothing."""
-        if not self._run:
+    async def probe(self, probe: Probe) -> str:
+        """Send a request in its network, where `localhost` is the program; return why it failed, or nothing."""
+        if not (run := self._run):
             return "the program is not running"
-        return probe.parse_curl_output(await self._engine.run_in(self._run.holder, probe.build_curl_command(url)))
+        if probe.url:
+            output = await self._engine.run_in(run.holder, build_curl_command(probe.url, probe.timeout))
+            return parse_curl_output(output, probe.timeout)
+        command = build_shell_command(expand(probe.command, run.target), probe.timeout)
+        output = await self._engine.run_in(run.holder, command, run.variables)
+        return parse_shell_output(output, probe.timeout, run.target.password)
+
+    async def describe(self) -> str:
+        """Return lines with its command and its settings, also those of its image."""
+        if not (run := self._run):
+            return ""
+        command, variables = await drill_containers.read_command(self._engine, run.container)
+        return "\n".join([" ".join(command), *self._spec.describe(variables)])
 
     async def _stop(self) -> None:
         try:
@@ -91,6 +113,8 @@ class ContainerProgram:
                 await drill_containers.stop(self._engine, self._run.container, STOP_SECONDS)
                 await self.fetch_exit_status()
                 await self.read_output()
+                self._file.add(await drill_containers.read_log(self._engine, self._run.container))
+                self._file.end()
         except LabError as error:
             # Removing or restoring the lab removes these containers, too.
             if error.kind != "not-found":

@@ -35,16 +35,21 @@ def draw_trial(trial: Trial, width: int) -> Text:
     """Return the name of a failure, and the writes of the cluster and of the program."""
     name, now = trial.failure.replace("-", " "), trial.setup.log.now()
     if trial.failed_at is None:
-        awaited = "the cluster" if trial.setup.program is None else "your program"
-        return Text(f"{name}: waiting for {awaited} to work, {now - trial.started:.0f} s")
+        return Text(f"{name}: {_describe_start(trial)}, {now - trial.started:.0f} s")
     strips = {"cluster": trial.cluster_writes}
-    if trial.setup.program is not None:
-        strips["program"] = trial.program_writes
+    if trial.monitor is not None:
+        strips["program"] = trial.monitor.work_times
     lines = [Text.assemble((name, "bold"), f"  {now - trial.failed_at:.0f} s")]
     for label, times in strips.items():
         strip = draw_strip(times, trial.failed_at - BEFORE, now - DELAY, max(1, width - LABEL_WIDTH))
         lines.append(Text(f"  {label}".ljust(LABEL_WIDTH)) + strip)
     return Text("\n").join(lines)
+
+
+def _describe_start(trial: Trial) -> str:
+    if trial.monitor is None:
+        return "waiting for the cluster to work"
+    return "learning what your program does" if trial.monitor.work_times else "waiting for your program to work"
 
 
 class DrillDisplay:

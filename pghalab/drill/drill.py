@@ -9,11 +9,14 @@ from typing import Protocol
 from pghalab.drill.access import admit
 from pghalab.drill.cluster import DrillCluster
 from pghalab.drill.commits import CommitLog
+from pghalab.drill.database import create_database, load_schema
 from pghalab.drill.failures import KILLS_LEADER
 from pghalab.drill.models import DrillResult, Outcome, Plan, Program
+from pghalab.drill.monitor import Setup
 from pghalab.drill.proxies import open_route, wait_for_route
 from pghalab.drill.settings import UserSettings, describe_settings, find_effective
-from pghalab.drill.trial import Setup, Trial
+from pghalab.drill.startup import check_probe, run_setup
+from pghalab.drill.trial import Trial
 from pghalab.lab.background import run_beside
 from pghalab.lab.local_lab import LocalLab
 
@@ -41,13 +44,13 @@ async def run_drill(
 ) -> DrillResult:
     """Try each failure of a plan on a lab with a new, healthy cluster; raises LabError.
 
-    `on_result` gets the result after each trial, so that it outlasts an error in a later one.
+    `on_result` gets the result before the first trial and after each, so that it outlasts an error in a later one.
     """
     cluster, log = DrillCluster(lab), CommitLog()
     display.show_activity("Applying the settings" if settings else "Creating the database")
-    database = await cluster.create_database()
+    database = await create_database(cluster)
     if plan.schema:
-        await cluster.load_schema(plan.schema)
+        await load_schema(await cluster.find_leader(), plan.schema)
     target = await open_route(cluster, plan.via)
     clients: tuple[str, ...] = ()
     if program is not None:
@@ -61,17 +64,20 @@ async def run_drill(
     effective = find_effective(cluster.config, warnings)
     is_synchronous = bool(effective["synchronous_mode"])
     waits = is_synchronous and effective["synchronous_commit"] not in ("off", "local")
-    setup = Setup(plan, cluster, log, program, target, clients, waits_for_replica=waits)
+    setup = Setup(plan, cluster, log, target, clients, waits_for_replica=waits)
     result = replace(
         DrillResult.begin(plan, program.name if program else ""),
-        settings=describe_settings(settings, warnings) if settings else None,
+        settings=describe_settings(settings, warnings, plan.failures) if settings else None,
         effective=effective,
         versions=await lab.image_versions() or {},
     )
+    on_result(result)
     async with run_beside(*(log.follow(node, database) for node in cluster.servers)):
         for failure in plan.failures:
             await _repair_cluster(setup, display, result.outcomes, synchronous=is_synchronous)
-            trial = Trial(setup, failure)
+            if program is not None and not result.outcomes:
+                await _prepare_program(setup, program, display)
+            trial = Trial(setup, program, failure)
             display.show_trial(trial)
             outcome = await trial.run()
             result = replace(
@@ -82,10 +88,16 @@ async def run_drill(
             )
             on_result(result)
             display.show_outcome(outcome)
-            # A connection that one failure has left hanging would count against the next one.
-            if program is not None:
-                await program.stop()
     return result
+
+
+async def _prepare_program(setup: Setup, program: Program, display: Display) -> None:
+    if setup.plan.setup:
+        display.show_activity("Running the setup")
+        await run_setup(setup, program)
+    if setup.plan.probe:
+        display.show_activity("Checking that the probe fails without the database")
+        await check_probe(setup, program)
 
 
 async def _repair_cluster(setup: Setup, display: Display, earlier: Sequence[Outcome], *, synchronous: bool) -> None:

@@ -9,7 +9,9 @@ from collections.abc import Awaitable, Callable, Mapping
 from pghalab.drill.cluster import POLL_EVERY, DrillCluster, run
 from pghalab.drill.models import Failure
 
-KILLS_LEADER: tuple[Failure, ...] = ("crash", "power-cut", "freeze")
+KILLS_LEADER: tuple[Failure, ...] = ("crash", "power-cut", "freeze", "replica-lag")
+LAG = 3.0
+"""Seconds for which the replicas receive nothing."""
 
 
 async def switch_over(cluster: DrillCluster) -> None:
@@ -49,11 +51,20 @@ async def lose_etcd(cluster: DrillCluster) -> None:
     await cluster.wait_for(lambda: run(cluster.first, "curl -sSf -m 2 http://localhost:2379/health"), "etcd")
 
 
+async def cut_power_during_lag(cluster: DrillCluster) -> None:
+    """Hold back the WAL from both replicas, as a slow network does, and then cut the leader's power."""
+    replicas = ",".join(node.address for node in cluster.servers[1:])
+    await run(cluster.first, f"iptables -I OUTPUT -p tcp --sport 5432 -d {replicas} -j DROP", user="root")
+    await asyncio.sleep(LAG)
+    await cut_power(cluster)
+
+
 TRIGGERS: Mapping[Failure, Callable[[DrillCluster], Awaitable[None]]] = {
     "switchover": switch_over,
     "crash": crash,
     "power-cut": cut_power,
     "freeze": freeze,
     "etcd-loss": lose_etcd,
+    "replica-lag": cut_power_during_lag,
 }
 """Each function returns when the old leader accepts no more writes, or when it has survived the loss of etcd."""

@@ -13,11 +13,12 @@ from dataclasses import asdict
 from pathlib import Path
 
 from pghalab import codec
-from pghalab.drill import probe
-from pghalab.drill.models import Socket, Target
+from pghalab.drill.models import Probe, Socket, Target
+from pghalab.drill.output_file import OutputFile
+from pghalab.drill.probe import build_shell_command, parse_shell_output, request, run_on_host
 from pghalab.drill.process_tree import MARKER_VARIABLE, ProcessTree
 from pghalab.drill.program_output import BUFFER_BYTES, ProgramOutput
-from pghalab.drill.program_spec import ProgramSpec
+from pghalab.drill.program_spec import ProgramSpec, expand
 from pghalab.drill.sockets import TABLES, parse_sockets
 from pghalab.lab.docker.client import finish_uncancelled
 from pghalab.lab.host import environment, files, paths
@@ -32,31 +33,30 @@ RECORD_NAME = "drill-program.json"
 class HostProgram:
     """A program on this machine. It implements the `Program` protocol."""
 
-    def __init__(self, spec: ProgramSpec, lab: str, address: str) -> None:
+    def __init__(self, spec: ProgramSpec, lab: str, address: str, file: OutputFile) -> None:
         self.name = spec.name
         self.address = address
         self._spec = spec
         self._lab = lab
+        self._file = file
         self._output = ProgramOutput()
+        self._variables: dict[str, str] = {}
         self._running: tuple[subprocess.Popen[bytes], ProcessTree, Target] | None = None
         self._pipe: int | None = None
         self._exit_status: int | None = None
 
-    async def start(self, target: Target) -> None:
+    async def start(self, target: Target, title: str, command: Sequence[str] = ()) -> None:
         """Start it in a session of its own, so that it neither reads the terminal nor gets its signals."""
         await self.stop()
-        record = paths.state_dir(self._lab) / RECORD_NAME
-        marker = secrets.token_hex(16)
-        variables = self._spec.build_environment(target, environment.for_user_program()) | {MARKER_VARIABLE: marker}
-        self._output, self._exit_status = ProgramOutput(target.password), None
-        process = self._spawn(self._spec.build_command(target), variables)
-        tree = ProcessTree.from_child(process.pid, marker)
-        self._running = process, tree, target
-        try:
-            files.write_atomic(record, json.dumps(asdict(tree)))
-        except OSError as error:
+        self._output = ProgramOutput(target.password)
+        await self._start(target, title, command)
+
+    async def restart(self) -> None:
+        """End what is left of its processes, and start it again."""
+        if self._running:
+            _, _, target = self._running
             await self.stop()
-            raise files.unusable_file(record, error) from error
+            await self._start(target, "restart")
 
     async def stop(self) -> None:
         """End it and all its processes, even if the caller is cancelled."""
@@ -80,9 +80,38 @@ class HostProgram:
         _, tree, target = self._running
         return await asyncio.to_thread(_read_sockets, tree, target)
 
-    async def probe(self, url: str) -> str:
-        """Request a URL, and return why that failed; empty if it succeeded."""
-        return await probe.request(url)
+    async def probe(self, probe: Probe) -> str:
+        """Send a request, and return why it failed; empty if it succeeded."""
+        if probe.url:
+            return await request(probe.url, probe.timeout)
+        if not self._running:
+            return "the program is not running"
+        _, _, target = self._running
+        # The command has the program's marker, so it is ended with the program.
+        output = await run_on_host(build_shell_command(expand(probe.command, target), probe.timeout), self._variables)
+        return parse_shell_output(output, probe.timeout, target.password)
+
+    async def describe(self) -> str:
+        """Return lines with its command, its settings and its libraries."""
+        libraries = await asyncio.to_thread(self._running[1].list_libraries) if self._running else set()
+        return "\n".join([*self._spec.describe(self._variables), *libraries])
+
+    async def _start(self, target: Target, title: str, command: Sequence[str] = ()) -> None:
+        record = paths.state_dir(self._lab) / RECORD_NAME
+        marker = secrets.token_hex(16)
+        self._variables = self._spec.build_environment(target, environment.for_user_program()) | {
+            MARKER_VARIABLE: marker
+        }
+        self._exit_status = None
+        self._file.begin(title, target.password)
+        process = self._spawn(self._spec.build_command(target, command), self._variables)
+        tree = ProcessTree.from_child(process.pid, marker)
+        self._running = process, tree, target
+        try:
+            files.write_atomic(record, json.dumps(asdict(tree)))
+        except OSError as error:
+            await self.stop()
+            raise files.unusable_file(record, error) from error
 
     def _spawn(self, command: list[str], variables: dict[str, str]) -> subprocess.Popen[bytes]:
         reader, writer = os.pipe()
@@ -93,7 +122,7 @@ class HostProgram:
         except OSError as error:
             os.close(reader)
             todo = "Check that the command runs in this folder without pghalab."
-            raise LabError(f"Cannot start {self.name}: {error.strerror}.", todo=todo, kind="bad-value") from error
+            raise LabError(f"Cannot start {command[0]}: {error.strerror}.", todo=todo, kind="bad-value") from error
         finally:
             os.close(writer)
         os.set_blocking(reader, False)
@@ -112,6 +141,7 @@ class HostProgram:
         self._read_pipe()
         self._close_pipe()
         _remove_record(paths.lab_folder(self._lab) / RECORD_NAME)
+        self._file.end()
 
     def _read_pipe(self) -> None:
         if self._pipe is None:
@@ -121,6 +151,7 @@ class HostProgram:
         except BlockingIOError:
             return
         self._output.add(chunk)
+        self._file.add(chunk)
         if not chunk:
             self._close_pipe()
 

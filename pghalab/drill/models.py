@@ -6,10 +6,18 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Literal, Protocol, get_args
 
-Failure = Literal["switchover", "crash", "power-cut", "freeze", "etcd-loss"]
+Failure = Literal["switchover", "crash", "power-cut", "freeze", "etcd-loss", "replica-lag"]
 FAILURES: tuple[Failure, ...] = get_args(Failure)
+USUAL_FAILURES = FAILURES[:-1]
+"""Those of a drill without `--only`. In asynchronous mode, no program can pass the last one without a loss."""
 Via = Literal["direct", "haproxy", "pgbouncer"]
 PROXY_NAMES: Mapping[Via, str] = {"haproxy": "HAProxy", "pgbouncer": "PgBouncer"}
+WRITES, ANSWERS = "writes", "answers"
+"""Kinds of work. The writes to each table are one, too."""
+SLOW = 2.0
+"""Seconds after which an answer is late."""
+SLOW_SHARE = 0.6
+"""Of an earlier rate. Less than this is reported, even if it passes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +45,16 @@ class Socket:
     """Seconds until the next keepalive probe; None without such a timer."""
 
 
+@dataclass(frozen=True, slots=True)
+class Probe:
+    """A request that the program has to answer: a URL or a shell command. Both can contain secrets."""
+
+    url: str = field(default="", repr=False)
+    command: str = field(default="", repr=False)
+    timeout: int = 10
+    """Seconds after which a request is given up."""
+
+
 class Program(Protocol):
     """The user's program. It is started again for each failure. Methods raise LabError."""
 
@@ -48,8 +66,11 @@ class Program(Protocol):
     def address(self) -> str:
         """The address from which it connects to the nodes."""
 
-    async def start(self, target: Target) -> None:
-        """Start it, without waiting for its first connection."""
+    async def start(self, target: Target, title: str, command: Sequence[str] = ()) -> None:
+        """Start it, or another command in its place, without waiting. `title` heads its output in the file."""
+
+    async def restart(self) -> None:
+        """Start it again after it has ended, as a supervisor does."""
 
     async def stop(self) -> None:
         """End it and all its processes, if it runs."""
@@ -63,8 +84,65 @@ class Program(Protocol):
     async def list_sockets(self) -> Sequence[Socket]:
         """Return its connections to the target."""
 
-    async def probe(self, url: str) -> str:
-        """Request a URL as from the program's own machine, and return why that failed; empty if it succeeded."""
+    async def probe(self, probe: Probe) -> str:
+        """Send a request as from the program's own machine, and return why it failed; empty if it succeeded."""
+
+    async def describe(self) -> str:
+        """Return lines with its command, its settings and the libraries that it has loaded. They contain secrets."""
+
+
+@dataclass(frozen=True, slots=True)
+class Rate:
+    """How often a second the program did one kind of work."""
+
+    work: str
+    """Such as `writes to orders`."""
+    before: float
+    after: float
+    is_back: bool
+
+
+@dataclass(frozen=True, slots=True)
+class Comparison:
+    """The program's work at the end of a trial, beside its work before the failure."""
+
+    rates: tuple[Rate, ...]
+    refused_by: tuple[str, ...] = ()
+    """The replicas that still refuse its writes."""
+    failed_requests: int = 0
+    """Of the probe in the last seconds, if they are more than before."""
+    answer_time: float | None = None
+    """The median seconds of the last requests; None without a probe."""
+    connections: tuple[int, int] = (0, 0)
+    """Before and after."""
+    irregular_tables: tuple[str, ...] = ()
+    """Those that it wrote too rarely for a comparison."""
+
+    @property
+    def is_back(self) -> bool:
+        """Whether the program does all its work again, without new errors."""
+        return all(rate.is_back for rate in self.rates) and not self.refused_by and not self.failed_requests
+
+    @property
+    def is_slow(self) -> bool:
+        """Whether its answers are late, or some work is much rarer than before."""
+        # The rate of rare work depends on the moment at which it is measured.
+        is_rarer = any(rate.before >= 1 and rate.after < SLOW_SHARE * rate.before for rate in self.rates)
+        return is_rarer or (self.answer_time or 0) > SLOW
+
+    @property
+    def reads_only(self) -> bool:
+        """Whether only the answers of the probe were compared."""
+        return all(rate.work == ANSWERS for rate in self.rates)
+
+
+@dataclass(frozen=True, slots=True)
+class Check:
+    """The rows that the file of `--check` has returned."""
+
+    rows: int
+    rows_before: int
+    first_rows: tuple[str, ...]
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,11 +151,12 @@ class Evidence:
 
     failure: Failure
     via: Via
-    is_back: bool
+    work: Comparison | None
+    """None if the program has ended, or does nothing."""
     failed: str
     """The address of the server that led before the failure."""
     leader: str
-    """The address of the server that leads now; empty if none does."""
+    """The address of the server that leads now."""
     names: Mapping[str, str]
     """The names of the nodes by address."""
     sockets: Sequence[Socket]
@@ -86,6 +165,8 @@ class Evidence:
     server_errors: Mapping[str, Sequence[str]]
     """By node: the last errors that its server or proxy has logged for the program since the failure."""
     probe_error: str = ""
+    description: str = field(default="", repr=False)
+    """From `Program.describe`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,9 +198,19 @@ class Outcome:
     leader: str
     """The name of the server that leads afterwards; empty if none does."""
     unconfirmed: int = 0
-    """Commits that only the old leader has, but that waited for a synchronous replica. They are not lost."""
+    """Commits that only the old leader has, but that probably waited for a synchronous replica. They are not lost."""
     cause: Cause | None = None
     """Set if the program was not back, was back much later than the cluster, or has connections that still wait."""
+    work: Comparison | None = None
+    """None if `program_outage` is."""
+    restarts: int = 0
+    """Of the program, since the failure."""
+    check: Check | None = None
+
+    @property
+    def label(self) -> str:
+        """The name of the failure in a sentence."""
+        return self.failure.replace("-", " ")
 
 
 @dataclass(frozen=True, slots=True)
@@ -134,13 +225,21 @@ class Limits:
 class Plan:
     """What the user has asked for, besides the program and the settings."""
 
-    failures: tuple[Failure, ...] = FAILURES
+    failures: tuple[Failure, ...] = USUAL_FAILURES
     via: Via = "direct"
-    probe: str = ""
-    """A URL whose answers count instead of the program's writes."""
+    probe: Probe | None = None
+    """Its answers decide the program's outage, instead of the writes."""
     schema: str = ""
     """SQL that runs before the program starts."""
     limits: Limits = Limits()
+    setup: tuple[str, ...] = field(default=(), repr=False)
+    """A command that runs once in place of the program."""
+    check: str = ""
+    """SQL that must return no row after a failure."""
+    restarts: bool = False
+    """The program is started again when it ends."""
+    start_timeout: int = 90
+    """Seconds until the program's first write or answer."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -155,6 +254,8 @@ class SettingsResult:
     """The names of settings that a lab cannot reproduce."""
     notes: tuple[str, ...] = ()
     """Where the drill can differ from the user's cluster, each as a sentence."""
+    untested: tuple[str, ...] = ()
+    """The applied settings on which no failure of the drill depends."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -179,6 +280,14 @@ class DrillResult:
     """The failures of the plan that have no outcome."""
     error: str = ""
     """Why the drill has ended early; empty if it has not."""
+    output_file: str = ""
+    """The path of the program's whole output; empty if it has not been started."""
+
+    @property
+    def reads_only(self) -> bool:
+        """Whether the program came back, but had no regular writes to compare."""
+        compared = [outcome.work for outcome in self.outcomes if outcome.work]
+        return bool(compared) and all(work.reads_only for work in compared)
 
     @classmethod
     def begin(cls, plan: Plan, program: str) -> DrillResult:

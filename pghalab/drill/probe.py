@@ -1,4 +1,4 @@
-"""Request the URL of `--probe`, without a proxy and without following redirects."""
+"""Send a request of the probe: a URL, without a proxy and without following redirects, or a command."""
 
 from __future__ import annotations
 
@@ -6,16 +6,19 @@ import asyncio
 import base64
 import http.client
 import string
+import subprocess
 import time
+from collections.abc import Mapping
 from http import HTTPStatus
 from urllib.parse import quote, unquote, urlsplit
 
+from pghalab.drill.program_output import ProgramOutput
 from pghalab.lab.types import LabError
 from pghalab.text import one_line
 
-PROBE_SECONDS = 2.0
-TIMED_OUT = f"no answer within {PROBE_SECONDS:g} s"
-_CURL_TIMED_OUT = "28"
+_CURL_TIMED_OUT, _COMMAND_TIMED_OUT = "28", "124"
+# `timeout` ends the children of the command, too.
+_RUN_COMMAND = """{ timeout -k 1 "$1" sh -c "$2" 2>&1; printf '\\n%s' $?; } < /dev/null | tail -c 65536"""
 
 
 def check_url(url: str) -> None:
@@ -26,45 +29,74 @@ def check_url(url: str) -> None:
     except ValueError:
         valid = False
     if not valid:
-        todo = "Example: --probe http://localhost:8000/health"
+        todo = "Example: --probe http://localhost:8000/orders"
         raise LabError("The value of `--probe` is not an HTTP URL.", todo=todo, kind="bad-value")
 
 
-async def request(url: str) -> str:
+async def request(url: str, timeout: float) -> str:
     """Request a URL from this machine, and return why that failed; empty if it succeeded."""
     check_url(url)
     try:
-        return _describe_status(await asyncio.wait_for(asyncio.to_thread(_fetch_status, url), PROBE_SECONDS))
+        return _describe_status(await asyncio.wait_for(asyncio.to_thread(_fetch_status, url, timeout), timeout))
     except TimeoutError:
-        return TIMED_OUT
+        return _describe_timeout(timeout)
     except (OSError, UnicodeError, http.client.HTTPException) as error:
         return one_line(getattr(error, "strerror", None) or str(error)) or type(error).__name__
 
 
-def build_curl_command(url: str) -> list[str]:
+def build_curl_command(url: str, timeout: float) -> list[str]:
     """Return a command that requests a URL, prints a line for `parse_curl_output`, and exits with 0."""
     check_url(url)
-    options = f"--silent --globoff --noproxy '*' --max-time {PROBE_SECONDS:g} --output /dev/null"
+    options = f"--silent --globoff --noproxy '*' --max-time {timeout:g} --output /dev/null"
     result = "--write-out '%{exitcode} %{http_code} %{errormsg}'"
     return ["sh", "-c", f'curl --disable {options} {result} --url "$1" || true', "sh", url]
 
 
-def parse_curl_output(output: str) -> str:
+def parse_curl_output(output: str, timeout: float) -> str:
     """Return why the request failed; empty if it succeeded. Raises LabError if curl did not run."""
     match output.split():
         case ["0", status]:
             return _describe_status(int(status))
+        case [code, *_] if code == _CURL_TIMED_OUT:
+            return _describe_timeout(timeout)
         case [code, _, *message] if code.isdigit():
-            return TIMED_OUT if code == _CURL_TIMED_OUT else one_line(" ".join(message)) or f"curl error {code}"
+            return one_line(" ".join(message)) or f"curl error {code}"
     raise LabError(f"Cannot run curl for `--probe`: {one_line(output)}", todo="Rebuild the image: pghalab build")
+
+
+def build_shell_command(command: str, timeout: float) -> list[str]:
+    """Return a command that runs that of the user, prints a text for `parse_shell_output`, and exits with 0."""
+    return ["sh", "-c", _RUN_COMMAND, "sh", f"{timeout:g}", command]
+
+
+def parse_shell_output(text: str, timeout: float, password: str) -> str:
+    """Return why the command failed, with its last line; empty if it succeeded."""
+    printed, _, status = text.rpartition("\n")
+    if status in ("0", _COMMAND_TIMED_OUT):
+        return "" if status == "0" else _describe_timeout(timeout)
+    output = ProgramOutput(password)
+    output.add(printed.encode())
+    return ": ".join([f"status {status}", *output.read_lines()[-1:]])
+
+
+async def run_on_host(command: list[str], variables: Mapping[str, str]) -> str:
+    """Run a command on this machine, and return its output."""
+    process = await asyncio.to_thread(
+        subprocess.run, command, env=variables, capture_output=True, start_new_session=True, check=False
+    )
+    return process.stdout.decode(errors="replace")
+
+
+def _describe_timeout(timeout: float) -> str:
+    return f"no answer within {timeout:g} s"
 
 
 def _describe_status(status: int) -> str:
     return "" if status < HTTPStatus.BAD_REQUEST else f"HTTP status {status}"
 
 
-def _fetch_status(url: str) -> int:
-    deadline = time.monotonic() + PROBE_SECONDS
+def _fetch_status(url: str, timeout: float) -> int:
+    deadline = time.monotonic() + timeout
     parts = urlsplit(url)
     connect = http.client.HTTPSConnection if parts.scheme == "https" else http.client.HTTPConnection
     headers = {}
@@ -72,7 +104,7 @@ def _fetch_status(url: str) -> int:
         login = unquote(f"{parts.username}:{parts.password or ''}")
         headers["Authorization"] = f"Basic {base64.b64encode(login.encode()).decode()}"
     path = (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
-    connection = connect(parts.netloc.rpartition("@")[2], timeout=PROBE_SECONDS)
+    connection = connect(parts.netloc.rpartition("@")[2], timeout=timeout)
     try:
         connection.request("GET", quote(path, safe=string.punctuation), headers=headers)
         with connection.getresponse() as response:

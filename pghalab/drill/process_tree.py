@@ -59,6 +59,16 @@ class ProcessTree:
                             inodes.add(inode.strip("[]"))
         return inodes
 
+    def list_libraries(self) -> set[str]:
+        """Return the paths of the programs and libraries that the processes have loaded."""
+        paths = set()
+        for process in self._find_running():
+            with contextlib.suppress(OSError):
+                for line in Path(f"/proc/{process.pid}/maps").read_text(errors="replace").splitlines():
+                    if " r-xp " in line and "/" in line:
+                        paths.add(line[line.index("/") :])
+        return paths
+
     async def end(self) -> None:
         """Send SIGTERM to all processes, and SIGKILL to those that remain; raises LabError if one survives."""
         running = self._find_running()

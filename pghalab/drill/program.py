@@ -12,14 +12,16 @@ from typing import Any
 from pghalab.drill.container_program import ContainerProgram
 from pghalab.drill.host_program import HostProgram, end_leftover
 from pghalab.drill.models import Program
+from pghalab.drill.output_file import OutputFile
 from pghalab.drill.program_spec import ProgramSpec
 from pghalab.lab.docker import drill_containers
 from pghalab.lab.docker.client import Engine
-from pghalab.lab.docker.resources import SSH_PORT
+from pghalab.lab.docker.resources import LAB_LABEL, SSH_PORT
 from pghalab.lab.image.base_image import find_image
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.types import LabError
+from pghalab.text import one_line
 
 CONNECT_SECONDS = 5
 
@@ -30,6 +32,7 @@ async def check_program(spec: ProgramSpec, engine: Engine) -> None:
         raise LabError("A value of `--env` has no name.", todo="Use `--env NAME=VALUE`.", kind="bad-value")
     if spec.image:
         await _check_image(spec, engine)
+        await _check_networks(spec, engine)
         return
     if not spec.command:
         raise LabError("The program is missing.", todo="Add `--image IMAGE`, or `-- COMMAND`.", kind="bad-value")
@@ -54,13 +57,13 @@ def find_obstacle(platform: str, engine_url: str, info: Mapping[str, Any]) -> st
 
 
 @contextlib.asynccontextmanager
-async def open_program(spec: ProgramSpec, lab: LocalLab) -> AsyncIterator[Program]:
+async def open_program(spec: ProgramSpec, lab: LocalLab, file: OutputFile) -> AsyncIterator[Program]:
     """Return the program for a lab whose nodes run, and stop it at the end; raises LabError."""
     program: Program
     if spec.image:
-        program = ContainerProgram(spec, await lab.engine(), lab.settings)
+        program = ContainerProgram(spec, await lab.engine(), lab.settings, file)
     else:
-        program = HostProgram(spec, lab.name, await _find_host_address(lab.settings))
+        program = HostProgram(spec, lab.name, await _find_host_address(lab.settings), file)
     try:
         yield program
     finally:
@@ -81,6 +84,18 @@ async def _check_image(spec: ProgramSpec, engine: Engine) -> None:
     config = image.get("Config") or {}
     if not (spec.command or config.get("Cmd") or config.get("Entrypoint")):
         raise LabError(f"The image {spec.image} has no command.", todo="Add one after `--`.", kind="bad-value")
+
+
+async def _check_networks(spec: ProgramSpec, engine: Engine) -> None:
+    networks = await engine.query("Listing the networks", engine.api.networks) if spec.networks else []
+    names = {network["Name"] for network in networks if LAB_LABEL not in (network.get("Labels") or {})} - {
+        "host",
+        "none",
+    }
+    for name in spec.networks:
+        if name not in names:
+            todo = "Start your other services first. Compose names its network PROJECT_default; see: docker network ls"
+            raise LabError(f"Your program cannot join a network {one_line(name)}.", todo=todo, kind="bad-value")
 
 
 async def _find_host_address(settings: LabSettings) -> str:

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+import shlex
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from urllib.parse import quote
 
 from pghalab.drill.models import Target
 
 _PLACEHOLDER = re.compile(r"\{(\w+)\}")
+_NEEDS_SHELL = re.compile(r"[;&|<>$`*~\n]|^\s*\w+=")
 # These describe how a client behaves. Other variables with PG can name another server (PGHOSTADDR, PGSERVICE), or
 # need its certificates and passwords (PGSSLMODE, PGPASSFILE).
 _INHERITED_PG_VARIABLES = frozenset(
@@ -36,15 +38,23 @@ class ProgramSpec:
     """With an image it is optional, and replaces the image's CMD."""
     env: tuple[str, ...] = field(default=(), repr=False)
     """`NAME=VALUE`, or `NAME` for a variable of the user."""
+    networks: tuple[str, ...] = ()
+    """The networks of the user that its container joins, besides that of the lab."""
 
     @property
     def name(self) -> str:
         """The image or the first word of the command."""
         return self.image or self.command[0]
 
-    def build_command(self, target: Target) -> list[str]:
-        """Return the command with its placeholders replaced."""
-        return [_expand(word, target) for word in self.command]
+    def build_command(self, target: Target, command: Sequence[str] = ()) -> list[str]:
+        """Return the program's command, or another one, with its placeholders replaced."""
+        return [expand(word, target) for word in command or self.command]
+
+    def describe(self, variables: Mapping[str, str]) -> list[str]:
+        """Return lines with the command, and with those of its variables that can hold settings of a connection."""
+        named = {entry.partition("=")[0] for entry in self.env}
+        settings = [f"{name}={value}" for name, value in variables.items() if name in named or name.startswith("PG")]
+        return [" ".join(self.command), *settings]
 
     def build_environment(self, target: Target, user_variables: Mapping[str, str]) -> dict[str, str]:
         """Return the program's variables. Only a program on this machine inherits those of the user."""
@@ -66,7 +76,7 @@ class ProgramSpec:
         for entry in self.env:
             name, has_value, value = entry.partition("=")
             if has_value:
-                variables[name] = _expand(value, target)
+                variables[name] = expand(value, target)
             # `--env DATABASE_URL` must not send the program to the user's real database.
             elif name in user_variables and name not in connection:
                 variables[name] = user_variables[name]
@@ -90,6 +100,12 @@ def list_placeholders(target: Target) -> dict[str, str]:
     }
 
 
-def _expand(text: str, target: Target) -> str:
+def split_command(text: str) -> tuple[str, ...]:
+    """Return the words of a command; raises ValueError. As in make, only a command that needs a shell gets one."""
+    return ("sh", "-c", text) if _NEEDS_SHELL.search(text) else tuple(shlex.split(text))
+
+
+def expand(text: str, target: Target) -> str:
+    """Replace the placeholders in a text."""
     values = list_placeholders(target)
     return _PLACEHOLDER.sub(lambda match: values.get(match[1], match[0]), text)

@@ -29,6 +29,7 @@ listen_port = {PGBOUNCER_PORT}
 auth_type = scram-sha-256
 auth_file = /pgha/config/users.txt
 pool_mode = transaction
+server_login_retry = 1
 ignore_startup_parameters = extra_float_digits
 logfile = /tmp/pgbouncer.log
 pidfile = /tmp/pgbouncer.pid

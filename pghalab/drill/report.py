@@ -1,4 +1,4 @@
-"""Judge the result of a drill, and report it as text, JSON and JUnit."""
+"""Report the result of a drill as text, JSON and JUnit."""
 
 from __future__ import annotations
 
@@ -9,50 +9,14 @@ from typing import Any
 from xml.etree import ElementTree
 
 from pghalab.course.running.junit import write_report
-from pghalab.drill.models import PROXY_NAMES, Cause, DrillResult, Outcome, SettingsResult
+from pghalab.drill.models import PROXY_NAMES, Cause, Comparison, DrillResult, Outcome, SettingsResult
+from pghalab.drill.notes import NOT_PRODUCTION, list_notes, list_remarks
+from pghalab.drill.verdict import list_faults, passes, passes_all, round_seconds
 from pghalab.redact import Secrets
 from pghalab.text import clean, one_line, shorten
 
 WIDTH = 80
-NOTICEABLE_PAUSE = 2.0
-"""Seconds between a program's writes above which its outages are imprecise."""
 _LONGEST_QUOTE = 300
-_NOT_PRODUCTION = (
-    "A lab is not production: its nodes share one machine, and have little data and load. "
-    "Each failure ran once, so expect other figures in the next run and on your servers."
-)
-
-
-def passes(outcome: Outcome, result: DrillResult) -> bool:
-    """Whether the cluster and the program came back from a failure within the limits."""
-    return not list_faults(outcome, result)
-
-
-def passes_all(result: DrillResult) -> bool:
-    """Whether the drill has measured each failure of its plan, and all have passed."""
-    is_complete = bool(result.outcomes) and not result.not_tested and not result.error
-    return is_complete and all(passes(outcome, result) for outcome in result.outcomes)
-
-
-def list_faults(outcome: Outcome, result: DrillResult) -> list[str]:
-    """Return a sentence for each reason why a row fails."""
-    faults = []
-    limits = result.limits
-    if outcome.cluster_outage is None:
-        faults.append(f"The cluster was not back after {outcome.waited:.0f} s.")
-    if result.program and outcome.program_outage is None:
-        faults.append(f"Your program was not back after {outcome.waited:.0f} s.")
-    # The verdict has to agree with the printed figure.
-    outage = _round(outcome.program_outage if result.program else outcome.cluster_outage)
-    if outage is not None and limits.outage is not None and outage > limits.outage:
-        subject = "Your program" if result.program else "The cluster"
-        faults.append(f"{subject} was down for {outage:g} s, but the limit is {limits.outage:g} s.")
-    if limits.lost is not None:
-        if outcome.lost is None:
-            faults.append(f"The lost commits could not be counted, so the limit of {limits.lost} is not proven.")
-        elif outcome.lost > limits.lost:
-            faults.append(f"It lost {_count_commits(outcome.lost)}, but the limit is {limits.lost}.")
-    return faults
 
 
 def format_report(result: DrillResult) -> str:
@@ -66,12 +30,18 @@ def format_report(result: DrillResult) -> str:
         _wrap(f"Failover drill of {subject}{via}: {_summarize(result)}"),
         _format_table(result),
         *_explain_rows(result),
-        *map(_wrap, _list_notes(result)),
+        *map(_wrap, list_notes(result)),
         _format_settings(result.settings) if result.settings else [],
         [line for label, text in facts if text for line in _wrap(f"{label}: {_sanitize(text)}", rest="  ")],
-        _wrap(_NOT_PRODUCTION),
+        _wrap(NOT_PRODUCTION),
+        [describe_output_file(result)] if result.output_file else [],
     ]
     return "\n\n".join("\n".join(block) for block in blocks if block)
+
+
+def describe_output_file(result: DrillResult) -> str:
+    """Return the line that names the file with the program's output. It is not wrapped, so that it can be copied."""
+    return f"Your program's output: {one_line(result.output_file)}"
 
 
 def to_json(result: DrillResult) -> dict[str, Any]:
@@ -81,29 +51,34 @@ def to_json(result: DrillResult) -> dict[str, Any]:
         "program": _sanitize(result.program) or None,
         "via": result.via,
         "probed": result.probed,
+        "reads_only": result.reads_only,
         "limits": {"outage": result.limits.outage, "lost": result.limits.lost},
-        "usual_pause": _round(result.usual_pause) if result.program else None,
+        "usual_pause": round_seconds(result.usual_pause) if result.program else None,
         "failures": [
             {
                 "failure": outcome.failure,
                 "passed": passes(outcome, result),
                 "faults": list_faults(outcome, result),
-                "cluster_outage": _round(outcome.cluster_outage),
-                "program_outage": _round(outcome.program_outage),
-                "waited": _round(outcome.waited),
+                "cluster_outage": round_seconds(outcome.cluster_outage),
+                "program_outage": round_seconds(outcome.program_outage),
+                "waited": round_seconds(outcome.waited),
                 "lost": outcome.lost,
                 "unconfirmed": outcome.unconfirmed,
                 "leader": _sanitize(outcome.leader) or None,
                 "cause": _cause_to_json(outcome.cause) if outcome.cause else None,
+                "work": _work_to_json(outcome.work) if outcome.work else None,
+                "restarts": outcome.restarts,
+                "check_rows": outcome.check.rows if outcome.check else None,
             }
             for outcome in result.outcomes
         ],
         "not_tested": list(result.not_tested),
         "error": _redact(result.error) or None,
+        "output_file": result.output_file or None,
         "settings": {name: list(texts) for name, texts in asdict(result.settings).items()} if result.settings else None,
         "effective": dict(result.effective),
         "versions": {name: _sanitize(version) for name, version in result.versions.items()},
-        "notes": [*_list_notes(result), _NOT_PRODUCTION],
+        "notes": [*list_notes(result), NOT_PRODUCTION],
     }
 
 
@@ -139,7 +114,8 @@ def _summarize(result: DrillResult) -> str:
     if not result.outcomes:
         return "nothing was measured"
     rest = f", {len(result.not_tested)} not tested" if result.not_tested else ""
-    return f"{passed} of {len(result.outcomes) + len(result.not_tested)} passed{rest}"
+    scope = ", reads only" if result.reads_only else ""
+    return f"{passed} of {len(result.outcomes) + len(result.not_tested)} passed{rest}{scope}"
 
 
 def _format_table(result: DrillResult) -> list[str]:
@@ -147,28 +123,33 @@ def _format_table(result: DrillResult) -> list[str]:
     for outcome in result.outcomes:
         outages = [outcome.cluster_outage, *([outcome.program_outage] if result.program else [])]
         times = [f"not after {outcome.waited:.0f} s" if outage is None else f"{outage:.0f} s" for outage in outages]
+        if outcome.work and not outcome.work.is_back:
+            times[-1] = "only partly"
+        elif outcome.work and outcome.work.is_slow:
+            times[-1] = f"slow, {times[-1]}"
         lost = "unknown" if outcome.lost is None else str(outcome.lost)
-        rows.append([_label(outcome), *times, lost, "" if passes(outcome, result) else "✗"])
+        rows.append([outcome.label, *times, lost, "" if passes(outcome, result) else "✗"])
     first, *widths = (max(map(len, column)) for column in zip(*rows, strict=True))
     return ["   ".join([name.ljust(first), *map(str.rjust, cells, widths)]).rstrip() for name, *cells in rows]
 
 
 def _explain_rows(result: DrillResult) -> Iterator[list[str]]:
     for index, outcome in enumerate(result.outcomes):
-        if outcome.cause or not passes(outcome, result):
+        if outcome.cause or list_remarks(outcome) or not passes(outcome, result):
             yield _explain_row(outcome, result, result.outcomes[:index])
 
 
 def _explain_row(outcome: Outcome, result: DrillResult, earlier: Sequence[Outcome]) -> list[str]:
     """Return the faults, cause and remedies of a row. Remedies that an earlier row has are not repeated."""
     cause = outcome.cause or Cause("", "")
-    lines = _wrap(" ".join([f"{_label(outcome)}:", *list_faults(outcome, result), _sanitize(cause.text)]))
-    for quote in _list_quotes(cause):
+    sentences = [*list_faults(outcome, result), *list_remarks(outcome), _sanitize(cause.text)]
+    lines = _wrap(" ".join([f"{outcome.label}:", *sentences]))
+    for quote in _list_quotes([*(outcome.check.first_rows if outcome.check else ()), *cause.quotes]):
         lines += _wrap(quote, "  > ", "  >   ")
     if not cause.remedies:
         return lines
     if same := next((other for other in earlier if other.cause and other.cause.remedies == cause.remedies), None):
-        return [*lines, f"  The remedies are the same as for {_label(same)}."]
+        return [*lines, f"  The remedies are the same as for {same.label}."]
     width = max(len(setup) for setup, _ in cause.remedies) + 2
     for setup, remedy in cause.remedies:
         if width <= WIDTH // 3:
@@ -178,59 +159,14 @@ def _explain_row(outcome: Outcome, result: DrillResult, earlier: Sequence[Outcom
     return lines
 
 
-def _list_notes(result: DrillResult) -> Iterator[str]:
-    """Yield the paragraphs that help to read the figures."""
-    if result.not_tested:
-        yield f"The drill has ended early. Not tested: {', '.join(result.not_tested).replace('-', ' ')}."
-    if any(outcome.lost for outcome in result.outcomes):
-        yield _explain_loss(result)
-    if result.effective.get("synchronous_commit") == "off":
-        yield (
-            "With synchronous_commit=off, a server confirms a commit before it writes it to disk. "
-            "A crash can therefore lose more commits than the drill can count."
-        )
-    if rows := [f"{_label(row)}: {_count_commits(row.unconfirmed)}" for row in result.outcomes if row.unconfirmed]:
-        yield (
-            f"Only the old leader has some commits that waited for a synchronous replica ({', '.join(rows)})."
-            " They were never confirmed, so they do not count as lost."
-        )
-    if result.program and result.probed:
-        yield "Your program's outage is the longest time without a successful request to the URL of --probe."
-    if result.program and result.usual_pause > NOTICEABLE_PAUSE:
-        yield (
-            f"Even without a failure, up to {result.usual_pause:.1f} s passed between your program's "
-            f"{'answers' if result.probed else 'writes'}. Its outages can be off by that much."
-        )
-
-
-def _explain_loss(result: DrillResult) -> str:
-    sentences = ["A lost commit was on the old leader, but had not reached the server that took over."]
-    level = result.effective.get("synchronous_commit")
-    if not result.effective.get("synchronous_mode"):
-        sentences.append("Patroni's synchronous_mode prevents this, but each commit then waits for a replica.")
-    elif level not in ("off", "local") and not result.effective.get("synchronous_mode_strict"):
-        sentences.append(
-            "Without a synchronous replica, the leader confirms commits alone. "
-            "synchronous_mode_strict prevents this, but writes then wait until a replica is back."
-        )
-    if level in ("off", "local"):
-        sentences.append(f"With synchronous_commit={level}, no commit waits for a replica, so set it to on.")
-    if result.program:
-        sentences.append(
-            "The last commit of each connection may never have been confirmed to your program, "
-            "so the count can be too high by one for each connection."
-        )
-    else:
-        sentences.append("The count is that of the drill's own writes, so a busier database loses more.")
-    return " ".join(sentences)
-
-
 def _format_settings(settings: SettingsResult) -> list[str]:
     prefix = "postgresql.parameters."
     parameters = [name.removeprefix(prefix) for name in settings.ignored if name.startswith(prefix)]
     others = [name for name in settings.ignored if not name.startswith(prefix)]
+    tested = [setting for setting in settings.applied if setting not in settings.untested]
     paragraphs = [
-        f"Applied: {', '.join(settings.applied) or 'none'}",
+        f"Applied and tested: {', '.join(tested) or 'none'}",
+        *([f"Applied, but no failure depended on them: {', '.join(settings.untested)}"] if settings.untested else []),
         *settings.changed,
         *settings.notes,
         *([f"Not reproduced: {', '.join(others)}"] if others else []),
@@ -243,14 +179,31 @@ def _cause_to_json(cause: Cause) -> dict[str, Any]:
     return {
         "code": cause.code,
         "text": _sanitize(cause.text),
-        "quotes": _list_quotes(cause),
+        "quotes": _list_quotes(cause.quotes),
         "remedies": [{"setup": setup, "remedy": remedy} for setup, remedy in cause.remedies],
     }
 
 
-def _list_quotes(cause: Cause) -> list[str]:
+def _work_to_json(work: Comparison) -> dict[str, Any]:
+    before, after = work.connections
+    return {
+        "back": work.is_back,
+        "slow": work.is_slow,
+        "rates": [
+            {"work": rate.work, "before": round(rate.before, 3), "after": round(rate.after, 3), "back": rate.is_back}
+            for rate in work.rates
+        ],
+        "connections": {"before": before, "after": after},
+        "refused_by": list(work.refused_by),
+        "failed_requests": work.failed_requests,
+        "answer_time": round_seconds(work.answer_time),
+        "irregular_tables": list(work.irregular_tables),
+    }
+
+
+def _list_quotes(quotes: Sequence[str]) -> list[str]:
     # A private key is only recognized with all its lines.
-    lines = _redact("\n".join(cause.quotes)).split("\n")
+    lines = _redact("\n".join(quotes)).split("\n")
     return [shorten(line, _LONGEST_QUOTE) for line in lines if line.strip()]
 
 
@@ -264,15 +217,3 @@ def _redact(text: str) -> str:
 
 def _wrap(text: str, first: str = "", rest: str = "") -> list[str]:
     return textwrap.wrap(text, WIDTH, initial_indent=first, subsequent_indent=rest, break_on_hyphens=False)
-
-
-def _label(outcome: Outcome) -> str:
-    return outcome.failure.replace("-", " ")
-
-
-def _count_commits(count: int) -> str:
-    return "1 commit" if count == 1 else f"{count} commits"
-
-
-def _round(seconds: float | None) -> float | None:
-    return None if seconds is None else round(seconds, 1)

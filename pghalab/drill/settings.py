@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from pghalab.drill.models import SettingsResult
+from pghalab.drill.models import FAILURES, Failure, SettingsResult
 from pghalab.drill.settings_file import SettingsError, Value, read_settings_file
 from pghalab.text import join_words
 
@@ -70,6 +70,18 @@ _EFFECTIVE = (
     "ttl", "loop_wait", "retry_timeout", "synchronous_mode", "synchronous_mode_strict", "failsafe_mode",
     "maximum_lag_on_failover", "primary_start_timeout", _COMMIT,
 )  # fmt: skip
+_ELECTIONS: tuple[Failure, ...] = ("crash", "power-cut", "freeze", "replica-lag")
+_TESTED_BY: Mapping[str, tuple[Failure, ...]] = {
+    "ttl": _ELECTIONS,
+    "loop_wait": FAILURES,
+    "retry_timeout": ("etcd-loss",),
+    "failsafe_mode": ("etcd-loss",),
+    "synchronous_mode": FAILURES,
+    "synchronous_node_count": ("replica-lag",),
+    "synchronous_commit": ("replica-lag",),
+    "maximum_lag_on_failover": ("replica-lag",),
+}
+"""The failures whose result depends on a setting. No failure depends on the other settings."""
 _SECTIONS = ("bootstrap", "postgresql", "postgresql.parameters")
 """The sections whose keys are names of settings. In others, such as `slots`, the user chooses the keys."""
 _CLUSTER_KEYS = {name for name in _SETTINGS if "." not in name} | {*_OLD_NAMES.values(), "pause", "standby_cluster"}
@@ -99,13 +111,14 @@ def read_user_settings(name: str) -> UserSettings:
         raise error.to_lab_error(name) from None
 
 
-def describe_settings(user: UserSettings, patroni_log: str) -> SettingsResult:
+def describe_settings(user: UserSettings, patroni_log: str, failures: Collection[Failure]) -> SettingsResult:
     """Return what became of the user's settings, with the corrections that Patroni has logged."""
     changed = tuple(
         f"Patroni changed {name} from {old} to {new}, because {reason}."
         for name, old, new, reason in _find_corrections(patroni_log)
     )
-    return SettingsResult(user.applied, changed, user.ignored, user.notes)
+    untested = tuple(text for text in user.applied if set(failures).isdisjoint(_TESTED_BY.get(text.split(":")[0], ())))
+    return SettingsResult(user.applied, changed, user.ignored, user.notes, untested)
 
 
 def find_effective(config: Mapping[str, Any], patroni_log: str) -> dict[str, object]:
@@ -151,6 +164,8 @@ def _choose(root: Mapping[str, Value]) -> UserSettings:
         chosen[name] = setting.parse(value.content) if isinstance(value.content, str) else None
         if chosen[name] is None:
             raise SettingsError(f"{written} must be {setting.describe()}", value.line, _FIX_VALUE)
+    if misspelled := [name for name in values if name != name.lower()]:
+        notes.append(f"Patroni ignores {join_words(misspelled)}, and so did the drill. Its keys are in lower case.")
     count = chosen.get("synchronous_node_count")
     if isinstance(count, int) and count > _REPLICAS:
         chosen["synchronous_node_count"] = _REPLICAS
@@ -183,7 +198,10 @@ def _collect(root: Mapping[str, Value]) -> tuple[dict[str, Value], list[str]]:
         if _NODE_KEYS & root.keys():
             raise SettingsError("it has no bootstrap.dcs, so the cluster's settings are not in it")
         if not {"parameters", "use_pg_rewind", "use_slots"} & _get_section(root, "postgresql").keys():
-            raise SettingsError("it has no setting of Patroni")
+            is_misspelled = any(key.lower() in _CLUSTER_KEYS for key in root)
+            raise SettingsError(
+                "it has no setting of Patroni" + (", whose keys are in lower case" if is_misspelled else "")
+            )
     return dict(_flatten(root)), []
 
 
@@ -194,12 +212,15 @@ def _get_section(parent: Mapping[str, Value], name: str) -> Mapping[str, Value]:
 
 def _flatten(section: Mapping[str, Value], parent: str = "") -> Iterator[tuple[str, Value]]:
     """Yield the values with dotted names that are safe to print."""
-    for key, value in section.items():
+    for written, value in section.items():
+        # PostgreSQL ignores the case of its parameters, but Patroni does not ignore that of its keys.
+        key = written.lower() if parent == "postgresql.parameters" else written
         name = f"{parent}.{key}" if parent else key
         if isinstance(value.content, str) and value.content.lower() in _NULLS:
             continue
         # Only parameters of extensions have dots. Patroni does not read `postgresql.use_slots` as a path.
-        if not _PLAIN_NAME.fullmatch(key) or ("." in key and parent != "postgresql.parameters"):
+        is_known = name.lower() in {*_SETTINGS, *_CLUSTER_KEYS, *_SECTIONS}
+        if not (is_known or _PLAIN_NAME.fullmatch(key)) or ("." in key and parent != "postgresql.parameters"):
             yield f"other keys of {parent or 'the file'}", value
         elif name not in _SECTIONS:
             yield name, value

@@ -56,7 +56,7 @@ class SettingsError(Exception):
 
 @dataclass(frozen=True, slots=True, repr=False)
 class Value:
-    """A value of the file: a text, a mapping with keys in lower case, or None for a list."""
+    """A value of the file: a text, a mapping, or None for a list."""
 
     line: int
     content: str | Mapping[str, Value] | None
@@ -173,7 +173,7 @@ class _Builder:
         for key, value in node.value:
             if key.value != "<<":
                 # Of two equal keys the last one counts, as in Patroni.
-                name = key.value.strip().lower() if isinstance(key, yaml.ScalarNode) else ""
+                name = key.value.strip() if isinstance(key, yaml.ScalarNode) else ""
                 own[name] = self.build(value, depth + 1)
                 continue
             for source in reversed(value.value) if isinstance(value, yaml.SequenceNode) else [value]:

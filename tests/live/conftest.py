@@ -43,6 +43,7 @@ LONGEST = (
     "test_exercises",
     "test_class",
     "test_past_rescue",
+    "test_drill_workloads",
     "test_nights",
     "test_podman",
     "test_advice",

@@ -12,50 +12,65 @@ from tests.paths import ROOT
 EXAMPLES, CLIENTS = ROOT / "examples" / "drill", ROOT / "tests" / "live" / "drill_clients"
 BACK = ""
 DEAD, FROZEN, IDLE = "waits-for-dead-server", "waits-for-frozen-server", "idle-connection"
-CONNECTING, READ_ONLY = "still-connecting", "read-only-server"
+CONNECTING, READ_ONLY, ENDED = "still-connecting", "read-only-server", "program-ended"
 LEADER = "target_session_attrs=read-write"
-KEEPALIVES = "keepalives_idle=2 keepalives_interval=1 keepalives_count=3"
-TIMEOUTS = f"connect_timeout=2 tcp_user_timeout=5000 {KEEPALIVES}"
+KEEPALIVES = "keepalives_idle=2&keepalives_interval=1&keepalives_count=3"
+TCP = f"tcp_user_timeout=5000&{KEEPALIVES}"
+TIMEOUTS = f"connect_timeout=2&{TCP}"
 
 
 @dataclass(frozen=True, slots=True)
 class Case:
     """A client that prints `TIME stored ID` for each row that a server has confirmed."""
 
-    setup: str
-    """The driver or the proxy, as a remedy names it."""
+    driver: str
+    """As a remedy names it; empty if the drill does not know it."""
     source: Path
     expected: Mapping[Failure, str]
     """The code of the cause, or BACK."""
-    settings: str = ""
-    """The argument of a Python client."""
+    url: str = "{url}"
+    """Its DATABASE_URL."""
+    repaired: bool = False
+    """It gets an argument, which turns on the part of the remedy that is in its source."""
     via: Via = "direct"
-    fixes: tuple[str, ...] = ()
-    """The causes for which it proves a remedy."""
 
 
 def expect(switchover=BACK, crash=BACK, power_cut=BACK, freeze=BACK):
     return {"switchover": switchover, "crash": crash, "power-cut": power_cut, "freeze": freeze}
 
 
-HANGS = expect(power_cut=DEAD, freeze=FROZEN)
+HANGS = {"switchover": BACK, "power-cut": DEAD, "freeze": FROZEN}
+FAILS = {"switchover": READ_ONLY, "power-cut": DEAD}
+PASSES = {"switchover": BACK, "power-cut": BACK}
 PSYCOPG, LISTEN = CLIENTS / "with_psycopg.py", CLIENTS / "with_listen.py"
+DJANGO, DJANGO_URL = CLIENTS / "with_django.py", "postgres://{user}:{password}@{hosts}:{port}/{database}"
+SQLALCHEMY, SQLALCHEMY_URL = CLIENTS / "with_sqlalchemy.py", "postgresql+psycopg:///{database}"
+PGX, NODE, RUBY = CLIENTS / "with_pgx.go", CLIENTS / "with_node.js", CLIENTS / "with_ruby.rb"
+RUBY_URL = "postgresql:///{database}"
+PDO, PDO_URL = CLIENTS / "with_pdo.php", "pgsql:host={hosts};dbname={database}"
 CASES = {
-    "psycopg": Case("psycopg", EXAMPLES / "orders.py", HANGS),
-    "psycopg-timeouts": Case(
-        "psycopg", PSYCOPG, expect(freeze=FROZEN), f"{LEADER} {TIMEOUTS}", fixes=(DEAD, READ_ONLY)
-    ),
-    "psycopg-any-server": Case("psycopg", PSYCOPG, expect(READ_ONLY, READ_ONLY, READ_ONLY, FROZEN), TIMEOUTS),
-    "psycopg-deadline": Case("psycopg", EXAMPLES / "orders_with_deadline.py", expect(), fixes=(FROZEN,)),
-    "listen": Case("psycopg", LISTEN, expect(power_cut=IDLE, freeze=FROZEN), f"{LEADER} tcp_user_timeout=5000"),
-    "listen-keepalives": Case("psycopg", LISTEN, {"power-cut": CONNECTING}, f"{LEADER} {KEEPALIVES}"),
-    "listen-timeouts": Case(
-        "psycopg", LISTEN, {"power-cut": BACK}, f"{LEADER} connect_timeout=2 {KEEPALIVES}", fixes=(IDLE, CONNECTING)
-    ),
-    "sqlalchemy": Case("SQLAlchemy", CLIENTS / "with_sqlalchemy.py", HANGS),
-    "asyncpg": Case("asyncpg", CLIENTS / "with_asyncpg.py", HANGS),
+    "psycopg": Case("psycopg", PSYCOPG, FAILS | {"freeze": FROZEN}),
+    "psycopg-timeouts": Case("psycopg", PSYCOPG, PASSES | {"freeze": FROZEN}, f"{{url}}?{LEADER}&{TIMEOUTS}"),
+    "psycopg-deadline": Case("psycopg", EXAMPLES / "orders_with_deadline.py", expect()),
+    "listen": Case("psycopg", LISTEN, {"power-cut": IDLE}, f"{{url}}?{LEADER}&tcp_user_timeout=5000"),
+    "listen-keepalives": Case("psycopg", LISTEN, {"power-cut": CONNECTING}, f"{{url}}?{LEADER}&{KEEPALIVES}"),
+    "listen-timeouts": Case("psycopg", LISTEN, {"power-cut": BACK}, f"{{url}}?{LEADER}&{TIMEOUTS}"),
+    "django": Case("psycopg", DJANGO, FAILS, DJANGO_URL),
+    "django-timeouts": Case("psycopg", DJANGO, PASSES, f"{DJANGO_URL}?{LEADER}&{TIMEOUTS}"),
+    "sqlalchemy": Case("psycopg", SQLALCHEMY, FAILS, SQLALCHEMY_URL),
+    "sqlalchemy-timeouts": Case("psycopg", SQLALCHEMY, PASSES, f"{SQLALCHEMY_URL}?{LEADER}&{TIMEOUTS}"),
+    "asyncpg": Case("", CLIENTS / "with_asyncpg.py", {"power-cut": DEAD}),
     "jdbc": Case("JDBC", EXAMPLES / "Orders.java", HANGS),
-    "jdbc-timeouts": Case("JDBC", EXAMPLES / "OrdersWithTimeouts.java", expect(), fixes=(DEAD, FROZEN, READ_ONLY)),
-    "haproxy": Case("HAProxy", EXAMPLES / "orders.py", expect(), via="haproxy", fixes=(DEAD, FROZEN)),
-    "pgbouncer": Case("PgBouncer", EXAMPLES / "orders.py", expect(), via="pgbouncer"),
+    "jdbc-timeouts": Case("JDBC", EXAMPLES / "OrdersWithTimeouts.java", expect()),
+    "pgx": Case("", PGX, FAILS | {"freeze": FROZEN}),
+    "pgx-timeouts": Case("pgx", PGX, PASSES | {"freeze": BACK}, f"{{url}}?{LEADER}&connect_timeout=2", repaired=True),
+    "node": Case("node-postgres", NODE, {"switchover": ENDED}, via="haproxy"),
+    "node-handler": Case("node-postgres", NODE, PASSES | {"freeze": BACK}, repaired=True, via="haproxy"),
+    "ruby": Case("Ruby's pg", RUBY, FAILS, RUBY_URL),
+    "ruby-connect-timeout": Case("Ruby's pg", RUBY, {"power-cut": CONNECTING}, f"{RUBY_URL}?{LEADER}&{TIMEOUTS}"),
+    "ruby-timeouts": Case("Ruby's pg", RUBY, PASSES, f"{RUBY_URL}?{LEADER}&{TCP}"),
+    "pdo": Case("PDO", PDO, FAILS, PDO_URL),
+    "pdo-timeouts": Case("PDO", PDO, PASSES, f"{PDO_URL};{LEADER};{TCP.replace('&', ';')}", repaired=True),
+    "haproxy": Case("psycopg", PSYCOPG, expect(), via="haproxy"),
+    "pgbouncer": Case("psycopg", PSYCOPG, expect(), via="pgbouncer"),
 }

@@ -1,18 +1,23 @@
 """`pghalab drill` as a program: the Python examples, a program that never works, and interruptions."""
 
 import json
+import os
+import re
+import shutil
 import signal
 import subprocess
 import sys
 from xml.etree import ElementTree
 
 import pytest
+import yaml
 
-from pghalab.drill.models import FAILURES
+from pghalab.drill.models import USUAL_FAILURES
 from pghalab.lab.host.files import write_atomic
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.settings import save_settings
 from tests.live.course_lab import PGHALAB, wait
+from tests.live.drill_cases import CLIENTS
 from tests.paths import ROOT
 
 EXAMPLES = ROOT / "examples/drill"
@@ -50,7 +55,7 @@ async def drills(make_settings, engine):
 def test_examples_pass_and_fail_as_the_manual_says(drills, tmp_path):
     passed = drills.run("--json", "--", sys.executable, EXAMPLES / "orders_with_deadline.py")
     rows = json.loads(passed.stdout)["failures"]
-    assert passed.returncode == 0 and [row["failure"] for row in rows] == list(FAILURES)
+    assert passed.returncode == 0 and [row["failure"] for row in rows] == list(USUAL_FAILURES)
     assert all(row["program_outage"] and row["lost"] is not None for row in rows)
     # The key of a dead leader lasts at least ttl minus loop_wait.
     assert all(row["cluster_outage"] > 15 and not row["leader"].endswith("1") for row in rows[1:4])
@@ -65,16 +70,42 @@ def test_examples_pass_and_fail_as_the_manual_says(drills, tmp_path):
 @pytest.mark.soak
 def test_pgbench_as_in_the_manual(drills, tmp_path):
     manual = (ROOT / "docs/drill.md").read_text()
-    lines = [line.strip() for line in manual.splitlines() if line.startswith("    ") and ".sql" in line]
+    lines = [
+        line.strip()
+        for line in manual.splitlines()
+        if line.startswith("    ") and ("echo" in line or "pgbench" in line)
+    ]
     script = "\n".join(lines).replace("pghalab drill", subprocess.list2cmdline(drills.command()))
     done = subprocess.run(["sh", "-c", script], cwd=tmp_path, capture_output=True, text=True)
     assert done.returncode == 1 and "Your program ended with status 2" in " ".join(done.stdout.split()), done
 
 
 @pytest.mark.soak
+def test_job_for_ci_as_in_the_manual(drills, image, tmp_path):
+    (job,) = re.findall(r"```yaml\n(.*?)```", (ROOT / "docs/drill.md").read_text(), re.DOTALL)
+    (check,) = re.findall(r"```sql\n(.*?)```", (ROOT / "docs/drill.md").read_text(), re.DOTALL)
+    project = tmp_path / "shop"
+    project.mkdir()
+    shutil.copy(CLIENTS / "workloads.py", project)
+    (project / "check.sql").write_text(check)
+    (project / "schema.sql").write_text("create table orders (id serial)")
+    command = json.dumps(["/opt/patroni/bin/python3", "/workloads.py", "write_steadily"])
+    (project / "Dockerfile").write_text(f"FROM {image}\nCOPY workloads.py /\nENTRYPOINT {command}\n")
+    script = "\n".join(step.get("run", "") for step in yaml.safe_load(job)["jobs"]["drill"]["steps"])
+    script = script.replace("pghalab drill", f"pghalab drill --lab {drills.name}").replace("pgdr", drills.name)
+    script = script.replace("shop:drill", tag := f"{drills.name}:drill")
+    try:
+        subprocess.run(["sh", "-ec", script], cwd=project, env={**os.environ, "PGHALAB_SOURCE": str(ROOT)}, check=True)
+    finally:
+        drills.engine.api.remove_image(tag, force=True)
+    assert len(list(ElementTree.parse(project / "drill.xml").iter("testcase"))) == len(USUAL_FAILURES)
+    assert "--- pghalab: freeze ---" in (project / "drill-output.log").read_text()
+
+
+@pytest.mark.soak
 def test_program_with_a_wrong_password_gets_no_verdict(drills):
     done = drills.run("--env", "PGPASSWORD=wrong", "--", sys.executable, EXAMPLES / "orders.py")
-    assert done.returncode == 1 and not done.stdout and "No verdict" in done.stderr
+    assert done.returncode == 1 and not done.stdout and "Not tested" in done.stderr
     assert 'FATAL:  password authentication failed for user "drill"' in done.stderr.partition("servers' errors")[2]
 
 
@@ -108,7 +139,7 @@ def test_interrupted_drill_leaves_nothing_running(drills, tmp_path):
             assert runs(orphan)
         else:
             assert drill.returncode == 128 + number and not runs(pid) and drills.list_running() == []
-            assert len(list(ElementTree.parse(junit).iter("error"))) == len(FAILURES)
+            assert len(list(ElementTree.parse(junit).iter("error"))) == len(USUAL_FAILURES)
 
     # The user removes the lab, and later has another one of that name.
     for words in (("down", "-f"), ("up",)):

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import sys
+from dataclasses import replace
 
 import pytest
 
 from pghalab.drill.access import admit
-from pghalab.drill.models import Socket, Target
+from pghalab.drill.models import Probe, Socket, Target
+from pghalab.drill.output_file import OutputFile
 from pghalab.drill.program import check_program, find_obstacle, open_program, remove_leftovers
 from pghalab.drill.program_spec import ProgramSpec
 from pghalab.lab.types import LabError
@@ -45,7 +47,7 @@ async def start_node(lab):
 
 async def run_client(program, target):
     """Start the client, and return the line with the ports that it has reached."""
-    await program.start(target)
+    await program.start(target, "test")
     async with asyncio.timeout(60):
         while not (output := await program.read_output()):
             await asyncio.sleep(0.1)
@@ -54,6 +56,11 @@ async def run_client(program, target):
 
 def in_container(image):
     return ProgramSpec(image, ("python3", "-c", CLIENT, "8000"))
+
+
+@pytest.fixture
+def file(tmp_path):
+    return OutputFile(tmp_path / "output")
 
 
 @pytest.fixture
@@ -68,36 +75,71 @@ def client_image(engine, image):
     engine.api.remove_image(client, force=True, noprune=True)
 
 
-async def test_container_is_admitted_observed_and_removed(client_image, lab, engine):
+async def test_container_is_admitted_observed_and_removed(client_image, lab, engine, file):
     target = await start_node(lab)
     before = await objects(engine, lab.name)
     await check_program(in_container(client_image), engine)
-    async with open_program(in_container(client_image), lab) as program:
+    async with open_program(in_container(client_image), lab, file) as program:
         await admit(lab, program.address, dict.fromkeys(lab.nodes, (ADMITTED, 6432)))
         assert await run_client(program, target) == f"[{ADMITTED}] (removed)"
         (socket,) = await program.list_sockets()
         assert socket.keepalive
         assert socket == Socket(target.hosts[0], False, 0, socket.keepalive)
-        assert await program.probe("http://localhost:8000/") == ""
-        assert await program.probe("http://localhost:8000/missing") == "HTTP status 404"
-        assert "connect" in await program.probe("http://localhost:8001/")
+        assert await program.probe(Probe("http://localhost:8000/")) == ""
+        assert await program.probe(Probe("http://localhost:8000/missing")) == "HTTP status 404"
+        assert "connect" in await program.probe(Probe("http://localhost:8001/"))
+        assert await program.probe(Probe(command='test "$PGUSER" = {user} && curl --fail localhost:8000')) == ""
+        assert await program.probe(Probe(command="echo {password}; exit 3")) == "status 3: (removed)"
+        assert "python3 -c" in await program.describe()
         assert await program.fetch_exit_status() is None
         assert [container.state for container in await lab.containers()] == ["running"]
         await program.stop()
         assert await program.fetch_exit_status() == 7
+        assert file.path.read_text().startswith(f"--- pghalab: test ---\n[{ADMITTED}] (removed)\n")
         assert await objects(engine, lab.name) == before
 
-        await program.start(target)
+        await program.start(target, "test")
         await remove_leftovers(lab)
         assert await objects(engine, lab.name) == before
 
-        await program.start(target)
+        await program.start(target, "test")
         await lab.down(volumes=True)
         assert await objects(engine, lab.name) == set()
 
 
+@pytest.fixture
+def service(engine, client_image, lab):
+    """The name of a network, as Compose creates one, with a web server whose name is `cache`."""
+    api, name = engine.api, f"{lab.name}_default"
+    network = api.create_network(name)["Id"]
+    endpoints = api.create_networking_config({name: api.create_endpoint_config(aliases=["cache"])})
+    options = {"host_config": api.create_host_config(network_mode=name), "networking_config": endpoints}
+    container = api.create_container(client_image, ["python3", "-m", "http.server", "80"], **options)["Id"]
+    api.start(container)
+    yield name
+    engine.remove_container(container)
+    api.remove_network(network)
+
+
+async def test_container_reaches_other_services_and_is_restarted(service, client_image, lab, engine, file):
+    target = await start_node(lab)
+    fetch = "curl -sf -o /dev/null --retry 20 --retry-all-errors http://cache/ && echo fetched"
+    spec = ProgramSpec(client_image, ("sh", "-c", fetch), networks=(service,))
+    with pytest.raises(LabError, match="cannot join a network"):
+        await check_program(replace(spec, networks=(lab.settings.network,)), engine)
+    await check_program(spec, engine)
+    async with open_program(spec, lab, file) as program, asyncio.timeout(120):
+        await program.start(target, "test")
+        while await program.fetch_exit_status() is None:
+            await asyncio.sleep(0.1)
+        await program.restart()
+        while await program.read_output() != ["fetched", "fetched"]:
+            await asyncio.sleep(0.1)
+    assert len(engine.api.inspect_network(service)["Containers"]) == 1
+
+
 @pytest.mark.parametrize("backend", ["default", "legacy"])
-async def test_host_program_reaches_only_admitted_ports(lab, engine, backend):
+async def test_host_program_reaches_only_admitted_ports(lab, engine, file, backend):
     if obstacle := find_obstacle(sys.platform, engine.address.url, await engine.info()):
         pytest.skip(obstacle)
     target = await start_node(lab)
@@ -106,7 +148,7 @@ async def test_host_program_reaches_only_admitted_ports(lab, engine, backend):
         await node.run("nft delete table inet pghalab; ln -s /bin/false /usr/local/sbin/nft")
         if (await node.run("node-filter")).stdout.strip() != "closed":
             pytest.skip("the kernel has no legacy packet filter")
-    async with open_program(ON_HOST, lab) as program:
+    async with open_program(ON_HOST, lab, file) as program:
         await admit(lab, f"{lab.subnet}.9", {node.name: [ADMITTED]})
         assert await run_client(program, target) == "[] (removed)"
         await admit(lab, program.address, {node.name: [6432, ADMITTED]})
@@ -118,11 +160,11 @@ async def test_host_program_reaches_only_admitted_ports(lab, engine, backend):
         assert await run_client(program, target) == "[] (removed)"
 
 
-async def test_missing_program_and_network_are_reported(lab, engine):
+async def test_missing_program_and_network_are_reported(lab, engine, file):
     with pytest.raises(LabError, match="has no image"):
         await check_program(in_container("pghalab-missing:none"), engine)
     with pytest.raises(LabError, match="--image"):
-        async with open_program(ON_HOST, lab):
+        async with open_program(ON_HOST, lab, file):
             pass
     if not find_obstacle(sys.platform, engine.address.url, await engine.info()):
         with pytest.raises(LabError, match="was not found"):

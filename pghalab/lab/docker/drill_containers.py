@@ -1,6 +1,7 @@
 """The two containers of a drill: the user's program, and a holder whose network it shares.
 
-The holder has the address and the tools, so the program's image needs neither a shell nor curl.
+The holder has the address and the tools, so the program's image needs neither a shell nor curl. Functions raise
+LabError.
 """
 
 from __future__ import annotations
@@ -13,11 +14,11 @@ from pghalab.lab.docker.resources import DRILL_LABEL, LAB_LABEL
 from pghalab.lab.settings import LabSettings
 
 
-async def start_holder(engine: Engine, settings: LabSettings, address: str) -> str:
-    """Start an idle container at an address of the lab's network, and return its ID; raises LabError."""
+async def start_holder(engine: Engine, settings: LabSettings, address: str, networks: Sequence[str]) -> str:
+    """Start an idle container at an address of the lab's network and in other networks; return its ID."""
     api = engine.api
     endpoints = {settings.network: api.create_endpoint_config(ipv4_address=address)}
-    return await _start(
+    holder = await _start(
         engine,
         settings,
         "holder",
@@ -26,6 +27,9 @@ async def start_holder(engine: Engine, settings: LabSettings, address: str) -> s
         host_config=api.create_host_config(network_mode=settings.network, cap_drop=["ALL"]),
         networking_config=api.create_networking_config(endpoints),
     )
+    for network in networks:
+        await engine.call(f"Joining the network {network}", api.connect_container_to_network, holder, network)
+    return holder
 
 
 async def start_program(
@@ -33,7 +37,7 @@ async def start_program(
 ) -> str:
     """Start an image in the holder's network, and return the container's ID; raises LabError."""
     # The engine's default log may be unlimited, or unreadable.
-    log = {"type": "json-file", "config": {"max-size": "1m", "max-file": "2"}}
+    log = {"type": "json-file", "config": {"max-size": "100m", "max-file": "2"}}
     return await _start(
         engine,
         settings,
@@ -54,6 +58,18 @@ async def fetch_exit_status(engine: Engine, container: str) -> int | None:
     """Return a container's exit status; None while it runs. Raises LabError."""
     state = (await engine.query("Inspecting your program", engine.api.inspect_container, container))["State"]
     return None if state["Running"] else int(state["ExitCode"])
+
+
+async def read_log(engine: Engine, container: str) -> bytes:
+    """Return all that a container has printed; raises LabError."""
+    return bytes(await engine.query("Reading your program's output", engine.api.logs, container))
+
+
+async def read_command(engine: Engine, container: str) -> tuple[list[str], dict[str, str]]:
+    """Return the command and the variables of a container, with those of its image; raises LabError."""
+    details = await engine.query("Inspecting your program", engine.api.inspect_container, container)
+    entries = (entry.partition("=") for entry in details["Config"].get("Env") or ())
+    return [details["Path"], *(details["Args"] or ())], {name: value for name, _, value in entries}
 
 
 async def remove_all(engine: Engine, lab: str) -> None:

@@ -2,7 +2,6 @@
 
 import itertools
 import os
-import sys
 import threading
 import time
 
@@ -29,7 +28,10 @@ def notify():
 
 
 def listen():
-    with psycopg.connect(sys.argv[1], autocommit=True) as listener, psycopg.connect(OTHERS, autocommit=True) as writer:
+    with (
+        psycopg.connect(os.environ["DATABASE_URL"], autocommit=True) as listener,
+        psycopg.connect(OTHERS, autocommit=True) as writer,
+    ):
         listener.execute("listen orders")
         for _ in listener.notifies():
             number = next(numbers)

@@ -1,7 +1,7 @@
-"""Stores five orders a second on one connection. The argument has the connection's settings."""
+"""Stores five orders a second on one connection. DATABASE_URL has the settings."""
 
 import itertools
-import sys
+import os
 import time
 
 import psycopg
@@ -9,7 +9,7 @@ import psycopg
 numbers = itertools.count(time.time_ns())
 while True:
     try:
-        with psycopg.connect(sys.argv[1], autocommit=True) as connection:
+        with psycopg.connect(os.environ["DATABASE_URL"], autocommit=True) as connection:
             for number in numbers:
                 connection.execute("insert into orders values (%s)", [number])
                 print(f"{time.time():.3f} stored {number}", flush=True)

@@ -1,11 +1,12 @@
 """Stores five orders a second through a pool that tests each connection before its use."""
 
 import itertools
+import os
 import time
 
 import sqlalchemy
 
-engine = sqlalchemy.create_engine("postgresql+psycopg://?target_session_attrs=read-write", pool_pre_ping=True)
+engine = sqlalchemy.create_engine(os.environ["DATABASE_URL"], pool_pre_ping=True)
 for number in itertools.count(time.time_ns()):
     try:
         with engine.begin() as connection:

@@ -14,7 +14,7 @@ from pghalab.lab.types import LabError
 
 pytestmark = pytest.mark.usefixtures("own_state")
 
-ERROR = LabError("No verdict: shop ended.\n\x1b[31mpostgresql://app:hunter2@db/app")
+ERROR = LabError("Not tested: shop ended.\n\x1b[31mpostgresql://app:hunter2@db/app")
 OPTIONS = ("drill", "--only", "switchover", "--only", "power-cut")
 
 
@@ -47,4 +47,20 @@ def test_text_has_the_finished_failures(monkeypatch, capsys):
     assert cli.main(list(OPTIONS)) == 1
     printed = capsys.readouterr()
     assert "1 of 2 passed, 1 not tested" in printed.out and "Not tested: power cut." in printed.out
-    assert "No verdict" in printed.err
+    assert "Not tested: shop" in printed.err
+
+
+@pytest.mark.parametrize(
+    ("words", "problem"),
+    [
+        (["--restart"], "--restart needs a program"),
+        (["--network", "shop_default", "--", "shop"], "--network needs --image"),
+        (["--setup", "echo 'a", "--", "shop"], "--setup is not a command"),
+        (["--check", "empty.sql", "--", "shop"], "empty.sql is empty"),
+    ],
+)
+def test_option_that_cannot_work_is_refused_at_once(monkeypatch, capsys, tmp_path, words, problem):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "empty.sql").write_text("\n")
+    end_with(monkeypatch, ERROR, after_switchover=False)
+    assert cli.main(["drill", *words]) != 0 and problem in capsys.readouterr().err

@@ -32,7 +32,7 @@ def test_outage_is_the_longest_gap_since_the_failure(times, outage):
 def test_commit_that_waited_for_a_replica_does_not_end_an_outage():
     beats = [f"{node} beat {at} 1 1" for node, at in (("a", 9), ("a", 10), ("c", 50), ("c", 51))]
     log = read(*beats, *(f"a commit {at} 1 1" for at in (10.2, 35, 49.8)))
-    assert log.list_write_times() == [10.2, 49.8] and log.leader == "c"
+    assert [commit.at for commit in log.list_writes()] == [10.2, 49.8] and log.leader == "c"
 
 
 def test_time_is_that_of_the_nodes():

@@ -12,6 +12,7 @@ import pytest
 from pghalab.drill import process_tree
 from pghalab.drill.host_program import RECORD_NAME, HostProgram, end_leftover
 from pghalab.drill.models import Socket, Target
+from pghalab.drill.output_file import OutputFile
 from pghalab.drill.program_spec import ProgramSpec
 from pghalab.lab.host import environment, paths
 from pghalab.lab.host.process import started
@@ -29,9 +30,11 @@ async def start(tmp_path, monkeypatch):
     programs = []
 
     async def start_script(script, target=TARGET):
-        program = HostProgram(ProgramSpec(command=("bash", "-c", script)), "drill", "127.0.0.1")
+        program = HostProgram(
+            ProgramSpec(command=("bash", "-c", script)), "drill", "127.0.0.1", OutputFile(tmp_path / "output")
+        )
         programs.append(program)
-        await program.start(target)
+        await program.start(target, "test")
         await poll(program.read_output)
         return program
 
@@ -58,6 +61,21 @@ async def test_ended_program_has_its_status_and_output(start, monkeypatch):
     assert await poll(program.fetch_exit_status) == 3
     await program.stop()
     assert await program.read_output() == ["mine (removed)"]
+
+
+async def test_restart_continues_the_output(start, tmp_path):
+    program = await start("echo {password}; exit 3")
+    await poll(program.fetch_exit_status)
+    await program.restart()
+    await poll(program.fetch_exit_status)
+    await program.stop()
+    assert (
+        tmp_path / "output"
+    ).read_text() == "--- pghalab: test ---\n(removed)\n--- pghalab: restart ---\n(removed)\n"
+
+
+async def test_description_has_the_loaded_libraries(start):
+    assert "/libc" in await (await start("echo ready; read -t 300 <> <(:)")).describe()
 
 
 async def test_program_gets_sigterm_first(start, monkeypatch):
@@ -108,6 +126,7 @@ async def test_other_process_with_the_recorded_id_is_left_alone(start, change):
 
 async def test_start_error_names_no_arguments(tmp_path, monkeypatch):
     monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path))
+    spec = ProgramSpec(command=(str(tmp_path), "{password}"))
     with pytest.raises(LabError, match="Cannot start") as raised:
-        await HostProgram(ProgramSpec(command=(str(tmp_path), "{password}")), "drill", "").start(TARGET)
+        await HostProgram(spec, "drill", "", OutputFile(tmp_path / "output")).start(TARGET, "test")
     assert TARGET.password not in str(raised.value)

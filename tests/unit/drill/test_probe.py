@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import shutil
+import sys
 
 import pytest
 
@@ -11,11 +13,13 @@ from pghalab.drill import probe
 from pghalab.lab.types import LabError
 
 
-async def request_with_curl(url):
+async def request_with_curl(url, timeout):
     if not shutil.which("curl"):
         pytest.skip("curl is not installed")
-    process = await asyncio.create_subprocess_exec(*probe.build_curl_command(url), stdout=asyncio.subprocess.PIPE)
-    return probe.parse_curl_output((await process.communicate())[0].decode())
+    process = await asyncio.create_subprocess_exec(
+        *probe.build_curl_command(url, timeout), stdout=asyncio.subprocess.PIPE
+    )
+    return probe.parse_curl_output((await process.communicate())[0].decode(), timeout)
 
 
 @pytest.fixture
@@ -34,13 +38,26 @@ async def server():
 
 @pytest.mark.parametrize("send", [probe.request, request_with_curl])
 @pytest.mark.parametrize(
-    ("status", "error"), [(200, ""), (302, ""), (400, "HTTP status 400"), (201, "no answer within 2 s")]
+    ("status", "error"), [(200, ""), (302, ""), (400, "HTTP status 400"), (201, "no answer within 1 s")]
 )
 async def test_request_succeeds_with_a_complete_answer_below_400(server, monkeypatch, send, status, error):
     monkeypatch.setenv("http_proxy", server)
-    if status != 201:
-        monkeypatch.setattr(probe, "PROBE_SECONDS", 30)
-    assert await send(f"{server}/{status}") == error
+    assert await send(f"{server}/{status}", 1 if status == 201 else 30) == error
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="programs run on the host only on Linux")
+@pytest.mark.parametrize(
+    ("command", "timeout", "error"),
+    [
+        ("cat; echo fine", 30, ""),
+        ("echo first; echo $PGPASSWORD >&2; exit 22", 30, "status 22: (removed)"),
+        ("sleep 300 | cat", 0.1, "no answer within 0.1 s"),
+    ],
+)
+async def test_command_succeeds_with_status_0_in_time(command, timeout, error):
+    variables = {"PATH": os.environ["PATH"], "PGPASSWORD": "Xk29fjq81LmZ"}
+    output = await probe.run_on_host(probe.build_shell_command(command, timeout), variables)
+    assert probe.parse_shell_output(output, timeout, "Xk29fjq81LmZ") == error
 
 
 @pytest.mark.parametrize("url", ["localhost:8000", "ftp://localhost/", "http://", "http://localhost:port/"])
@@ -51,4 +68,4 @@ def test_other_urls_are_refused(url):
 
 def test_missing_curl_is_not_the_fault_of_the_program():
     with pytest.raises(LabError, match="Cannot run curl"):
-        probe.parse_curl_output("sh: 1: curl: not found")
+        probe.parse_curl_output("sh: 1: curl: not found", 10)

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import pytest
+
 from pghalab.drill.models import Target
-from pghalab.drill.program_spec import ProgramSpec
+from pghalab.drill.program_spec import ProgramSpec, split_command
 
 TARGET = Target(("10.0.0.1", "10.0.0.2"), 5432, "shop", "app", "p@ss/{user}")
 URL = "postgresql://app:p%40ss%2F%7Buser%7D@10.0.0.1:5432,10.0.0.2:5432/shop"
@@ -44,3 +46,11 @@ def test_placeholders_are_replaced_once_and_other_braces_stay():
 
 def test_repr_has_no_arguments_or_variables():
     assert "secret" not in repr(ProgramSpec("shop", ("secret",), ("A=secret",)))
+
+
+@pytest.mark.parametrize(
+    ("text", "words"),
+    [("migrate --to '{url}?a=1'", ("migrate", "--to", "{url}?a=1")), ("a && b", ("sh", "-c", "a && b")), ("", ())],
+)
+def test_only_a_command_that_needs_a_shell_gets_one(text, words):
+    assert split_command(text) == words

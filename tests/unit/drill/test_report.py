@@ -10,8 +10,9 @@ from xml.etree import ElementTree
 
 import pytest
 
-from pghalab.drill.models import Cause, DrillResult, Limits, Outcome, SettingsResult
-from pghalab.drill.report import format_report, list_faults, passes, passes_all, to_json, write_junit
+from pghalab.drill.models import Cause, Check, Comparison, DrillResult, Limits, Outcome, Rate, SettingsResult
+from pghalab.drill.report import format_report, to_json, write_junit
+from pghalab.drill.verdict import list_faults, passes, passes_all
 from pghalab.text import to_ascii
 
 CAUSE = Cause(
@@ -22,6 +23,8 @@ CAUSE = Cause(
 )
 GOOD = Outcome("crash", 26.04, 27.26, 40, 0, "pgha3")
 HUNG = Outcome("power-cut", 24, None, 90, 0, "pgha3", cause=CAUSE)
+WORK = Comparison((Rate("writes", 8, 8, True),))
+HALF = Comparison((Rate("writes", 8, 4, True),), connections=(10, 5))
 RESULT = DrillResult("shop:dev", "direct", False, Limits(), (GOOD, HUNG), 0.2, None, {"ttl": 30}, {"Patroni": "4.1.5"})
 
 
@@ -36,6 +39,13 @@ RESULT = DrillResult("shop:dev", "direct", False, Limits(), (GOOD, HUNG), 0.2, N
         ({"cluster_outage": None}, "shop", Limits(), "The cluster was not back after 40 s."),
         ({}, "shop", Limits(outage=27), "Your program was down for 27.3 s, but the limit is 27 s."),
         ({}, "", Limits(outage=0), "The cluster was down for 26 s, but the limit is 0 s."),
+        ({"work": HALF, "check": Check(0, 0, ())}, "shop", Limits(), ""),
+        (
+            {"check": Check(3, 1, ())},
+            "shop",
+            Limits(),
+            "Your check returned 3 rows. It returned 1 before this failure.",
+        ),
         ({"lost": 1}, "shop", Limits(lost=0), "It lost 1 commit, but the limit is 0."),
         ({"lost": None}, "", Limits(lost=0), "The lost commits could not be counted, so the limit of 0 is not proven."),
     ],
@@ -81,6 +91,15 @@ LOSS = {"outcomes": (replace(GOOD, lost=3),)}
         ({"effective": {"synchronous_commit": "off"}}, "more commits than the drill can count"),
         ({"outcomes": (replace(GOOD, unconfirmed=2),)}, "(crash: 2 commits)"),
         ({"usual_pause": 5}, "up to 5.0 s"),
+        ({"outcomes": (replace(GOOD, work=WORK),)}, "can write a row twice"),
+        ({"outcomes": (replace(GOOD, work=replace(WORK, irregular_tables=("logs",))),)}, "regularly: logs."),
+        ({"outcomes": (replace(GOOD, work=Comparison((Rate("answers", 3, 3, True),))),)}, "1 of 1 passed, reads only"),
+        ({"outcomes": (replace(GOOD, work=replace(WORK, answer_time=2.3)),)}, "slow: an answer takes 2.3 s"),
+        ({"outcomes": (replace(GOOD, work=HALF),)}, "from 8 to 4 a second. It has 5 connections, and had 10."),
+        ({"outcomes": (replace(GOOD, restarts=2),)}, "had 2 restarts"),
+        ({"outcomes": (replace(GOOD, check=Check(1, 0, ("7 | twice",))),)}, "returned 1 row. > 7 | twice"),
+        ({"settings": SettingsResult(("ttl: 9",), untested=("ttl: 9",))}, "no failure depended on them: ttl: 9"),
+        ({"output_file": "/labs/output.log"}, "output: /labs/output.log"),
         ({"probed": True}, "successful request"),
         ({"via": "haproxy"}, "through HAProxy"),
         ({"settings": SettingsResult(ignored=("postgresql.parameters.ssl",))}, "Parameters not reproduced: ssl"),
@@ -92,11 +111,16 @@ def test_note_appears_only_when_it_applies(changes: dict[str, Any], words: str) 
     assert words not in " ".join(format_report(RESULT).split())
 
 
+def test_no_loss_without_lag_is_not_taken_as_safe() -> None:
+    assert "--only replica-lag" in " ".join(format_report(RESULT).split())
+    assert "--only" not in format_report(replace(RESULT, outcomes=(replace(GOOD, failure="replica-lag"),)))
+
+
 def test_json_has_rounded_figures_and_verdicts() -> None:
     data = to_json(RESULT)
     assert data["failures"][0] == {
         "failure": "crash", "passed": True, "faults": [], "cluster_outage": 26.0, "program_outage": 27.3, "waited": 40,
-        "lost": 0, "unconfirmed": 0, "leader": "pgha3", "cause": None,
+        "lost": 0, "unconfirmed": 0, "leader": "pgha3", "cause": None, "work": None, "restarts": 0, "check_rows": None,
     }  # fmt: skip
     assert (data["passed"], data["failures"][1]["cause"]["code"]) == (False, CAUSE.code)
     assert "hunter2" not in json.dumps(data)

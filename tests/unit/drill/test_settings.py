@@ -78,7 +78,10 @@ FORMS: dict[str, str | bytes] = {
     "markdown": f"Ours: see below\n```yaml\n$ patronictl show-config\n{SHOWN}```\nThanks",
     "json": f"$ curl -s db1:8008/config\n{JSON}postgres@db1:~$ ",
     "json with tabs": json.dumps(json.loads(JSON), indent="\t"),
-    "strings": SHOWN.replace("25", '"25"').replace("true", "'On'").replace("quorum", "QUORUM").replace("ttl", "TTL"),
+    "strings": SHOWN.replace("25", '"25"')
+    .replace("true", "'On'")
+    .replace("quorum", "QUORUM")
+    .replace("archive", "Archive"),
     "merges": SHOWN.replace("ttl: 25", "<<: [&a {ttl: 25, loop_wait: 1}, {ttl: 50}, *a]"),
     "markers": f"---\n{SHOWN}retry_timeout: null\n---\n",
 }
@@ -114,6 +117,19 @@ def test_differences_from_the_file_are_reported() -> None:
     assert user.patch["postgresql"]["use_pg_rewind"] is False
     for words in ("paused", "only 2 replicas", "use_pg_rewind: false"):
         assert words in " ".join(user.notes)
+
+
+def test_key_in_another_case_is_ignored_as_by_patroni() -> None:
+    user = read("ttl: 25\nSynchronous_Mode: true\npostgresql: {parameters: {Synchronous_Commit: off}}\n")
+    assert user.applied == ("ttl: 25", "synchronous_commit: off")
+    assert "Patroni ignores Synchronous_Mode" in user.notes[0]
+    with pytest.raises(LabError, match="lower case"):
+        read("TTL: 25\n")
+
+
+def test_settings_that_no_failure_depends_on_are_named() -> None:
+    user = read("ttl: 25\nfailsafe_mode: true\nprimary_start_timeout: 0\n")
+    assert describe_settings(user, "", ["crash"]).untested == ("failsafe_mode: true", "primary_start_timeout: 0")
 
 
 def test_new_name_overrides_old_name() -> None:
@@ -177,8 +193,8 @@ def test_damaged_file_gives_settings_or_an_error_without_its_password() -> None:
 
 def test_corrections_come_from_the_log_once() -> None:
     user = read("ttl: 10\nloop_wait: 0")
-    assert describe_settings(user, "").changed == ()
-    assert describe_settings(user, LOG * 3).changed == (
+    assert describe_settings(user, "", ()).changed == ()
+    assert describe_settings(user, LOG * 3, ()).changed == (
         "Patroni changed loop_wait from 0 to 1, because that is its minimum.",
         "Patroni changed ttl from 10 to 20, because that is its minimum.",
         "Patroni changed retry_timeout from 10 to 9, because it requires loop_wait + 2*retry_timeout <= ttl.",

@@ -1,18 +1,22 @@
 """The verdict of one failure, with a cluster and a program that follow a timetable in simulated time."""
 
 import asyncio
+from contextlib import nullcontext
 from types import SimpleNamespace
 
 import pytest
 
-from pghalab.drill import trial
+from pghalab.drill import monitor, recovery, startup, trial
 from pghalab.drill.commits import CommitLog
-from pghalab.drill.models import Limits, Plan, Socket, Target
-from pghalab.drill.trial import Setup, Trial
+from pghalab.drill.models import DrillResult, Limits, Plan, Probe, Socket, Target
+from pghalab.drill.monitor import Setup
+from pghalab.drill.trial import Trial
+from pghalab.drill.verdict import list_faults
 from pghalab.lab.types import LabError
 
 NEVER = float("inf")
 NODES = [SimpleNamespace(name=f"pgha{number}", address=f"10.0.0.{number}") for number in (1, 2, 3)]
+PROBE = Probe("http://localhost/")
 
 
 class World(CommitLog):
@@ -20,25 +24,30 @@ class World(CommitLog):
 
     name, nodes, first, cycle = "shop", NODES, NODES[0], 50.0
 
-    def __init__(self, *, cluster=25.0, program=27.0, pause=0.5, ends=NEVER, works=True, behind=0):
+    def __init__(self, *, cluster=25.0, program=27.0, pause=0.5, ends=NEVER, begins=0.0, behind=0, **faults):
         super().__init__()
         self.time, self.failed, self.wrote = 0.0, NEVER, -NEVER
         self.back = {"cluster": cluster, "program": program}
-        self.pause, self.ends, self.works, self.behind = pause, ends, works, behind
-        self.errors, self.sessions = {}, 0
+        self.pause, self.ends, self.begins, self.behind = pause, ends, begins, behind
+        self.faults = faults
+        """What stays wrong after the failure."""
+        self.errors, self.requests = {}, 0
 
     def is_down(self, who):
         return self.failed < self.time < self.failed + self.back[who]
 
+    def has(self, fault):
+        return self.time > self.failed and self.faults.get(fault)
+
     def tick(self):
         self.time += 0.5
         node, timeline = ("pgha3", 2) if self.time > self.failed else ("pgha1", 1)
-        position = f"{self.time} {timeline} {int(2 * self.time)}"
+        # The beats stay before the fork, as they do in synchronous mode.
         if not self.is_down("cluster"):
-            self.add(node, f"beat {position}")
-        if self.works and not self.is_down("program") and self.time >= self.wrote + self.pause:
-            self.wrote, self.sessions = self.time, self.sessions + 1
-            self.add(node, f"commit {position}")
+            self.add(node, f"beat {self.time} {timeline} {int(2 * self.time) if self.has('no_replica') else 0}")
+        if self.time > self.begins and not self.is_down("program") and self.time >= self.wrote + self.pause:
+            self.wrote = self.time
+            self.add(node, f"commit {self.time} {timeline} {int(2 * self.time)} 1 {'' if self.has('no_orders') else 2}")
 
     async def fail(self, cluster):
         self.failed = self.time
@@ -47,8 +56,20 @@ class World(CommitLog):
     def now(self):
         return self.time
 
-    async def start(self, target):
+    def node(self, name):
+        return next(node for node in NODES if node.name == name)
+
+    async def start(self, target, title):
         pass
+
+    async def stop(self):
+        pass
+
+    async def restart(self):
+        self.ends = NEVER
+
+    async def describe(self):
+        return "shop"
 
     async def fetch_exit_status(self):
         return 3 if self.time > self.ends else None
@@ -59,29 +80,50 @@ class World(CommitLog):
     async def list_sockets(self):
         return [Socket(NODES[0].address, False, 80, None)] if self.is_down("program") else []
 
-    async def probe(self, url):
-        return "HTTP status 500" if self.is_down("program") else ""
-
-    async def count_sessions(self):
-        return self.sessions
+    async def probe(self, probe):
+        self.requests += 1
+        return "HTTP status 500" if self.is_down("program") or (self.has("flaky") and self.requests % 3 == 0) else ""
 
     async def read_errors(self, clients, since):
         return self.errors
 
+    async def list_refusing(self, clients, since, leader):
+        return ["pgha2"] if self.has("refused") else []
+
 
 @pytest.fixture
-def run(monkeypatch):
-    async def run(world, *, has_program=True, synchronous=False, **plan):
-        async def sleep(seconds):
-            if seconds == trial.POLL_EVERY:
-                world.tick()
-            await asyncio.sleep(0)
+def prepare(monkeypatch):
+    def prepare(world, *, synchronous=False, **plan):
+        async def tick(seconds):
+            world.tick()
+            for _ in range(5):
+                await asyncio.sleep(0)
 
-        monkeypatch.setattr(trial, "asyncio", SimpleNamespace(sleep=sleep))
+        async def follow(seconds):
+            until = world.time + seconds
+            while world.time < until:
+                await asyncio.sleep(0)
+
+        async def fetch_table_names(leader):
+            return {1: "queue", 2: "orders"}
+
+        for module in (trial, startup, recovery):
+            monkeypatch.setattr(module, "asyncio", SimpleNamespace(sleep=tick))
+        monkeypatch.setattr(monitor, "asyncio", SimpleNamespace(**{**vars(asyncio), "sleep": follow}))
+        monkeypatch.setattr(monitor, "fetch_table_names", fetch_table_names)
+        monkeypatch.setattr(startup, "lock_out", lambda cluster: nullcontext())
         monkeypatch.setattr(trial, "TRIGGERS", {"power-cut": world.fail})
-        target = Target(("10.0.0.1",), 5432, "drill", "drill", "secret")
-        setup = Setup(Plan(**plan), world, world, world if has_program else None, target, (), synchronous)
-        return await Trial(setup, "power-cut").run()
+        target = Target(tuple(node.address for node in NODES), 5432, "drill", "drill", "secret")
+        world.tick()
+        return Setup(Plan(**plan), world, world, target, (), synchronous)
+
+    return prepare
+
+
+@pytest.fixture
+def run(prepare):
+    def run(world, *, has_program=True, **options):
+        return Trial(prepare(world, **options), world if has_program else None, "power-cut").run()
 
     return run
 
@@ -105,13 +147,13 @@ async def test_late_program_is_examined_while_it_waits(run):
 
 
 async def test_program_that_ends_is_not_waited_for(run):
-    outcome = await run(World(program=NEVER, ends=5))
+    outcome = await run(World(program=NEVER, ends=25))
     assert outcome.program_outage is None and outcome.cause.code == "program-ended" and outcome.waited < 40
 
 
 async def test_slow_program_gets_time_for_its_second_write(run):
-    outcome = await run(World(program=39, pause=20), limits=Limits(outage=40))
-    assert outcome.program_outage == 39
+    outcome = await run(World(program=39, pause=20), limits=Limits(outage=45))
+    assert outcome.work.is_back and outcome.program_outage < 45 < outcome.waited
 
 
 async def test_loss_is_unknown_without_a_leader(run):
@@ -120,33 +162,69 @@ async def test_loss_is_unknown_without_a_leader(run):
 
 
 @pytest.mark.parametrize(
-    ("has_program", "synchronous", "counts"), [(True, False, (3, 0)), (True, True, (0, 3)), (False, True, (3, 0))]
+    ("behind", "synchronous", "counts"), [(3, False, (3, 0)), (1, True, (0, 1)), (6, True, (5, 1))]
 )
-async def test_commits_that_waited_for_a_replica_are_not_lost(run, has_program, synchronous, counts):
-    outcome = await run(World(behind=3), has_program=has_program, synchronous=synchronous)
+async def test_only_one_commit_of_a_connection_can_have_waited_for_a_replica(run, behind, synchronous, counts):
+    outcome = await run(World(behind=behind), synchronous=synchronous)
     assert (outcome.lost, outcome.unconfirmed) == counts
 
 
+@pytest.mark.parametrize("has_program", [True, False])
+async def test_no_commit_has_waited_if_those_of_the_drill_are_missing(run, has_program):
+    world = World(behind=3)
+    world.has = lambda fault: fault == "no_replica"
+    outcome = await run(world, has_program=has_program, synchronous=True)
+    assert (outcome.lost, outcome.unconfirmed) == (3, 0)
+
+
 async def test_probe_measures_answers(run):
-    outcome = await run(World(program=30), probe="http://localhost/")
-    assert outcome.program_outage == pytest.approx(30, abs=1)
+    outcome = await run(World(program=30), probe=PROBE)
+    assert outcome.program_outage == pytest.approx(30, abs=1) and outcome.work.is_back
 
 
 @pytest.mark.parametrize(
-    ("world", "plan", "problem"),
+    ("fault", "sentence"),
+    [("no_orders", "writes to orders have stopped"), ("refused", "refused by pgha2"), ("flaky", "probe still fails")],
+)
+async def test_program_that_is_only_partly_back_fails(run, fault, sentence):
+    outcome = await run(World(**{fault: True}), probe=PROBE)
+    assert outcome.program_outage == pytest.approx(27, abs=1)
+    assert sentence in " ".join(list_faults(outcome, DrillResult.begin(Plan(), "shop")))
+
+
+async def test_restarts_are_counted(run):
+    outcome = await run(World(ends=25), restarts=True)
+    assert outcome.restarts == 1 and outcome.work.is_back
+
+
+@pytest.mark.parametrize(
+    ("world", "problem", "hint"),
     [
-        ({}, {}, "has not written to its database steadily within 90 s"),
-        ({"ends": 1}, {}, "ended with status 3 before the failure"),
-        ({}, {"probe": "http://localhost/"}, "answers the probe, but has never used its database"),
+        ({"begins": 100}, "has not written to its database within 90 s", "--start-timeout"),
+        ({"begins": NEVER, "ends": 1}, "ended with status 3 before the failure", "three hosts"),
+        ({"pause": 100, "begins": 1}, "has written to its database, but then not again for 90 s", "once a minute"),
     ],
 )
-async def test_program_that_never_works_gets_no_verdict(run, world, plan, problem):
-    with pytest.raises(LabError, match=f"No verdict: shop {problem}.\nIts last output:\n  its last words"):
-        await run(World(works=False, **world), **plan)
+async def test_program_that_does_not_work_is_not_tested(run, world, problem, hint):
+    with pytest.raises(LabError, match=f"Not tested: shop {problem}.\nIts last output:\n  its last words") as raised:
+        await run(World(**world))
+    assert hint in raised.value.todo
+
+
+async def test_slow_start_can_be_allowed(run):
+    assert (await run(World(begins=100), start_timeout=120)).work.is_back
+
+
+async def test_probe_has_to_fail_without_the_database(prepare):
+    world = World()
+    with pytest.raises(LabError, match="does not use the database"):
+        await startup.check_probe(prepare(world, probe=PROBE), world)
+    world.failed = world.time + 5
+    await startup.check_probe(prepare(world, probe=PROBE), world)
 
 
 async def test_refused_program_is_given_up_early(run):
-    world = World(works=False)
+    world = World(begins=NEVER)
     world.errors = {"pgha1": ["FATAL:  password authentication failed"]}
     with pytest.raises(LabError, match="pgha1: FATAL:  password"):
         await run(world)

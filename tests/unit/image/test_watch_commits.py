@@ -18,5 +18,5 @@ def test_only_commits_that_changed_rows_of_the_database_count(split):
     reader = PROGRAM["WalReader"](24578, 1, 0)
     # Each call of pg_waldump begins with the last record of the one before.
     commits = [*reader.find_commits(RECORDS[:split]), *reader.find_commits(RECORDS[split - 1 :])]
-    assert [lsn for _, lsn in commits] == [0x588A5E8, 0x588A6F8] and not reader.writing
+    assert [commit[1:] for commit in commits] == [(0x588A5E8, [24579]), (0x588A6F8, [24579])] and not reader.writing
     assert commits[0][0] == pytest.approx(datetime(2026, 12, 26, 19, 28, 29, 845657, UTC).timestamp(), abs=0.001)

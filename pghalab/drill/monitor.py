@@ -1,0 +1,123 @@
+"""Run the user's program for one trial: start it, probe it, restart it if asked to, and record its work."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import defaultdict
+from collections.abc import AsyncGenerator
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+
+from pghalab.drill.cluster import POLL_EVERY, DrillCluster
+from pghalab.drill.commits import CommitLog
+from pghalab.drill.database import fetch_table_names
+from pghalab.drill.models import SLOW, Plan, Probe, Program, Target
+from pghalab.drill.workload import Activity
+from pghalab.lab.background import run_beside
+
+RESTART_AFTER = 1.0
+"""Seconds between the end of a program and its restart."""
+OPEN_REQUESTS = 3
+"""With more, a program that answers slowly and in turn would never catch up."""
+
+
+@dataclass(frozen=True, slots=True)
+class Setup:
+    """What all trials of a drill share."""
+
+    plan: Plan
+    cluster: DrillCluster
+    log: CommitLog
+    target: Target
+    clients: tuple[str, ...]
+    """The addresses from which the program's connections reach the servers."""
+    waits_for_replica: bool
+    """By the cluster's settings, a commit is confirmed only when a synchronous replica has it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Request:
+    """A request of the probe."""
+
+    began: float
+    ended: float
+    error: str
+    """Empty if it was answered."""
+
+
+class Monitor:
+    """One run of the program. Times are those of the nodes. Methods raise LabError."""
+
+    def __init__(self, setup: Setup, program: Program) -> None:
+        self.setup, self.program = setup, program
+        self.started = setup.log.now()
+        self.requests: list[Request] = []
+        """In the order of their end."""
+        self.restarts = 0
+        self._tables: dict[int, str] = {}
+        """By relfilenode. The name is empty if the table was dropped before it was looked up."""
+
+    @property
+    def answers(self) -> list[float]:
+        """When a request of the probe has succeeded."""
+        return [request.ended for request in self.requests if not request.error]
+
+    @property
+    def work_times(self) -> list[float]:
+        """When the program has written, or with a probe when it has answered."""
+        return self.answers if self.setup.plan.probe else [commit.at for commit in self.setup.log.list_writes()]
+
+    @asynccontextmanager
+    async def run(self, title: str) -> AsyncGenerator[None]:
+        """Start the program, and stop it if the block ends without an error. `title` heads its output in the file."""
+        await self.program.start(self.setup.target, title)
+        probe, restarts = self.setup.plan.probe, self.setup.plan.restarts
+        async with run_beside(
+            *([self._send_requests(probe)] if probe else []), *([self._supervise()] if restarts else [])
+        ):
+            yield
+        # A connection that one failure has left hanging would count against the next one.
+        await self.program.stop()
+
+    async def fetch_final_status(self) -> int | None:
+        """Return the exit status of a program that has ended and is not restarted; otherwise None."""
+        return None if self.setup.plan.restarts else await self.program.fetch_exit_status()
+
+    async def read_activity(self) -> Activity:
+        """Return the work since the start. The server of the last beat must answer."""
+        log = self.setup.log
+        writes = log.list_writes()
+        if unknown := {file for commit in writes for file in commit.files} - self._tables.keys():
+            self._tables |= dict.fromkeys(unknown, "") | await fetch_table_names(self.setup.cluster.node(log.leader))
+        tables = defaultdict(list)
+        for commit in writes:
+            for name in {self._tables[file] for file in commit.files} - {""}:
+                tables[name].append(commit.at)
+        requests = [request.ended for request in self.requests]
+        return Activity([commit.at for commit in writes], tables, self.answers, requests)
+
+    async def _supervise(self) -> None:
+        while True:
+            await asyncio.sleep(POLL_EVERY)
+            if await self.program.fetch_exit_status() is not None:
+                await asyncio.sleep(RESTART_AFTER)
+                await self.program.restart()
+                self.restarts += 1
+
+    async def _send_requests(self, probe: Probe) -> None:
+        """Send one request after the other. A late one stays open, but does not hold back the next."""
+        slots = asyncio.Semaphore(OPEN_REQUESTS)
+
+        async def send() -> None:
+            began = self.setup.log.now()
+            error = await self.program.probe(probe)
+            self.requests.append(Request(began, self.setup.log.now(), error))
+            slots.release()
+
+        try:
+            async with asyncio.TaskGroup() as group:
+                while await slots.acquire():
+                    await asyncio.wait([group.create_task(send())], timeout=SLOW)
+                    await asyncio.sleep(POLL_EVERY / 2)
+        except ExceptionGroup as errors:
+            raise errors.exceptions[0] from None

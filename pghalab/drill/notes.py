@@ -1,0 +1,104 @@
+"""The sentences of a report that help to read its figures, and that state their limits."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pghalab.drill.models import SLOW, DrillResult, Outcome
+from pghalab.drill.verdict import describe_connections, describe_rate, format_count
+from pghalab.text import join_words
+
+NOTICEABLE_PAUSE = 2.0
+"""Seconds between a program's writes above which its outages are imprecise."""
+NAMED_TABLES = 5
+NOT_PRODUCTION = (
+    "A lab is not production: its nodes share one machine, and have little data and load. "
+    "Each failure ran once, so expect other figures in the next run and on your servers."
+)
+
+
+def list_remarks(outcome: Outcome) -> list[str]:
+    """Return what is worth knowing about a row, but does not fail it."""
+    remarks = [f"Your program had {format_count(outcome.restarts, 'restart')}."] if outcome.restarts else []
+    if not (work := outcome.work) or not work.is_back or not work.is_slow:
+        return remarks
+    if work.answer_time is not None and work.answer_time > SLOW:
+        return [*remarks, f"It is back, but slow: an answer takes {work.answer_time:.1f} s."]
+    slowest = min(work.rates, key=lambda rate: rate.after / rate.before)
+    return [*remarks, "It is back, but slow.", describe_rate(slowest), *describe_connections(work)]
+
+
+def list_notes(result: DrillResult) -> Iterator[str]:
+    """Yield the paragraphs below the table."""
+    if result.not_tested:
+        yield f"The drill has ended early. Not tested: {', '.join(result.not_tested).replace('-', ' ')}."
+    if result.reads_only:
+        yield "Reads only: your program did not write regularly, so its writes were not tested."
+    else:
+        yield from _list_notes_on_writes(result)
+    if result.program and result.probed:
+        yield "Your program's outage is the longest time without a successful request of the probe."
+    if result.program and result.usual_pause > NOTICEABLE_PAUSE:
+        yield (
+            f"Even without a failure, up to {result.usual_pause:.1f} s passed between your program's "
+            f"{'answers' if result.probed else 'writes'}. Its outages can be off by that much."
+        )
+
+
+def _list_notes_on_writes(result: DrillResult) -> Iterator[str]:
+    outcomes = result.outcomes
+    if irregular := [set(outcome.work.irregular_tables) for outcome in outcomes if outcome.work]:
+        names = sorted(set.intersection(*irregular))
+        if rest := names[NAMED_TABLES:]:
+            names[NAMED_TABLES:] = [format_count(len(rest), "other table")]
+        if names:
+            yield f"Not compared, because your program did not write to them regularly: {join_words(names)}."
+    if any(outcome.lost for outcome in outcomes):
+        yield _explain_loss(result)
+    elif outcomes and all(outcome.failure != "replica-lag" for outcome in outcomes):
+        risk = "" if result.effective.get("synchronous_mode") else ", and without synchronous_mode it can"
+        yield (
+            f'No replica lagged in these failures. So "lost 0" does not show that the cluster cannot lose commits'
+            f"{risk}. Test that with --only replica-lag."
+        )
+    if result.effective.get("synchronous_commit") == "off":
+        yield (
+            "With synchronous_commit=off, a server confirms a commit before it writes it to disk. "
+            "A crash can therefore lose more commits than the drill can count."
+        )
+    if rows := [f"{row.label}: {format_count(row.unconfirmed, 'commit')}" for row in outcomes if row.unconfirmed]:
+        yield (
+            f"Only the old leader has up to one commit of each connection that does not count as lost "
+            f"({', '.join(rows)}). The drill assumes that it waited for a synchronous replica, and was never "
+            "confirmed. That is wrong if your program lowers synchronous_commit."
+        )
+    if result.program and any(outcome.work and not outcome.check for outcome in outcomes):
+        yield (
+            "A commit that gets no answer may have succeeded, so a retry can write a row twice. "
+            "The drill does not see that; test your data with --check FILE.sql."
+        )
+
+
+def _explain_loss(result: DrillResult) -> str:
+    sentences = ["A lost commit was on the old leader, but had not reached the server that took over."]
+    level = result.effective.get("synchronous_commit")
+    if not result.effective.get("synchronous_mode"):
+        sentences.append("Patroni's synchronous_mode prevents this, but each commit then waits for a replica.")
+    elif level not in ("off", "local"):
+        if result.program:
+            sentences.append("Check whether your program lowers synchronous_commit.")
+        if not result.effective.get("synchronous_mode_strict"):
+            sentences.append(
+                "Without a synchronous replica, the leader confirms commits alone. "
+                "synchronous_mode_strict prevents this, but writes then wait until a replica is back."
+            )
+    if level in ("off", "local"):
+        sentences.append(f"With synchronous_commit={level}, no commit waits for a replica, so set it to on.")
+    if not result.program:
+        sentences.append("The count is that of the drill's own writes, so a busier database loses more.")
+    elif not any(outcome.unconfirmed for outcome in result.outcomes):
+        sentences.append(
+            "The last commit of each connection may never have been confirmed to your program, "
+            "so the count can be too high by one for each connection."
+        )
+    return " ".join(sentences)

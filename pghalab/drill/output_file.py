@@ -1,0 +1,56 @@
+"""The file with the whole output of the user's program."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from pghalab.lab.host import files
+from pghalab.redact import MARK
+
+LARGEST = 100_000_000
+"""Bytes for each run of the program."""
+
+
+class OutputFile:
+    """Stores the output of all runs as it was printed, but without the drill's password."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        self._password = self._held_back = b""
+        self._room = LARGEST
+        self._error: OSError | None = None
+        try:
+            files.write_atomic(path, "")
+        except OSError as error:
+            raise files.unusable_file(path, error) from error
+
+    def begin(self, title: str, password: str) -> None:
+        """Write the heading of a run."""
+        self._password, self._room = password.encode(), LARGEST
+        self._append(f"--- pghalab: {title} ---\n".encode())
+
+    def add(self, chunk: bytes) -> None:
+        """Append output. An error is raised by `end`, because this is called from the event loop."""
+        text = (self._held_back + chunk).replace(self._password, MARK.encode())
+        # The end can be the beginning of the password.
+        text, self._held_back = text[: -len(self._password)], text[-len(self._password) :]
+        if 0 <= self._room < len(text):
+            self._append(text[: self._room] + f"\n--- pghalab: cut off after {LARGEST / 1e6:g} MB ---".encode())
+        elif self._room > 0:
+            self._append(text)
+        self._room -= len(text)
+
+    def end(self) -> None:
+        """Write the rest of a run; raises LabError if any of it could not be written."""
+        rest, self._held_back = self._held_back if self._room >= 0 else b"", b""
+        self._append(rest if rest.endswith(b"\n") else rest + b"\n")
+        if error := self._error:
+            self._error = None
+            raise files.unusable_file(self.path, error) from error
+
+    def _append(self, content: bytes) -> None:
+        try:
+            with self.path.open("ab") as file:
+                file.write(content)
+        except OSError as error:
+            self._error = error

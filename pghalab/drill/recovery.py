@@ -1,0 +1,133 @@
+"""After a failure: wait until the program does its work again, and collect the evidence if it does not."""
+
+from __future__ import annotations
+
+import asyncio
+import statistics
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from pghalab.drill.causes import find_cause
+from pghalab.drill.cluster import POLL_EVERY
+from pghalab.drill.models import Cause, Comparison, Evidence, Failure
+from pghalab.drill.monitor import Monitor
+from pghalab.drill.startup import watch_start
+from pghalab.drill.workload import LASTING, Workload, compare_work
+
+PATIENCE = 60.0
+"""Seconds that the program has after the cluster is back, unless the user sets a limit."""
+LATE = 15.0
+"""Seconds after the cluster at which the program's connections are examined."""
+
+
+@dataclass(frozen=True, slots=True)
+class Baseline:
+    """The program before the failure."""
+
+    workload: Workload
+    connections: int
+    was_refused: bool
+    """A replica has refused its writes even then."""
+    failed_requests: int
+
+
+@dataclass(frozen=True, slots=True)
+class Recovery:
+    """The program at the end of a trial."""
+
+    ended: float
+    work: Comparison | None
+    """None if the program has ended, or does nothing."""
+    cause: Cause | None
+
+
+async def measure_baseline(monitor: Monitor) -> Baseline:
+    """Wait until the program works regularly, and describe it; raises LabError."""
+    setup, workload = monitor.setup, await watch_start(monitor)
+    begin = setup.log.now() - workload.window
+    return Baseline(
+        workload,
+        connections=await count_connections(monitor),
+        was_refused=bool(await setup.cluster.list_refusing(setup.clients, begin, setup.log.leader)),
+        failed_requests=_count_failed_requests(monitor, begin),
+    )
+
+
+async def count_connections(monitor: Monitor) -> int:
+    """Return how many connections the program has open; raises LabError."""
+    return sum(not socket.connecting for socket in await monitor.program.list_sockets())
+
+
+async def wait_for_recovery(
+    monitor: Monitor, baseline: Baseline, failure: Failure, began: float, cluster_back: float
+) -> Recovery:
+    """Watch the program until it works as before, or until its time is over; raises LabError."""
+    log, limit, workload = monitor.setup.log, monitor.setup.plan.limits.outage, baseline.workload
+    allowed = cluster_back + PATIENCE + workload.pause if limit is None else began + limit
+    deadline = max(cluster_back + LATE, allowed)
+    held_up = None
+    while True:
+        now, last_work = log.now(), max(monitor.work_times, default=0.0)
+        has_resumed = last_work > cluster_back
+        is_over = now > deadline + (workload.patience if has_resumed else 0)
+        has_stopped = not has_resumed or now > last_work + workload.window
+        if await monitor.fetch_final_status() is not None or (is_over and has_stopped):
+            return Recovery(now, None, await _find_cause(monitor, failure, began, None))
+        if has_resumed and (work := await _compare(monitor, baseline, cluster_back, is_final=is_over)):
+            cause = await _find_cause(monitor, failure, began, work)
+            return Recovery(now, work, (held_up or cause) if work.is_back else cause)
+        # Once the program is back, its sockets no longer show why it was late.
+        if held_up is None and not has_resumed and now > cluster_back + LATE + workload.pause:
+            held_up = await _find_cause(monitor, failure, began, None)
+        await asyncio.sleep(POLL_EVERY)
+
+
+async def _compare(monitor: Monitor, baseline: Baseline, since: float, *, is_final: bool) -> Comparison | None:
+    """Return the program's work beside its earlier work; None if it is not back, and there is still time."""
+    setup, workload = monitor.setup, baseline.workload
+    activity, now = await monitor.read_activity(), setup.log.now()
+    lately = max(since, now - LASTING)
+    failed_requests = _count_failed_requests(monitor, lately)
+    durations = [request.ended - request.began for request in monitor.requests if request.began > lately]
+    work = Comparison(
+        rates=compare_work(workload, activity, since, now),
+        failed_requests=failed_requests if failed_requests > baseline.failed_requests else 0,
+        answer_time=statistics.median(durations) if durations else None,
+        irregular_tables=workload.irregular,
+    )
+    # The servers' logs are read only when they decide.
+    if not (work.is_back or is_final):
+        return None
+    refusing: Sequence[str] = ()
+    if not baseline.was_refused:
+        # A program that writes rarely is still refused if no write has succeeded since.
+        begin = min(lately, max([since, *activity.writes[-1:]]))
+        refusing = await setup.cluster.list_refusing(setup.clients, begin, setup.log.leader)
+    work = replace(
+        work, refused_by=tuple(refusing), connections=(baseline.connections, await count_connections(monitor))
+    )
+    return work if work.is_back or is_final else None
+
+
+def _count_failed_requests(monitor: Monitor, since: float) -> int:
+    return sum(bool(request.error) for request in monitor.requests if request.began > since)
+
+
+async def _find_cause(monitor: Monitor, failure: Failure, since: float, work: Comparison | None) -> Cause | None:
+    setup, program = monitor.setup, monitor.program
+    errors = [request.error for request in monitor.requests if request.error and request.ended > since]
+    evidence = Evidence(
+        failure,
+        setup.plan.via,
+        work,
+        failed=setup.cluster.first.address,
+        leader=setup.cluster.node(setup.log.leader).address,
+        names={node.address: node.name for node in setup.cluster.nodes},
+        sockets=await program.list_sockets(),
+        exit_status=await monitor.fetch_final_status(),
+        output=await program.read_output(),
+        server_errors=await setup.cluster.read_errors(setup.clients, since),
+        probe_error=errors[-1] if errors and (work is None or work.failed_requests) else "",
+        description=await program.describe(),
+    )
+    return find_cause(evidence)

@@ -1,0 +1,133 @@
+"""Before a failure: run the setup, wait until the program works, and explain why it cannot be tested."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import PurePath
+
+from pghalab.drill.cluster import POLL_EVERY
+from pghalab.drill.database import LONGEST_SCRIPT, lock_out
+from pghalab.drill.models import Program
+from pghalab.drill.monitor import Monitor, Setup
+from pghalab.drill.workload import LONGEST_PERIOD, Workload, learn_workload
+from pghalab.lab.types import LabError
+
+REFUSED_FOR = 15.0
+"""Seconds after which a program that has only been refused is given up."""
+CACHED_FOR = 15.0
+"""Seconds for which a probe may still be answered without the database."""
+LAST_LINES = 10
+_THREE_HOSTS = (
+    "DATABASE_URL and PGHOST name three hosts. If your program cannot parse that, add --via haproxy for one host, "
+    "or set another form of the URL with --env:\n"
+    "  'DATABASE_URL=postgresql:///{database}'  (SQLAlchemy, Ruby)\n"
+    "  'DATABASE_URL=postgres://{user}:{password}@{hosts}:{port}/{database}'  (Django)"
+)
+_OTHER_CONTAINERS = "Containers that your command starts cannot reach the nodes. Use --image, and --network for others."
+
+
+async def run_setup(setup: Setup, program: Program) -> None:
+    """Run the command of `--setup` in place of the program; raises LabError unless it succeeds."""
+    monitor = Monitor(setup, program)
+    await program.start(setup.target, "setup", setup.plan.setup)
+    while (status := await program.fetch_exit_status()) is None:
+        if setup.log.now() > monitor.started + LONGEST_SCRIPT:
+            problem = f"--setup has not ended within {LONGEST_SCRIPT:.0f} s"
+            raise await _describe(monitor, problem, ["It has to end by itself, as a migration does."])
+        await asyncio.sleep(POLL_EVERY)
+    if status:
+        raise await _describe(monitor, f"--setup ended with status {status}", await _list_start_hints(monitor))
+    await program.stop()
+
+
+async def check_probe(setup: Setup, program: Program) -> None:
+    """Cut the program off from all servers; raises LabError if its probe is still answered."""
+    monitor = Monitor(setup, program)
+    async with monitor.run("without the database"):
+        await _wait_for_first_work(monitor)
+        async with lock_out(setup.cluster):
+            since = setup.log.now()
+            # One request can fail by chance.
+            while sum(bool(request.error) for request in monitor.requests if request.began > since) < 2:
+                if any(request.began > since + CACHED_FOR and not request.error for request in monitor.requests):
+                    raise LabError(
+                        f"Not tested: the probe was still answered {CACHED_FOR:.0f} s after {program.name} had been "
+                        "cut off from all servers. So it does not use the database.",
+                        todo="Choose a request that fails without the database: no login page, redirect or cached "
+                        "page. In a command, curl needs --fail.",
+                    )
+                await asyncio.sleep(POLL_EVERY)
+
+
+async def watch_start(monitor: Monitor) -> Workload:
+    """Wait until the program works regularly, and return that work; raises LabError."""
+    await _wait_for_first_work(monitor)
+    while (workload := learn_workload(await monitor.read_activity(), monitor.setup.log.now())) is None:
+        await _check_running(monitor)
+        if monitor.setup.log.now() > monitor.work_times[-1] + LONGEST_PERIOD:
+            problem = f"{monitor.program.name} has {_name_work(monitor)}, but then not again for {LONGEST_PERIOD} s"
+            hint = "It has to work at least once a minute. If it only works on request, add --probe or --probe-command."
+            raise await _describe(monitor, problem, [hint])
+        await asyncio.sleep(POLL_EVERY)
+    return workload
+
+
+async def _wait_for_first_work(monitor: Monitor) -> None:
+    name, limit = monitor.program.name, monitor.setup.plan.start_timeout
+    while not monitor.work_times:
+        await _check_running(monitor)
+        waited = monitor.setup.log.now() - monitor.started
+        if waited > limit or (waited > REFUSED_FOR and await _is_refused(monitor)):
+            hints = await _list_start_hints(monitor)
+            if waited > limit:
+                hints.append("If it needs longer to start, add --start-timeout SECONDS.")
+            if waited > limit and not monitor.setup.plan.probe:
+                hints.append("If it only reads, or only works on request, add --probe URL.")
+            raise await _describe(monitor, f"{name} has not {_name_work(monitor)} within {waited:.0f} s", hints)
+        await asyncio.sleep(POLL_EVERY)
+
+
+async def _check_running(monitor: Monitor) -> None:
+    if (status := await monitor.fetch_final_status()) is not None:
+        hints = [
+            *await _list_start_hints(monitor),
+            "It has to keep running. To start it again when it ends, add --restart.",
+        ]
+        raise await _describe(monitor, f"{monitor.program.name} ended with status {status} before the failure", hints)
+
+
+async def _is_refused(monitor: Monitor) -> bool:
+    return not await monitor.program.list_sockets() and any("FATAL" in line for line in await _read_errors(monitor))
+
+
+async def _list_start_hints(monitor: Monitor) -> list[str]:
+    """Return the advice that fits how far the program has got."""
+    if errors := await _read_errors(monitor):
+        lacks_tables = any("ERROR" in line and "does not exist" in line for line in errors)
+        return ["If it needs tables, add --init FILE or --setup COMMAND."] if lacks_tables else []
+    if monitor.setup.log.commits or monitor.answers or await monitor.program.list_sockets():
+        return []
+    if PurePath(monitor.program.name).name.startswith(("docker", "podman")):
+        return [_OTHER_CONTAINERS]
+    return [_THREE_HOSTS] if len(monitor.setup.target.hosts) > 1 else []
+
+
+async def _read_errors(monitor: Monitor) -> list[str]:
+    errors = await monitor.setup.cluster.read_errors(monitor.setup.clients, monitor.started)
+    return [f"{node}: {line}" for node, lines in errors.items() for line in lines]
+
+
+async def _describe(monitor: Monitor, problem: str, hints: list[str]) -> LabError:
+    output = [f"  {line}" for line in (await monitor.program.read_output())[-LAST_LINES:]]
+    errors = [f"  {line}" for line in await _read_errors(monitor)]
+    lines = [
+        f"Not tested: {problem}.",
+        *(f"The last probe failed: {request.error}" for request in monitor.requests[-1:] if request.error),
+        *(("Its last output:", *output) if output else ("It printed nothing.",)),
+        *(("The servers' errors:", *errors) if errors else ("The servers have logged no error for it.",)),
+    ]
+    return LabError("\n".join(lines), todo="\n".join(hints) or "Correct that, and run the drill again.")
+
+
+def _name_work(monitor: Monitor) -> str:
+    return "answered the probe" if monitor.setup.plan.probe else "written to its database"

@@ -1,0 +1,94 @@
+"""Decide whether a failure of a drill is passed, and give the reasons."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pghalab.drill.models import WRITES, Check, Comparison, DrillResult, Outcome, Rate
+from pghalab.text import join_words
+
+NAMED_RATES = 4
+
+
+def passes(outcome: Outcome, result: DrillResult) -> bool:
+    """Whether the cluster and the program came back from a failure within the limits."""
+    return not list_faults(outcome, result)
+
+
+def passes_all(result: DrillResult) -> bool:
+    """Whether the drill has measured each failure of its plan, and all have passed."""
+    is_complete = bool(result.outcomes) and not result.not_tested and not result.error
+    return is_complete and all(passes(outcome, result) for outcome in result.outcomes)
+
+
+def list_faults(outcome: Outcome, result: DrillResult) -> list[str]:
+    """Return a sentence for each reason why a row fails."""
+    faults = []
+    limits = result.limits
+    if outcome.cluster_outage is None:
+        faults.append(f"The cluster was not back after {outcome.waited:.0f} s.")
+    if result.program and outcome.program_outage is None:
+        faults.append(f"Your program was not back after {outcome.waited:.0f} s.")
+    if outcome.work and not outcome.work.is_back:
+        faults += [f"After {outcome.waited:.0f} s, your program was only partly back.", *_explain_work(outcome.work)]
+    # The verdict has to agree with the printed figure.
+    outage = round_seconds(outcome.program_outage if result.program else outcome.cluster_outage)
+    if outage is not None and limits.outage is not None and outage > limits.outage:
+        subject = "Your program" if result.program else "The cluster"
+        faults.append(f"{subject} was down for {outage:g} s, but the limit is {limits.outage:g} s.")
+    if limits.lost is not None:
+        if outcome.lost is None:
+            faults.append(f"The lost commits could not be counted, so the limit of {limits.lost} is not proven.")
+        elif outcome.lost > limits.lost:
+            faults.append(f"It lost {format_count(outcome.lost, 'commit')}, but the limit is {limits.lost}.")
+    if outcome.check and outcome.check.rows:
+        faults.append(_explain_check(outcome.check))
+    return faults
+
+
+def describe_rate(rate: Rate) -> str:
+    """Return a sentence on work that has become rarer."""
+    if not rate.after:
+        return f"Its {rate.work} have stopped."
+    factor, unit = (1, "second") if rate.before >= 1 else (60, "minute")
+    before, after = (f"{round(value * factor, 1):g}" for value in (rate.before, rate.after))
+    if rate.after >= rate.before:
+        return f"Its {rate.work} have only just begun again."
+    return f"Its {rate.work} fell from {before} to {after} a {unit}."
+
+
+def describe_connections(work: Comparison) -> list[str]:
+    """Return a sentence if the program has fewer connections than before."""
+    before, after = work.connections
+    return [f"It has {format_count(after, 'connection')}, and had {before}."] if after < before else []
+
+
+def format_count(count: int, noun: str) -> str:
+    """Return `1 commit` or `2 commits`."""
+    return f"1 {noun}" if count == 1 else f"{count} {noun}s"
+
+
+def round_seconds(seconds: float | None) -> float | None:
+    """Round a time as the reports show it."""
+    return None if seconds is None else round(seconds, 1)
+
+
+def _explain_work(work: Comparison) -> Iterator[str]:
+    missing = [rate for rate in work.rates if not rate.is_back]
+    # The tables explain the sum of all writes.
+    if any(rate.work.startswith(f"{WRITES} ") for rate in missing):
+        missing = [rate for rate in missing if rate.work != WRITES]
+    yield from map(describe_rate, missing[:NAMED_RATES])
+    if rest := missing[NAMED_RATES:]:
+        yield f"That also applies to {format_count(len(rest), 'other table')}."
+    if missing:
+        yield from describe_connections(work)
+    if work.refused_by:
+        yield f"Its writes are still refused by {join_words(work.refused_by)}."
+    if work.failed_requests:
+        yield f"The probe still fails: {work.failed_requests} of its latest requests did."
+
+
+def _explain_check(check: Check) -> str:
+    earlier = f" It returned {check.rows_before} before this failure." if check.rows_before else ""
+    return f"Your check returned {format_count(check.rows, 'row')}.{earlier}"
