@@ -9,7 +9,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 
 from pghalab.drill.cluster import POLL_EVERY, DrillCluster
-from pghalab.drill.commits import CommitLog
+from pghalab.drill.commits import Commit, CommitLog
 from pghalab.drill.database import fetch_table_names
 from pghalab.drill.models import SLOW, Plan, Probe, Program, Target
 from pghalab.drill.workload import Activity
@@ -65,7 +65,7 @@ class Monitor:
     @property
     def work_times(self) -> list[float]:
         """When the program has written, or with a probe when it has answered."""
-        return self.answers if self.setup.plan.probe else [commit.at for commit in self.setup.log.list_writes()]
+        return self.answers if self.setup.plan.probe else [commit.at for commit in self._list_writes()]
 
     @asynccontextmanager
     async def run(self, title: str) -> AsyncGenerator[None]:
@@ -86,7 +86,7 @@ class Monitor:
     async def read_activity(self) -> Activity:
         """Return the work since the start. The server of the last beat must answer."""
         log = self.setup.log
-        writes = log.list_writes()
+        writes = self._list_writes()
         if unknown := {file for commit in writes for file in commit.files} - self._tables.keys():
             self._tables |= dict.fromkeys(unknown, "") | await fetch_table_names(self.setup.cluster.node(log.leader))
         tables = defaultdict(list)
@@ -95,6 +95,10 @@ class Monitor:
                 tables[name].append(commit.at)
         requests = [request.ended for request in self.requests]
         return Activity([commit.at for commit in writes], tables, self.answers, requests)
+
+    def _list_writes(self) -> list[Commit]:
+        # The last commits of the setup, or of an earlier run, can be reported after this run has begun.
+        return [commit for commit in self.setup.log.list_writes() if commit.at > self.started]
 
     async def _supervise(self) -> None:
         while True:

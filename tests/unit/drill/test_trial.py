@@ -215,6 +215,16 @@ async def test_slow_start_can_be_allowed(run):
     assert (await run(World(begins=100), start_timeout=120)).work.is_back
 
 
+async def test_late_report_of_an_earlier_commit_is_not_the_start(run):
+    world = World(begins=100)
+
+    async def start(target, title):
+        world.add("pgha1", "commit 0 1 0 1")
+
+    world.start = start
+    assert (await run(world, start_timeout=120)).work.is_back
+
+
 async def test_probe_has_to_fail_without_the_database(prepare):
     world = World()
     with pytest.raises(LabError, match="does not use the database"):
