@@ -46,6 +46,12 @@ def test_missing_answer_is_an_alert(tmp_path):
     assert rows["leaders"] == ["0", "!=", "1", "ALERT"]
 
 
+def test_one_late_answer_is_no_alert(tmp_path):
+    late_once = f'[ "$2" = db1 ] && ! mkdir {tmp_path}/asked && echo 1'
+    _, rows = run_alerts(tmp_path, psql=late_once)
+    assert rows["leaders"] == ["1", "!=", "1", "ok"]
+
+
 def test_each_request_to_a_server_has_a_time_limit(tmp_path):
     """A dead or frozen server would keep these programs waiting. They answer only if something can end them."""
     limited = "ps -o comm= -p $PPID | grep -q timeout && echo 1"
