@@ -38,43 +38,35 @@ def list_proofs():
     return proofs
 
 
-class Failures:
-    """A plugin of pytest that collects the failed tests, and prints each result at once.
+class Results:
+    """A plugin of pytest that prints each result at once, and collects the repeated tests.
 
     pytest prints failures at its end, so a run that exceeds a time limit would not name them.
     """
 
     def __init__(self):
-        self.tests = {}
+        self.repeated = {}
 
     def pytest_runtest_logreport(self, report):
         # xdist appends the name of a group.
         test = report.nodeid.partition("@")[0]
-        if report.failed:
-            self.tests[test] = None
+        if report.outcome == "rerun":
+            self.repeated[test] = None
+        if report.outcome in ("failed", "rerun"):
             print(f"\nFAILED in {report.when} after {report.duration:.0f} s: {test}\n{report.longreprtext}", flush=True)
         elif report.when == "call":
             print(f"\n{report.outcome} in {report.duration:.0f} s: {test}", flush=True)
 
 
-def run_pytest(tests, labs):
-    """Run tests, and return pytest's status and the failed tests."""
-    failures = Failures()
-    options = ["-n", str(labs), "--dist", "loadgroup", "--no-loadscope-reorder", "--durations", "0"]
-    status = pytest.main([*options, "--durations-min", "20", *tests], plugins=[failures])
-    if status == pytest.ExitCode.INTERRUPTED:
-        sys.exit(status)
-    return status, list(failures.tests)
-
-
-def prove(tests, labs, run=run_pytest):
-    """Run tests, and once more those that fail. Return whether all passed, and the repeated ones."""
-    status, failed = run(tests, labs)
-    if status != pytest.ExitCode.TESTS_FAILED or not 0 < len(failed) <= MOST_REPEATS:
-        return status == pytest.ExitCode.OK, []
-    print("Repeating on a new lab:", *failed, sep="\n  ", flush=True)
-    status, _ = run(failed, min(labs, len(failed)))
-    return status == pytest.ExitCode.OK, failed
+def prove(tests, labs):
+    """Run tests, and return pytest's status. A failed one is repeated at once, beside the others."""
+    results = Results()
+    parallel = ["-n", str(labs), "--dist", "loadgroup", "--no-loadscope-reorder"]
+    repeats = ["--reruns", "1", "--max-suite-reruns", str(MOST_REPEATS)]
+    status = pytest.main([*parallel, *repeats, "--durations", "0", "--durations-min", "20", *tests], plugins=[results])
+    for test in results.repeated:
+        print(f"REPEATED, so find the cause of its first failure above: {test}")
+    return status
 
 
 def main():
@@ -86,10 +78,7 @@ def main():
         parser.error(f"there is no proof {', '.join(unknown)}; to list the names: make prove ARGS=--help")
     tests = list(dict.fromkeys(test for name in names for test in proofs[name])) or [LIVE, "--ignore", TUTORIAL_FILE]
     is_single = len(tests) == 1 and ("::" in tests[0] or tests == [TUTORIAL_FILE])
-    passed, repeated = prove(tests, 1 if is_single else LABS)
-    for test in repeated:
-        print(f"REPEATED, so find the cause of its first failure above: {test}")
-    return 0 if passed else 1
+    return prove(tests, 1 if is_single else LABS)
 
 
 if __name__ == "__main__":

@@ -1,12 +1,24 @@
 """`make prove` finds every proof by itself, and repeats a failed one once."""
 
+import subprocess
+import sys
+
 import pytest
 
 from tests.live.subjects import COURSE, EXAMPLES, NIGHT_COURSE, NIGHTS
 from tests.paths import ROOT
 from tests.prove import MOST_REPEATS, list_proofs, prove
 
-OK, FAILED = pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED
+PROOFS = """
+import pytest
+
+FAILURES = {failures}
+
+@pytest.mark.parametrize("number", range(len(FAILURES)))
+def test_proof(number):
+    FAILURES[number] -= 1
+    assert FAILURES[number] < 0
+"""
 
 
 def test_every_lesson_night_and_example_has_a_proof():
@@ -17,22 +29,12 @@ def test_every_lesson_night_and_example_has_a_proof():
 
 
 @pytest.mark.parametrize(
-    ("results", "expected"),
-    [
-        ([(OK, [])], (True, [])),
-        ([(FAILED, ["b"]), (OK, [])], (True, ["b"])),
-        ([(FAILED, ["b"]), (FAILED, ["b"])], (False, ["b"])),
-        ([(FAILED, ["b"] * (MOST_REPEATS + 1))], (False, [])),
-        ([(FAILED, ["b"]), (pytest.ExitCode.NO_TESTS_COLLECTED, [])], (False, ["b"])),
-        ([(pytest.ExitCode.NO_TESTS_COLLECTED, [])], (False, [])),
-    ],
+    ("failures", "status", "repeated"),
+    [([0, 1], 0, 1), ([2], 1, 1), ([1] * (MOST_REPEATS + 1), 1, MOST_REPEATS)],
 )
-def test_failed_proofs_are_repeated_once_and_named(results, expected):
-    asked = []
-
-    def run(tests, labs):
-        asked.append(tests)
-        return results[len(asked) - 1]
-
-    assert prove(["a", "b"], 2, run) == expected
-    assert asked == [["a", "b"], ["b"]][: len(results)]
+def test_failed_proofs_are_repeated_once_and_named(tmp_path, failures, status, repeated):
+    (tmp_path / "test_proofs.py").write_text(PROOFS.format(failures=failures))
+    script = "import sys, tests.prove; sys.exit(tests.prove.prove(sys.argv[1:], 1))"
+    done = subprocess.run([sys.executable, "-c", script, tmp_path], cwd=ROOT, capture_output=True, text=True)
+    assert (done.returncode, done.stdout.count("REPEATED")) == (status, repeated), done.stdout
+    assert "FAILED in call after" in done.stdout
