@@ -8,9 +8,9 @@ import time
 LONGEST_REST = 3.0
 
 
-async def rest_after(began: float, shortest: float, longest: float = LONGEST_REST) -> None:
-    """Pause as long as the attempt took that began at this `time.monotonic`, within some limits in seconds.
+async def rest_after(began: float, shortest: float, longest: float = LONGEST_REST, *, factor: float = 4.0) -> None:
+    """Pause `factor` times as long as the attempt that began at this `time.monotonic`, within some limits in seconds.
 
     On a busy machine, attempts without a pause would take the processor from the service that they wait for.
     """
-    await asyncio.sleep(max(shortest, min(longest, time.monotonic() - began)))
+    await asyncio.sleep(max(shortest, min(longest, factor * (time.monotonic() - began))))

@@ -89,7 +89,8 @@ class StepWatcher:
             self._changed.clear()
             began = time.monotonic()
             await self.check_open_step()
-            await rest_after(began, 0, LONGEST_REST)
+            # A learner waits for the next check, so the pause is short.
+            await rest_after(began, 0, LONGEST_REST, factor=1)
 
     async def check_open_step(self) -> None:
         """Check the open step if that can complete it, and find out whether its lesson can begin."""

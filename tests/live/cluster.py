@@ -1,8 +1,10 @@
 """A cluster on a real lab: etcd on every node, Patroni on the first three."""
 
 import asyncio
+import time
 
 from pghalab.cluster import postgres
+from pghalab.lab.polling import rest_after
 from pghalab.lab.types import LabError
 
 START_ETCD = "nohup etcd --config-file /pgha/config/etcd.yaml > /var/log/etcd/etcd-standalone.log 2>&1 &"
@@ -13,8 +15,11 @@ PREPARE = "cp -p /createRoles.sh /pgha/config; rm -rf /pgdata/17/data; /patroniS
 async def wait_on_node(node, condition, limit=120.0):
     """Wait until a shell command succeeds on a node."""
     async with asyncio.timeout(limit):
-        while (await node.run(condition, user="postgres")).exit_status:
-            await asyncio.sleep(0.3)
+        while True:
+            began = time.monotonic()
+            if not (await node.run(condition, user="postgres")).exit_status:
+                return
+            await rest_after(began, 0.3)
 
 
 async def start_cluster(lab):

@@ -17,6 +17,7 @@ from pghalab.course.diagnostics.base import detect_mistake
 from pghalab.course.diagnostics.lab_diagnosis import diagnose_lab_once
 from pghalab.course.templating import LabNames
 from pghalab.lab.local_lab import LocalLab
+from pghalab.lab.polling import rest_after
 from pghalab.lab.types import LabError, User
 from tests.live.cluster import START_ETCD, START_PATRONI, start_cluster, wait_on_node
 from tests.live.mistakes import (
@@ -90,14 +91,14 @@ class MistakeTester:
         """Wait until a condition holds."""
         last: LabError | None = None
         until = time.monotonic() + limit
-        while time.monotonic() < until:
+        while (began := time.monotonic()) < until:
             try:
                 if await holds():
                     return
                 last = None
             except LabError as error:
                 last = error
-            await asyncio.sleep(0.3)
+            await rest_after(began, 0.3)
         raise AssertionError(f"{what}: {last or await self.diagnose()}")
 
     async def wait_for(self, name, words="", *, of=None, again=""):

@@ -19,12 +19,13 @@ from pghalab.course.models import CheckSpec, Course, Step
 from pghalab.course.progress.progress import Progress
 from pghalab.course.running.hand_work import HandWork, Results
 from pghalab.course.templating import LabNames, find_placeholders
+from pghalab.lab.polling import rest_after
 from pghalab.lab.types import Lab, LabError, LinkState
 
 CONNECT_TIMEOUT = 15.0
 """Seconds to wait for a connection to a node, or for a slow answer."""
 RETRY_EVERY = 0.4
-"""Seconds between two attempts."""
+"""Least seconds between two attempts."""
 
 T = TypeVar("T")
 
@@ -123,13 +124,13 @@ class StepEvaluator:
         """
         until = time.monotonic() + CONNECT_TIMEOUT
         while True:
-            links = self.links()
+            began, links = time.monotonic(), self.links()
             value = await check()
             current = tuple(results(value))
             starting = any(result.begins for result in current)
             if not starting and (not is_node_slow(current, links) or time.monotonic() > until):
                 return value
-            await asyncio.sleep(RETRY_EVERY)
+            await rest_after(began, RETRY_EVERY)
 
     async def resolve_placeholders(self, probe: ClusterProbe, words: Iterable[str]) -> Mapping[str, str]:
         """Return the current values of placeholders; raises LabError if one is unknown."""

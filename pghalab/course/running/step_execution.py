@@ -43,7 +43,7 @@ from pghalab.text import HeadTailBuffer
 
 _log = logging.getLogger(__name__)
 
-INTERVALS = (0.1, 0.2, 0.4)
+INTERVALS = (0.1, 0.2, 0.4, 0.4, 0.4, 0.4, 0.4, 1.0)
 """Least seconds between two rounds of checks; the last value repeats."""
 REPAIR_NODE = "Run `pghalab start` to start or resume the node, or `pghalab doctor` to find other problems."
 

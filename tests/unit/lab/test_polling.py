@@ -7,8 +7,8 @@ import pytest
 from pghalab.lab import polling
 
 
-@pytest.mark.parametrize(("attempt", "pause"), [(0.05, 0.2), (1.5, 1.5), (60, polling.LONGEST_REST)])
-async def test_pause_is_as_long_as_the_attempt_within_limits(monkeypatch, attempt, pause):
+@pytest.mark.parametrize(("attempt", "pause"), [(0.01, 0.2), (0.5, 2), (60, polling.LONGEST_REST)])
+async def test_pause_grows_with_the_attempt_within_limits(monkeypatch, attempt, pause):
     pauses = []
 
     async def sleep(seconds):
