@@ -1,16 +1,15 @@
-"""Why it happened. Patroni's reason selects the possible causes, and each is then weighed against the same lines."""
+"""Why it happened. All candidates are weighed against the same lines, and the earliest of the deepest is the cause."""
 
 import bisect
-from typing import Callable, Dict, Iterator, List, NamedTuple, Sequence, Set
+import itertools
+from typing import Callable, Dict, Iterator, List, NamedTuple, Sequence
 
-from .logs import Event, Log
-from .messages import PATRONI, POSTGRES, SYSTEM
-from .outages import STALE, STORE_TROUBLE, Outage
+from .logs import CYCLE, SILENCE, Event, Log
+from .messages import PATRONI, POSTGRES, REASON_KINDS, SYSTEM
+from .outages import ALARMS, STALE, STORE_TROUBLE, Outage
 
 BEFORE, AFTER = 120, 120
 """The seconds around an outage in which its causes and effects are searched."""
-CYCLE, SILENCE = 10, 25
-"""By default, Patroni writes a line every 10 seconds, and its key lasts for 30."""
 SYMPTOM, FAULT, ROOT = range(3)
 """How much a finding explains. A full disk explains a crash, so it replaces that finding."""
 
@@ -40,13 +39,15 @@ class Evidence:
         begin = max(outage.after, min(outage.first.when, self.start) - BEFORE)
         if healthy:
             begin = healthy.when if self.is_steady else max(begin, healthy.when)
-        ended = outage.end.when if outage.end else float("inf")
-        self.decided = min(ended, max(self.start, reason.when if reason else 0) + STALE)
-        last = max(self.decided, ended if outage.end else 0, reason.when if reason else 0) + AFTER
+        self.decided = min(outage.ended, max(self.start, reason.when if reason else 0) + STALE)
+        last = max(self.decided, outage.ended if outage.end else 0, reason.when if reason else 0) + AFTER
         self.events = events[
             bisect.bisect(times, begin) : bisect.bisect_left(times, min(last, max(until, self.decided + 1)))
         ]
         self.pulse = [event for event in self.events if event.node == outage.old and event.program == PATRONI]
+        nearby = (event for event in self.events if abs(event.when - self.start) <= STALE)
+        self.elsewhere = [event for event in nearby if event.node != outage.old and event.program == PATRONI]
+        """Patroni's lines on the other nodes, from the time of the failure."""
 
     def find(self, *kinds: str, late: float = 3) -> List[Event]:
         """Return the events of all nodes, until `late` seconds after the outage was decided."""
@@ -66,18 +67,9 @@ class Evidence:
         return [event for event in self.find(*kinds) if event.detail == self.outage.old]
 
     @property
-    def others(self) -> Set[str]:
-        """The other nodes whose Patroni logs cover the outage."""
-        return {event.node for event in self.find_patroni() if event.node != self.outage.old}
-
-    def find_patroni(self) -> List[Event]:
-        """Return Patroni's lines from the time of the failure."""
-        return [event for event in self.events if event.program == PATRONI and abs(event.when - self.start) <= STALE]
-
-    @property
     def was_restarted(self) -> bool:
         """Whether the old leader's first lines after its last healthy one are those of a new process."""
-        first = next((event for event in self.pulse if event.kind not in ("other", "no_space")), None)
+        first = next((event for event in self.pulse if event.kind not in ("other", *ALARMS)), None)
         if first is None or first.kind != "started":
             return False
         # A reload writes the same line, but within the leader's normal cycle.
@@ -106,6 +98,7 @@ class Evidence:
         return f"Read the {programs[-1]} log of {self.old}, and check that it covers this time."
 
 
+_JOURNAL = "On {old}: journalctl -u patroni --since {{since}}"
 _STATED = {
     "requested": "It was requested: a switchover or a manual failover, not a fault.",
     "restart": "A restart of PostgreSQL on {old} was requested.",
@@ -123,15 +116,31 @@ def _weigh_stated(evidence: Evidence) -> Iterator[Finding]:
     reason = evidence.outage.reason
     assert reason is not None
     kind = {"graceful": "requested", "demote-cluster": "standby"}.get(reason.detail, reason.kind)
-    yield Finding(ROOT, _STATED[kind].format(old=evidence.old, detail=reason.detail), [reason])
+    if kind == "requested" and evidence.outage.demotion_time > STALE:
+        cause = f"A switchover or a manual failover was requested, but the demotion of {evidence.old} hung."
+        yield Finding(ROOT, cause, [reason], evidence.ask_for(POSTGRES))
+    else:
+        yield Finding(ROOT, _STATED[kind].format(old=evidence.old, detail=reason.detail), [reason])
 
 
-def _weigh_space(evidence: Evidence) -> Iterator[Finding]:
-    """Patroni also writes outside the data directory, so its own error only suggests the cause."""
-    errors, old = evidence.find_own("no_space"), evidence.old
-    if errors:
+def _weigh_system(evidence: Evidence) -> Iterator[Finding]:
+    """These count whatever Patroni's reason is, but a stop after that reason is only a repair or an effect."""
+    old, reasons, memory = evidence.old, evidence.outage.reasons, evidence.find_own("memory")
+    until = reasons[0].when + 1 if reasons else float("inf")
+    ordered = [event for event in evidence.find_own("ordered") if event.when <= until]
+    killed = [event for event in evidence.find_own("killed") if event.when <= until]
+    if memory:
+        victim = memory[0].detail.replace("patroni", PATRONI)
+        yield Finding(ROOT, f"{old} ran out of memory, and the kernel killed {victim}.", memory)
+    elif killed:
+        yield Finding(ROOT, f"Patroni on {old} was killed: {killed[0].detail}.", killed, f"On {old}: journalctl -k")
+    if ordered:
+        cause = f"systemd stopped Patroni on {old}: for an update, a reboot, or by hand."
+        yield Finding(ROOT, cause, ordered, _JOURNAL.format(old=old))
+    # Patroni also writes outside the data directory, so its own error only suggests the cause.
+    if evidence.find_own("no_space"):
         cause = f"A disk of {old} was full: Patroni could not write a file."
-        yield Finding(ROOT, cause, errors, f"On {old}: df -h", is_proven=False)
+        yield Finding(ROOT, cause, evidence.find_own("no_space"), f"On {old}: df -h", is_proven=False)
 
 
 def _weigh_postgres(evidence: Evidence) -> Iterator[Finding]:
@@ -141,16 +150,12 @@ def _weigh_postgres(evidence: Evidence) -> Iterator[Finding]:
         # After a start of Patroni, a stopped PostgreSQL is normal.
         yield from _weigh_absence(evidence)
         return
-    full, memory = evidence.find_own("full"), evidence.find_own("memory")
-    crashes, shutdown = evidence.find_own("crash"), evidence.find_own("shutdown")
+    full, crashes, shutdown = (evidence.find_own(kind) for kind in ("full", "crash", "shutdown"))
     # A session can end with the same errors as a start, so they count only if a start failed.
     errors = evidence.find_own("fatal") if reason.kind in ("failed", "slow_start") or not evidence.outage.end else []
     todo = evidence.ask_for(POSTGRES, SYSTEM)
     if full:
         yield Finding(ROOT, f"The disk of {old} was full.", full, f"On {old}: df -h")
-    yield from _weigh_space(evidence)
-    if memory:
-        yield Finding(ROOT, f"{old} ran out of memory, and the kernel killed {memory[0].detail}.", memory)
     if errors:
         cause = f"PostgreSQL on {old} had stopped, and could not start: {errors[-1].detail.rstrip('.')}."
         yield Finding(FAULT, cause, crashes + errors[-1:])
@@ -169,23 +174,40 @@ def _weigh_postgres(evidence: Evidence) -> Iterator[Finding]:
 def _weigh_key(evidence: Evidence) -> Iterator[Finding]:
     """The leader could not keep its key: because of the store, the network, or because Patroni did not run."""
     trouble = evidence.find_trouble(*STORE_TROUBLE, "offline", "conflict")
+    yield from _weigh_stall(evidence)
     if evidence.was_restarted or (not trouble and not evidence.find_trouble("unrenewed")):
         yield from _weigh_absence(evidence)
-        return
-    freezes = list(_weigh_freeze(evidence))
-    yield from freezes
-    # After a freeze, old connections fail. That is its effect.
-    if not any(finding.is_proven for finding in freezes):
-        yield from _weigh_store(evidence)
+    elif evidence.outage.is_certain and not evidence.outage.reasons:
+        # A leader that loses the store logs its demotion. This one did not, so it may have recovered from the errors.
+        yield from _weigh_absence(evidence)
+        yield from (finding._replace(is_proven=False) for finding in _weigh_store(evidence) if finding.depth > SYMPTOM)
+    else:
+        freezes = list(_weigh_freeze(evidence))
+        yield from freezes
+        # After a freeze, old connections fail. That is its effect.
+        if not any(finding.is_proven for finding in freezes):
+            yield from _weigh_store(evidence)
+
+
+def _weigh_stall(evidence: Evidence) -> Iterator[Finding]:
+    """Patroni queries PostgreSQL before it renews the key, so a query that hangs lets the key expire."""
+    old, began = evidence.old, evidence.outage.healthy if evidence.is_steady else None
+    for event in itertools.takewhile(lambda event: event.kind not in (*STORE_TROUBLE, *REASON_KINDS), evidence.pulse):
+        began = event if event.kind in ("owner", "started") else began
+        if event.kind == "stalled" and began and event.when - began.when > 2 * CYCLE:
+            cause = (
+                f"PostgreSQL on {old} was frozen or overloaded: Patroni waited {event.when - began.when:.0f} s for it."
+            )
+            yield Finding(ROOT, cause, [event], f"Check the load and the disks of {old} at that time.")
 
 
 def _weigh_store(evidence: Evidence) -> Iterator[Finding]:
-    old, outage, others = evidence.old, evidence.outage, evidence.others
+    old, outage, elsewhere = evidence.old, evidence.outage, evidence.elsewhere
     read_store = "Read the log of {store}."
     denied, conflict = evidence.find_trouble("denied"), evidence.find_trouble("conflict")
     electing, errors = evidence.find_trouble("electing"), evidence.find_trouble("store_error")
     failures = evidence.find_trouble("tried", "unreachable", "offline")
-    elsewhere = [event for event in evidence.find_patroni() if event.node != outage.old]
+    others = {event.node for event in elsewhere}
     cut_off = [event for event in elsewhere if event.kind in ("unreachable", "electing", "store_error")]
     # One failed server proves nothing: it can be the member on the lost machine.
     servers = {event.detail for event in elsewhere if event.kind == "tried" and event.detail}
@@ -193,42 +215,31 @@ def _weigh_store(evidence: Evidence) -> Iterator[Finding]:
     is_general = bool(others) and {event.node for event in cut_off} == others
     minority = evidence.find("minority")
     if denied:
-        # Patroni recovers from an expired token. If a later request failed in another way, that may have decided.
+        # If a later request failed in another way, that may have decided.
         is_last = not any(event.kind == "tried" and event.when > denied[-1].when for event in failures)
-        yield Finding(
-            ROOT, f"The requests of {old} to {{store}} were refused: {denied[0].detail}.", denied, read_store, is_last
-        )
+        cause = f"The requests of {old} to {{store}} were refused: {denied[0].detail}."
+        yield Finding(FAULT, cause, denied, read_store, is_last)
     elif is_general and minority and not has_successor:
-        yield Finding(
-            ROOT,
-            f"etcd had no majority, so {old} could not renew its leader key.",
-            minority + cut_off,
-            "Find out why the members of etcd failed.",
-        )
+        cause = f"etcd had no majority, so {old} could not renew its leader key."
+        yield Finding(ROOT, cause, minority + cut_off, "Find out why the members of etcd failed.")
     elif electing:
         cause = f"The server of {{store}} that {old} asked had no leader, so {old} could not renew its key."
         yield Finding(FAULT, cause, electing, read_store)
     elif errors:
-        yield Finding(
-            FAULT, f"{old} could not renew its key, because {{store}} failed: {errors[0].detail}.", errors, read_store
-        )
+        cause = f"{old} could not renew its key, because {{store}} failed: {errors[0].detail}."
+        yield Finding(FAULT, cause, errors, read_store)
     elif failures and is_general:
         cause = f"No node could reach {{store}}: it failed for {', '.join(sorted({old, *others}))}."
         yield Finding(FAULT, cause, failures + cut_off, read_store)
     elif failures and others and not cut_off and len(servers) < 2:
         proof = failures + evidence.find_requests("silent") + ([outage.end] if outage.end and has_successor else [])
         todo = f"Check the network and the firewall of {old}." if has_successor else read_store
-        yield Finding(
-            FAULT,
-            f"{old} alone could not reach {{store}}.",
-            proof,
-            todo,
-            has_successor and failures[0].when < evidence.decided,
-        )
-    if conflict:
-        yield Finding(
-            FAULT, f"{old} could not renew its key: {{store}} reported a concurrent update.", conflict, read_store
-        )
+        is_proven = has_successor and failures[0].when < evidence.decided
+        yield Finding(FAULT, f"{old} alone could not reach {{store}}.", proof, todo, is_proven)
+    # A request that timed out can still have changed the key, and then its repetition conflicts with it.
+    if conflict and not any(event.when <= evidence.start for event in failures):
+        cause = f"{old} could not renew its key: {{store}} reported a concurrent update."
+        yield Finding(FAULT, cause, conflict, read_store)
     todo = read_store if others else "Add the Patroni logs of the other nodes, and read the log of {store}."
     if failures:
         cause = f"{old} got no answer from {{store}}. These logs do not show whether {{store}} or the network failed."
@@ -253,43 +264,30 @@ def _weigh_freeze(evidence: Evidence) -> Iterator[Finding]:
     if evidence.find_requests("refused") or any(event.when <= before.when for event in trouble):
         return
     # A gap alone proves nothing. Another node must have seen it, or have taken the key during it.
-    was_replaced = evidence.outage.new != old and before.when < evidence.decided < woken.when and bool(evidence.others)
-    is_proven = bool(hanging) or (before is healthy and reason is not None and was_replaced and not trouble)
+    was_replaced = evidence.outage.new != old and before.when < evidence.decided < woken.when and evidence.elsewhere
+    is_proven = bool(hanging or (before is healthy and reason is not None and was_replaced and not trouble))
     duration = f" for {woken.when - before.when:.0f} s" if evidence.is_steady else ""
     cause = f"{old} was frozen or overloaded{duration}, and then continued."
-    yield Finding(
-        FAULT, cause, [*hanging, reason or woken], f"Check the load and the host of {old} at that time.", is_proven
-    )
+    todo = f"Check the load and the host of {old} at that time."
+    yield Finding(FAULT, cause, [*hanging, reason or woken], todo, is_proven)
 
 
 def _weigh_absence(evidence: Evidence) -> Iterator[Finding]:
     """The leader gave no reason in time, so only its system and the other nodes can show one."""
     old, outage = evidence.old, evidence.outage
-    journal = f"On {old}: journalctl -u patroni --since {{since}}"
+    journal = _JOURNAL.format(old=old)
     refused, hanging, silent = (evidence.find_requests(kind) for kind in ("refused", "hanging", "silent"))
-    ordered, killed = evidence.find_own("ordered"), evidence.find_own("killed")
-    memory = [event for event in evidence.find_own("memory") if event.detail == "patroni"]
     shutdown = [event for event in evidence.find_own("shutdown") if event.when <= evidence.start]
     booted, chosen = evidence.find_own("booted", late=AFTER), evidence.find("chosen")
     delay = evidence.start - outage.healthy.when if outage.healthy and evidence.is_steady else None
     is_quiet = evidence.was_restarted or not any(event.when < evidence.start for event in evidence.pulse)
     # A key that is free before it could expire was probably given back.
-    is_early = (
-        outage.healthy is not None and evidence.start - outage.healthy.when < CYCLE + 2 and outage.new != outage.old
-    )
+    is_early = outage.healthy and evidence.start - outage.healthy.when < CYCLE + 2 and outage.new != outage.old
     normal_stop = f"Patroni on {old} was stopped in the normal way: for an update, a reboot, or by hand."
     yield from _weigh_freeze(evidence)
-    yield from _weigh_space(evidence)
-    if memory:
-        yield Finding(ROOT, f"{old} ran out of memory, and the kernel killed Patroni.", memory)
-    elif ordered:
-        yield Finding(ROOT, f"systemd stopped Patroni on {old}: for an update, a reboot, or by hand.", ordered, journal)
-    elif killed:
-        yield Finding(ROOT, f"Patroni on {old} was killed: {killed[0].detail}.", killed, f"On {old}: journalctl -k")
-    elif booted and not shutdown:
-        yield Finding(
-            FAULT, f"The machine {old} went down, and started again.", booted + silent, f"On {old}: journalctl -b -1 -e"
-        )
+    if booted and not shutdown:
+        cause = f"The machine {old} went down, and started again."
+        yield Finding(FAULT, cause, booted + silent, f"On {old}: journalctl -b -1 -e")
     elif chosen and not (refused or hanging or silent or outage.reasons):
         # A manual failover can also be the repair of an outage.
         yield Finding(FAULT, _STATED["requested"], chosen, evidence.ask_for(PATRONI), is_proven=False)
@@ -307,25 +305,20 @@ def _weigh_absence(evidence: Evidence) -> Iterator[Finding]:
     if silent:
         yield Finding(SYMPTOM, f"The machine {old} did not answer: it was off, or cut off.", silent, todo)
     elif hanging:
-        yield Finding(
-            SYMPTOM, f"{old} accepted connections, but did not answer: it was frozen or overloaded.", hanging, todo
-        )
+        cause = f"{old} accepted connections, but did not answer: it was frozen or overloaded."
+        yield Finding(SYMPTOM, cause, hanging, todo)
     elif refused:
         yield Finding(SYMPTOM, f"Patroni on {old} was not running, but its machine answered.", refused, todo)
     elif evidence.was_restarted:
         starts = [event for event in evidence.pulse if event.kind == "started"]
-        yield Finding(
-            SYMPTOM, f"Patroni on {old} had ended, and started again. These logs do not show why.", starts[:1], todo
-        )
-    trouble = [
-        event for event in evidence.find("unreachable", "electing", "store_error", "denied") if event.node != outage.old
-    ]
-    trouble = [event for event in trouble if abs(event.when - evidence.start) <= STALE]
+        cause = f"Patroni on {old} had ended, and started again. These logs do not show why."
+        yield Finding(SYMPTOM, cause, starts[:1], todo)
+    failures = evidence.find("unreachable", "electing", "store_error", "denied")
+    trouble = [event for event in failures if event in evidence.elsewhere]
     if trouble and not outage.healthy:
         nodes = ", ".join(sorted({event.node for event in trouble}))
-        yield Finding(
-            FAULT, f"The leader could not use {{store}}, which failed for {nodes}.", trouble, todo, is_proven=False
-        )
+        cause = f"The leader could not use {{store}}, which failed for {nodes}."
+        yield Finding(FAULT, cause, trouble, todo, is_proven=False)
 
 
 _WEIGHERS: Dict[str, Callable[[Evidence], Iterator[Finding]]] = {
@@ -336,19 +329,19 @@ _WEIGHERS: Dict[str, Callable[[Evidence], Iterator[Finding]]] = {
 
 
 def explain(evidence: Evidence) -> List[Finding]:
-    """Return the deepest proven cause, and then the deeper ones that are only possible. The list is never empty."""
+    """Return the proven cause, and then the deeper ones that are only possible. The list is never empty."""
     reason = evidence.outage.reason
     kind = "" if reason is None else reason.detail if reason.kind == "demoted" else reason.kind
     weigh = _WEIGHERS.get(kind, _weigh_key)
     # A leader whose PostgreSQL has failed can lose its key as a result.
-    if kind == "lost" and _WEIGHERS.get(evidence.outage.reasons[0].kind) is _weigh_postgres:
+    if reason and weigh is _weigh_key and _WEIGHERS.get(evidence.outage.reasons[0].kind) is _weigh_postgres:
         weigh = _weigh_postgres
-    findings = list(weigh(evidence))
+    findings = [*_weigh_system(evidence), *weigh(evidence)]
     depth = max((finding.depth for finding in findings if finding.is_proven), default=-1)
     proven = [finding for finding in findings if finding.is_proven and finding.depth == depth]
     possible = [finding for finding in findings if not finding.is_proven and finding.depth > depth]
-    if len(proven) > 1 or (proven and evidence.outage.is_old_guessed):
-        # The lines do not show which of them decided, or whether the node was the leader.
+    proven = sorted(proven, key=lambda finding: min(event.when for event in finding.proof))[:1]
+    if proven and evidence.outage.is_old_guessed:
         return [finding._replace(is_proven=False) for finding in proven]
     return proven + possible or [
         Finding(SYMPTOM, "These logs do not show it.", [], evidence.ask_for(PATRONI, POSTGRES, SYSTEM))

@@ -131,14 +131,8 @@ def _find_landmarks(groups: Iterable[List[Event]]) -> Landmarks:
         last: Dict[str, float] = {}
         for event in events:
             names = []
-            named = (
-                event.node
-                if event.kind in ("leads", "promoted")
-                else event.detail
-                if event.kind in ("owner", "follows")
-                else ""
-            )
-            if named:
+            named = event.detail if event.kind in ("owner", "follows") else event.node
+            if named and event.kind in ("leads", "promoted", "owner", "follows"):
                 # A node that was away learns of the change late.
                 if event.kind == "promoted" or (owner not in ("", named) and event.when - seen_at < MINUTE):
                     names += [f"leader {named}", f"gone {owner}"]

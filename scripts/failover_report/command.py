@@ -11,7 +11,7 @@ from .clocks import Clocks
 from .files import list_inputs
 from .logs import Event, Log, read_around, scan_logs
 from .nodes import assign_nodes
-from .outages import Outage, find_outages
+from .outages import Outage, find_gaps, find_outages
 from .printing import Printer, make_printable
 from .times import MINUTE, Stamp, format_time, has_time, has_year, parse_zone, split_stamp
 
@@ -106,7 +106,8 @@ def build_report(
         else:
             lines.append(printer.summarize(outage, explain(evidence)))
     if not outages:
-        lines += printer.describe_calm([event for event in events if _is_since(event, since, clocks)])
+        gaps = [gap for gap in find_gaps(logs, events, clocks) if _is_since(gap[1], since, clocks)]
+        lines += printer.describe_calm([event for event in events if _is_since(event, since, clocks)], gaps)
     return [*lines, *printer.list_files()], bool(outages)
 
 

@@ -26,6 +26,7 @@ _MONOTONIC = re.compile(r"\[ *(\d+\.\d{6})\] |(\d{10}\.\d{6}) ")
 _INNER_DATE = re.compile(
     r"(?<![\w=-])\[?\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d\S*(?: \S+)? +\W{0,3}(?:" + _LEVELS + r"|\d+\])"
 )
+_WRAPPED = re.compile(rb"Request failed to .*(?:\n(?!\{|.*(?:\d\d:\d\d:\d\d|[A-Z]{3}: |\]: )).+)+")
 _CSV_LEVEL = re.compile(r",[A-ZÄÖÜА-Я]{3,14},[0-9A-Z]{5},")
 
 
@@ -35,6 +36,11 @@ class Line(NamedTuple):
     stamp: Optional[Stamp]
     host: str
     text: str
+
+
+def join_wrapped(data: bytes) -> bytes:
+    """Return a block with each failed request in one line. A terminal wraps it before the word that has the cause."""
+    return _WRAPPED.sub(lambda request: b"".join(request[0].splitlines()), data)
 
 
 def parse_line(row: bytes) -> Line:

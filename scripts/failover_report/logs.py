@@ -2,19 +2,33 @@
 
 import itertools
 import re
+import statistics
 import sys
 import time
 from collections import Counter
 from typing import Callable, Dict, FrozenSet, Iterable, Iterator, List, NamedTuple, Optional, Set, Tuple
 
 from .files import Input, Member, UnreadableError, open_members, read_blocks
-from .formats import parse_line
-from .messages import FOREIGN_LEVEL, PATRONI, POSTGRES, REPEATING_KINDS, ROUTINE_KINDS, TRIGGERS, classify, is_statement
+from .formats import join_wrapped, parse_line
+from .messages import (
+    FOREIGN_LEVEL,
+    PATRONI,
+    POSTGRES,
+    REPEATING_KINDS,
+    ROUTINE_KINDS,
+    TRIGGERS,
+    VACANT_KINDS,
+    classify,
+    is_statement,
+)
 from .times import DAY, Stamp, has_year
 
+CYCLE, SILENCE = 10, 25
+"""By default, Patroni writes a line every 10 seconds, and its key lasts for 30."""
 MAX_QUOTE = 200
 EDGE = 6
 """How many lines are kept at each end of a run of repeating lines."""
+_EXCEPTION = re.compile(r"[\w.]*[A-Z][a-z]\w+: ")
 _OWNERS = [
     re.compile(pattern) for pattern in (rb"Lock owner: ([^;]*)", rb"leader \(([^)]*)", rb"I am \(([^)]*)\), the ")
 ]
@@ -38,6 +52,9 @@ class Log:
         self.programs: Set[str] = set()
         self.stores: Counter[str] = Counter()
         self.nodes: List[str] = []
+        self.healthy_spans: List[Tuple[Stamp, Stamp]] = []
+        self.cycle = 0.0
+        """The usual seconds between the leader's healthy lines; 0 if Patroni does not log each cycle."""
         self.is_foreign = False
 
 
@@ -87,6 +104,7 @@ def _scan(log: Log, member: Member, since: Optional[float]) -> None:
             continue
         matters = not offset or b"database system " in data
         if PATRONI in log.programs or b" I am " in data:
+            _index_heartbeats(log, data)
             previous, owners = owners, _find_owners(data)
             has_changed = owners != previous or len(owners) > 1
             matters = matters or has_changed or any(trigger in data for trigger in TRIGGERS)
@@ -98,6 +116,28 @@ def _scan(log: Log, member: Member, since: Optional[float]) -> None:
         skipped = None if matters else (block, data)
     if skipped:
         _parse_block(log, *skipped)
+
+
+def _index_heartbeats(log: Log, data: bytes) -> None:
+    """Note when the leader was healthy. To save time, a run of lines is parsed only if it lasts too long."""
+    rows = [row for row in data.splitlines() if b"with the lock" in row or b"failsafe mode is enabled" in row]
+    # With deduplicate_heartbeat_logs, Patroni writes a healthy line only after one that names the owner.
+    if len(rows) > data.count(b"Lock owner") + 2:
+        log.cycle = max(log.cycle, _measure_cycle(rows[:8]), _measure_cycle(rows[-8:]))
+    for run in (rows[start : start + 30] for start in range(0, len(rows), 30)):
+        first, last = _find_stamp(run), _find_stamp(run[::-1])
+        if first and last and abs(last.wall - first.wall) <= len(run) * (log.cycle or CYCLE):
+            log.healthy_spans.append((first, last))
+        else:
+            log.healthy_spans += [(line.stamp, line.stamp) for line in map(parse_line, run) if line.stamp]
+
+
+def _measure_cycle(rows: List[bytes]) -> float:
+    """Return the usual seconds between the lines; 0 if they are irregular."""
+    times = sorted(line.stamp.wall for line in map(parse_line, rows) if line.stamp)
+    pauses = [later - earlier for earlier, later in zip(times, times[1:])]
+    regular = [pause for pause in pauses if abs(pause - statistics.median_low(pauses)) <= pause / 10]
+    return max(regular) if len(regular) > 1 else 0
 
 
 def _find_owners(data: bytes) -> FrozenSet[bytes]:
@@ -149,7 +189,7 @@ def _parse_block(
 ) -> None:
     events = []
     stamp, host = block.first, ""
-    for row in data.splitlines():
+    for row in join_wrapped(data).splitlines():
         if not row or (POSTGRES in log.programs and is_statement(row)):
             continue
         line = parse_line(row)
@@ -169,6 +209,8 @@ def _parse_block(
             events.append(
                 Event(*stamp, message.own_name, kind, meaning, message.detail, text, message.program, host, log)
             )
+        elif events and events[-1].kind == "error" and stamp.wall - events[-1].when < 1 and _EXCEPTION.match(line.text):
+            events[-1] = events[-1]._replace(detail=line.text[:MAX_QUOTE])
     log.events[block.offset] = _thin(events, is_near)
 
 
@@ -179,7 +221,7 @@ def _thin(events: List[Event], is_near: Optional[Callable[[Log, Stamp, Stamp], b
     owners: Dict[str, str] = {}
     for number, event in enumerate(events):
         owner = event.node if event.kind == "leads" else event.detail if event.kind in ROUTINE_KINDS else ""
-        owner = "None" if event.kind == "vacant" else owner
+        owner = "None" if event.kind in VACANT_KINDS else owner
         is_new = bool(owner) and owners.get(event.host) != owner
         owners[event.host] = owner or owners.get(event.host, "")
         if is_new or event.kind not in REPEATING_KINDS:

@@ -49,7 +49,7 @@ REASONS = (
     Sign("session", r"leader but not owner of the session", "removed its own leader key, left by an earlier session"),
     # These do not say why. They count only if no line above does.
     Sign("demoted", r"demoting self \(([\w-]+)\)", "began to step down ({detail})"),
-    Sign("demoted", r"lock during starting after demotion", "started as a standby after a demotion"),
+    Sign("demoted", r"starting after demotion", "started as a standby after a demotion"),
     Sign("demoted", r"leader key released", "gave the leader key back"),
 )  # fmt: skip
 _PATRONI = (
@@ -67,14 +67,21 @@ _PATRONI = (
     Sign("unclean", r"doing crash recovery in a single user mode", "began the crash recovery of a former primary"),
     Sign("bootstrap", r"initialized a new cluster|bootstrap a new|leader to bootstrap"),
     Sign("vacant", r"following new leader after trying and failing", "lost the race for the leader key"),
-    Sign("vacant", r"following a different leader because|not healthy enough for leader", "did not take the key"),
     Sign("vacant", r"continue to run as \w+ without lock", "stayed primary without the key, because it is paused"),
     Sign("unfit", r"my wal position exceeds maximum replication lag", "may not lead: it lags too far behind"),
     Sign("unfit", r"my timeline \d+ is behind", "may not lead: its timeline is behind"),
+    Sign("unfit", r"wal position of (\S+) is ahead of my", "may not lead: {detail} has received more WAL"),
+    Sign("unfit", r"primary \((\S+)\) is still alive", "may not lead: {detail} still runs as a primary"),
+    Sign("unfit", r"because i am not allowed to promote", "may not lead: it has the tag nofailover"),
+    Sign("unfit", r"watchdog device is not usable", "may not lead: its watchdog does not work"),
+    Sign("unfit", r"not healthy enough for leader race", "may not lead: its PostgreSQL is not ready"),
+    Sign("unfit", r"pause: no action\. i am \([^)]+\)$", "may not lead: Patroni is paused"),
+    Sign("declined", r"following a different leader because", "did not take the key"),
     Sign("chosen", r"cleaning up failover key after acquiring", "was chosen by a switchover or manual failover"),
     Sign("down", r"postgresql is not running|pause: postgres is not running", "found PostgreSQL stopped"),
     Sign("down", r"failed to start postgres", "could not start PostgreSQL"),
     Sign("no_space", r"\[errno 28\] no space left on device", "could not write a file: a disk is full"),
+    Sign("stalled", r"querycanceled\w*: .* statement timeout", "PostgreSQL did not answer Patroni's query in time"),
     Sign("refused", r"request failed to ([^\s:]+).*connection refused",
          "{detail}: the machine answers, Patroni does not"),
     Sign("hanging", r"request failed to ([^\s:]+).*read ?timed? ?out",
@@ -83,9 +90,9 @@ _PATRONI = (
          "{detail}: the machine does not answer"),
     Sign("no_status", r"request failed to ([^\s:]+)", "{detail}: no status from its Patroni"),
     Sign("conflict", r"concurrent update of", "{store} refused the update: the key had been changed"),
-    Sign("denied", r"(certificate.verify.failed|certificate.(?:has.)?expired|invalid auth token|authentication failed, "
-         r"invalid user|etcdserver: permission denied|database space exceeded|acl not found|"
-         r"reason: (?:unauthorized|forbidden))",
+    Sign("denied", r"(certificate.verify.failed|certificate.(?:has.)?expired|authentication failed, invalid user|"
+         r"etcdserver: (?:permission denied|invalid auth token)|database space exceeded|acl not found|"
+         r"reason: (?:unauthorized|forbidden)|(?<=^error: )permission denied)",
          "was refused by {store}: {detail}"),
     Sign("electing", r"not a primary lessor|etcdserver: (?:no leader|leader changed)|no cluster leader",
          "{store} had no leader"),
@@ -104,6 +111,8 @@ _PATRONI = (
     Sign("tried", r"connection dropped|zookeeper connection lost|error: get_cluster", "a request to {store} failed"),
     Sign("tried", r"unexpected error from kubernetes api|error: refresh_(?:session|lease)",
          "a request to {store} failed"),
+    # Patroni recovers from these errors at once.
+    Sign("other", r"error: (?:invalid auth token|watchprefix failed)"),
     Sign("overdue", r"loop time exceeded"),
     Sign("started", r"no postgresql configuration items changed", "Patroni started, or read its settings"),
     Sign("spawned", r"postmaster pid="),
@@ -147,12 +156,13 @@ _SIGNS = [
 ]
 REASON_KINDS = frozenset(sign.kind for sign in REASONS)
 ROUTINE_KINDS = frozenset(("leads", "follows", "owner", "other"))
+VACANT_KINDS = ("vacant", "unfit", "declined")
 REPEATING_KINDS = ROUTINE_KINDS.union(
-    ("vacant", "unfit", "down", "tried", "overdue", "position", "refused", "hanging", "silent", "no_status"),
-    ("slow", "lonely", "promoting", "unclean", "no_space"),
+    (*VACANT_KINDS, "down", "tried", "overdue", "position", "refused", "hanging", "silent", "no_status"),
+    ("slow", "lonely", "promoting", "unclean", "no_space", "stalled", "error"),
 )
 """These can fill a log for days."""
-OTHER = Sign("other", "")
+OTHER, UNKNOWN_ERROR = Sign("other", ""), Sign("error", "")
 """Any other line of Patroni. It shows that Patroni was running."""
 
 TRIGGERS = (
@@ -216,4 +226,5 @@ def _find_sign(text: str, writer: str) -> Tuple[str, Optional[Sign], str]:
         parts = pattern.search(lower) if program in programs else None
         if parts:
             return program, sign, text[parts.start(1) : parts.end(1)] if pattern.groups else ""
-    return writer, OTHER if writer == PATRONI else None, ""
+    fallback = UNKNOWN_ERROR if text.startswith(("ERROR", "CRITICAL")) else OTHER
+    return writer, fallback if writer == PATRONI else None, ""

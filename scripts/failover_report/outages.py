@@ -1,15 +1,19 @@
 """What happened: the times in which the cluster had no working leader, and Patroni's own reason for each."""
 
-from typing import Dict, List, Optional, Set
+from typing import Dict, Iterator, List, Optional, Set, Tuple
 
-from .logs import Event
-from .messages import PATRONI, REASON_KINDS
+from .clocks import Clocks
+from .logs import CYCLE, Event, Log
+from .messages import PATRONI, REASON_KINDS, VACANT_KINDS
 
 STALE = 30
 """For so many seconds after a change, a node can still report the state before it."""
 START_TIMEOUT = 300
 """The seconds for which Patroni tries to start PostgreSQL by default, before it gives up the lead."""
 STORE_TROUBLE = ("tried", "unreachable", "electing", "store_error", "denied")
+STOPS = ("ordered", "killed", "memory")
+ALARMS = ("error", "stalled", "no_space", "shutdown", "booted")
+"""A working leader can log these, so they suggest an outage only if no healthy line follows."""
 FAILED_REQUESTS = ("refused", "hanging", "silent", "no_status")
 
 
@@ -23,7 +27,8 @@ class Outage:
         self.end: Optional[Event] = None
         self.reasons: List[Event] = []
         self.vacancy: Optional[Event] = None
-        self.is_certain = first.kind not in (*STORE_TROUBLE, "ordered")
+        self.promotion_time = 0.0
+        self.is_certain = first.kind not in (*STORE_TROUBLE, *STOPS, *ALARMS)
         self.is_old_guessed = False
         """Whether no line names the old leader, and `old` is the only member that did not answer."""
 
@@ -45,6 +50,17 @@ class Outage:
         lines = [event for event in (*self.reasons[:1], self.vacancy, self.end) if event]
         return min(lines, key=lambda event: event.when, default=self.first)
 
+    @property
+    def ended(self) -> float:
+        """The time of its end; infinite if it has none."""
+        return self.end.when if self.end else float("inf")
+
+    @property
+    def demotion_time(self) -> float:
+        """The seconds for which the old leader logged its demotion, while the cluster had no leader."""
+        times = [event.when for event in self.reasons if "demot" in event.text.lower() and event.when <= self.ended]
+        return times[-1] - times[0] if times else 0
+
 
 class _Tracker:
     """Follows the leader key through the events of all nodes."""
@@ -60,11 +76,17 @@ class _Tracker:
         self.ended_at = float("-inf")
         self.early_stop: Optional[Event] = None
         """A stopped PostgreSQL at the start of an extract, before a line names the leader."""
+        self.alarms: Dict[str, Event] = {}
+        """The first stop or alarm of each node since its last healthy line."""
         self.unreachable_at = float("-inf")
         """When a replica last failed to reach the store, if the leader's log is missing."""
 
     def add(self, event: Event) -> None:
         kind, current = event.kind, self.current
+        if kind in (*STOPS, *ALARMS):
+            self.alarms.setdefault(event.node, event)
+        elif kind in ("leads", "follows", "promoted", "returned"):
+            self.alarms.pop(event.node, None)
         if kind in REASON_KINDS:
             self._step_down(event)
         elif kind in ("down", "crash", "full"):
@@ -72,18 +94,18 @@ class _Tracker:
                 self._step_down(event)
             elif not self.leader:
                 self.early_stop = event
-        elif kind in ("promoted", "returned"):
+        elif kind in ("promoted", "returned", "promoting"):
             self._promote(event)
         elif kind in ("leads", "follows", "owner"):
             self._see_owner(event, event.node if kind == "leads" else event.detail)
         elif kind == "ready" and current and current.old == event.node and event.node not in self.logged:
             self._close(current, event, event.node)
-        elif kind == "vacant" and (event.when - self.ended_at > STALE or (current and current.is_certain)):
-            outage = self._open(self.leader, event)
+        elif kind in VACANT_KINDS and (event.when - self.ended_at > STALE or (current and current.is_certain)):
+            outage = self.open(self.leader, event)
             outage.vacancy, outage.is_certain = outage.vacancy or event, True
-        elif kind == "ordered" and event.node == self.leader:
+        elif kind in STOPS and event.node == self.leader:
             # Not certain, because a paused Patroni leaves PostgreSQL running.
-            self._open(self.leader, event)
+            self.open(self.leader, event)
         elif kind == "bootstrap" and current and not current.old:
             self._discard(current)
         elif (
@@ -91,11 +113,11 @@ class _Tracker:
             and event.program == PATRONI
             and (event.node == self.leader or self.leader not in self.logged)
         ):
-            self._open(self.leader, event)
+            self.open(self.leader, event)
             if kind == "unreachable" and self.leader not in self.logged:
                 self.unreachable_at = event.when
 
-    def _open(self, old: str, event: Event) -> Outage:
+    def open(self, old: str, event: Event) -> Outage:
         if self.current is None:
             healthy = self.healthy.get(old)
             self.current = Outage(
@@ -120,27 +142,32 @@ class _Tracker:
         outage = self.deposed.get(node)
         if outage is None and self.leader not in ("", node):
             # Only a former leader writes such a line, so it is the old leader that an earlier outage lacks.
-            outage = self.deposed.pop("", None) or Outage(node, event, None, self.ended_at)
+            outage = self.deposed.pop("", None) or Outage(node, self.alarms.get(node, event), None, self.ended_at)
             if outage.end is None:
                 outage.end, outage.new, outage.is_certain = event, self.leader, True
                 self.outages.insert(len(self.outages) - bool(self.current), outage)
             self.deposed[node] = outage
         if outage is None:
-            outage, self.leader = self._open(node, event), node
+            outage, self.leader = self.open(node, event), node
         outage.old, outage.is_certain = node, True
         outage.reasons.append(event)
 
     def _promote(self, event: Event) -> None:
         last = self.outages[-1] if self.outages else None
         healthy = self.healthy.get(event.node)
-        is_same = event.kind == "returned" or event.when - self.ended_at < STALE
+        is_same = event.kind != "promoted" or event.when - self.ended_at < STALE
         # Another node can see the new owner first, and Patroni repeats the line during a slow promotion.
         if last and last.end and last.new == event.node and is_same and not (healthy and healthy.when >= last.end.when):
-            if last.end.kind not in ("promoted", "returned"):
+            if last.end.kind not in ("promoted", "returned") and event.kind != "promoting":
                 last.end = event
+            last.promotion_time = event.when - last.end.when
+            return
+        # The leader of a standby cluster keeps its key when that cluster is promoted.
+        was_standby = healthy and "standby leader" in healthy.text and not (self.current and self.current.is_certain)
+        if event.kind == "promoting" or (event.kind == "returned" and was_standby):
             return
         old = event.node if event.kind == "returned" and not self.leader else self.leader
-        self._close(self._open(old, event), event, event.node)
+        self._close(self.open(old, event), event, event.node)
 
     def _see_owner(self, event: Event, owner: str) -> None:
         current = self.current
@@ -148,16 +175,17 @@ class _Tracker:
         if owner in self.deposed and event.when - self.ended_at < STALE and self.deposed[owner] is self.outages[-1]:
             return
         if owner and owner != self.leader and (self.leader or (current and current.is_certain)):
-            self._close(self._open(self.leader, event), event, owner)
+            self._close(self.open(self.leader, event), event, owner)
         elif current and not current.is_certain:
             current.old = current.old or owner
+            has_kept_key = current.first.kind in STOPS and event.when - current.first.when > START_TIMEOUT
             if self.unreachable_at >= current.first.when and owner not in self.logged:
                 # A replica keeps naming the last leader that it knew, so only that leader's log can rule out an outage.
                 self.current = None if event.when - self.unreachable_at > STALE else current
-            elif current.first.kind == "ordered" and event.when - current.first.when < 1:
+            elif current.first.kind in STOPS and event.when - current.first.when < 1:
                 # Syslog drops the fraction of a second, so the last healthy line can seem to follow the stop.
                 return
-            elif is_heartbeat and event.node == current.first.node:
+            elif is_heartbeat and (event.node == current.first.node or has_kept_key):
                 self._discard(current)
         elif current and (event.kind == "leads" or (owner and owner not in self.logged and current.vacancy)):
             self._close(current, event, owner)
@@ -174,6 +202,9 @@ def find_outages(events: List[Event]) -> List[Outage]:
     tracker = _Tracker({event.node for event in events if event.program == PATRONI})
     for event in events:
         tracker.add(event)
+    alarm = tracker.alarms.get(tracker.leader)
+    if alarm and alarm.when - tracker.ended_at > STALE:
+        tracker.open(tracker.leader, alarm)
     for outage in tracker.outages:
         if not outage.old:
             # Before it takes the key, a replica asks all members. If only one fails, that may be the leader.
@@ -182,3 +213,19 @@ def find_outages(events: List[Event]) -> List[Outage]:
             outage.old = missing.pop() if len(missing) == 1 else ""
             outage.is_old_guessed = bool(outage.old)
     return tracker.outages
+
+
+def find_gaps(logs: List[Log], events: List[Event], clocks: Clocks) -> Iterator[Tuple[Event, Event]]:
+    """Yield the start and the end of each time in which the leader missed three healthy lines."""
+    leader = next((event.node for event in reversed(events) if event.kind == "leads"), "")
+    cycle = max((log.cycle for log in logs), default=0)
+    if not leader or not cycle:
+        return
+    last = next(event for event in reversed(events) if (event.node, event.program) == (leader, PATRONI))
+    spans = sorted(sorted(clocks.place(stamp, leader) for stamp in span) for log in logs for span in log.healthy_spans)
+    covered = spans[0][1]
+    # The log can continue after its last healthy line.
+    for begin, end in [*spans, [last.when, last.when]]:
+        if begin - covered > 3 * max(cycle, CYCLE):
+            yield last._replace(when=covered), last._replace(when=begin)
+        covered = max(covered, end)

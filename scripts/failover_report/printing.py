@@ -3,29 +3,20 @@
 import itertools
 import textwrap
 from collections import Counter
-from typing import Iterator, List, Sequence
+from typing import Iterator, List, Sequence, Tuple
 
-from .causes import AFTER, BEFORE, CYCLE, SILENCE, Evidence, Finding
+from .causes import AFTER, BEFORE, SYMPTOM, Evidence, Finding
 from .clocks import Clocks
-from .logs import Event, Log
-from .outages import STORE_TROUBLE, Outage
+from .logs import CYCLE, SILENCE, Event, Log
+from .messages import VACANT_KINDS
+from .outages import STALE, STORE_TROUBLE, Outage
 from .times import format_time, format_zone, has_time, has_year
 
 WIDTH = 80
-WARNINGS = (
-    "down",
-    "crash",
-    "full",
-    "no_space",
-    "fatal",
-    "killed",
-    "memory",
-    "unfit",
-    "timeline",
-    "promoting",
-    "unclean",
-)
+POSTGRES_WARNINGS = ("down", "crash", "full", "fatal", "stalled", "timeline", "promoting", "unclean")
+WARNINGS = (*POSTGRES_WARNINGS, *STORE_TROUBLE, "no_space", "killed", "memory")
 """These get a note in logs that show no outage."""
+_NO_REASON = "did not take the key, and logged no reason. In synchronous mode, only a synchronous standby may take it"
 
 
 def make_printable(text: str) -> str:
@@ -33,9 +24,10 @@ def make_printable(text: str) -> str:
     return "".join(character if character.isprintable() else "?" for character in text)
 
 
-def wrap(label: str, text: str) -> Iterator[str]:
-    """Yield a labelled paragraph."""
-    for number, row in enumerate(textwrap.wrap(text, WIDTH - 8, break_on_hyphens=False, break_long_words=False)):
+def wrap(label: str, *paragraphs: str) -> Iterator[str]:
+    """Yield paragraphs with one label."""
+    wrapper = textwrap.TextWrapper(WIDTH - 8, break_on_hyphens=False, break_long_words=False)
+    for number, row in enumerate(row for paragraph in paragraphs for row in wrapper.wrap(paragraph)):
         yield f"{'' if number else label:<8}{row}"
 
 
@@ -93,11 +85,14 @@ class Printer:
         yield from wrap("What", told)
         yield f'        "{line.text}"'
         yield f"        in {self._name(line.log)}"
-        for number, finding in enumerate(findings):
-            yield from wrap("" if number else "Cause", self._fill(_state(finding), outage))
+        yield from wrap("Cause", *(self._fill(_state(finding), outage) for finding in findings))
+        errors = [event for event in evidence.find_trouble("error") if event.detail or event.text != "ERROR:"]
+        if errors and not any(finding.is_proven and finding.depth > SYMPTOM for finding in findings):
+            yield from wrap("Error", f"The first unknown error of {evidence.old}, at {self._time(errors[0])}:")
+            yield from (f'        "{text}"' for text in (errors[0].text, errors[0].detail) if text)
+        yield from wrap("Blocked", *self._list_obstacles(evidence))
         shift = self.clocks.get_display(outage.start)[0]
-        for number, danger in enumerate(_find_dangers(evidence, shift)):
-            yield from wrap("" if number else "Danger", danger)
+        yield from wrap("Danger", *_find_dangers(evidence, shift))
         if findings[-1].todo:
             yield "Next    " + self._fill(findings[-1].todo, outage)
         yield ""
@@ -107,6 +102,24 @@ class Printer:
         if proof:
             yield " >  shows the cause"
             yield ""
+
+    def _list_obstacles(self, evidence: Evidence) -> List[str]:
+        """Return why no replica took over, unless one did so in time."""
+        outage, ended = evidence.outage, evidence.outage.ended
+        if not outage.is_certain or (outage.new != outage.old and ended - evidence.start <= STALE):
+            return []
+        events = [event for event in evidence.events if evidence.start <= event.when < ended]
+        # The most precise kind comes last, so that it replaces the others.
+        lines = [event for kind in ("unreachable", "declined", "unfit") for event in events if event.kind == kind]
+        obstacles = {event.node: _NO_REASON if event.kind == "declined" else self._meaning(event) for event in lines}
+        obstacles.pop(outage.old, None)
+        if obstacles:
+            return [f"{node} {obstacles[node]}." for node in sorted(obstacles)]
+        # A node that cannot reach the store keeps naming the last owner that it knew.
+        owners = {event.detail for event in events if event.kind in ("owner", "follows")}
+        if outage.old in owners and not evidence.find(*VACANT_KINDS, *STORE_TROUBLE):
+            return [f"No replica could take over while {evidence.old} still had the leader key."]
+        return ["These logs do not show whether a replica could take over."]
 
     def _list_events(self, evidence: Evidence, proof: Sequence[Event], shift: int) -> Iterator[str]:
         """Yield the events in their order. What a node repeats is shown once."""
@@ -128,13 +141,17 @@ class Printer:
                 clock, times = format_time(event.when + shift, "%H:%M:%S"), f" ({count} times)" if count > 1 else ""
                 yield f" {'>' if key in proven else ' '}  {clock}  {event.node:<{width}}  {key[1]}{times}"
 
-    def describe_calm(self, events: List[Event]) -> Iterator[str]:
+    def describe_calm(self, events: List[Event], gaps: List[Tuple[Event, Event]]) -> Iterator[str]:
         """Yield what can be said of logs that show no outage."""
         # A node can own the key while its PostgreSQL is down, so only a healthy cycle counts.
         kinds = {event.kind for event in events}
         if not kinds & {"leads", "follows"}:
             yield "Cannot tell whether there was an outage: no line shows a working leader."
             yield "Add Patroni's logs of all nodes, at the level INFO."
+        elif gaps:
+            begin, end = max(gaps, key=lambda gap: gap[1].when - gap[0].when)
+            yield "Cannot tell whether there was an outage: the leader's log has a gap."
+            yield from wrap("Gap", f"No healthy line from {self._time(begin)} to {self._time(end)}.")
         elif any(log.problem for log in self.logs):
             yield "No outage in the lines that were read, but some files could not be read."
         elif "leads" not in kinds:
@@ -142,12 +159,10 @@ class Printer:
             yield "Add the Patroni log of the leader: a replica does not log its restarts."
         else:
             yield "No outage in these logs."
-        warnings = [event for event in events if event.kind in (*STORE_TROUBLE, *WARNINGS)]
+        warnings = [event for event in events if event.kind in WARNINGS]
         for event in {(event.node, event.kind): event for event in warnings}.values():
-            yield from wrap(
-                "Note",
-                f"{event.node}: {self._meaning(event) or 'PostgreSQL was promoted'}, last at {self._time(event)}.",
-            )
+            meaning = self._meaning(event) or "PostgreSQL was promoted"
+            yield from wrap("Note", f"{event.node}: {meaning}, last at {self._time(event)}.")
         yield ""
 
     def list_files(self) -> Iterator[str]:
@@ -201,19 +216,16 @@ def _state(finding: Finding) -> str:
 
 
 def _find_dangers(evidence: Evidence, shift: int) -> Iterator[str]:
-    """Yield a sentence for each danger: a slow promotion, two primaries, and lost changes."""
-    outage = evidence.outage
-    if not outage.end:
+    """Yield a sentence for each danger: a slow demotion or promotion, two primaries, and lost changes."""
+    outage, promotion = evidence.outage, evidence.outage.promotion_time
+    if outage.demotion_time > STALE:
+        yield f"{outage.old} began to step down, but its demotion was still running after {outage.demotion_time:.0f} s."
+    # Patroni logs the new leader when the promotion begins, but PostgreSQL is read-only until it ends.
+    if promotion > CYCLE:
+        yield f"{outage.new} had the leader key, but its promotion was still running after {promotion:.0f} s."
+    if not outage.end or outage.new == outage.old:
         return
     promoted = outage.end.when
-    # Patroni logs the new leader when the promotion begins, but PostgreSQL is read-only until it ends.
-    waits = [
-        event.when - promoted for event in evidence.events if (event.kind, event.node) == ("promoting", outage.new)
-    ]
-    if waits and waits[-1] > CYCLE:
-        yield f"{outage.new} had the leader key, but its promotion was still running after {waits[-1]:.0f} s."
-    if outage.new == outage.old:
-        return
     # Patroni demotes only a PostgreSQL that is still a primary.
     late = [event for event in outage.reasons if event.detail == "immediate-nolock" and event.when > promoted + 1]
     if late and evidence.find_requests("refused"):

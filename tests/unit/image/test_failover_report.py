@@ -37,9 +37,8 @@ def explain(*arguments, zones=None, is_full=False):
 def conclude(*arguments, **options):
     """Return the change of the leader and the cause, of the last outage."""
     report = explain(*arguments, **options)
-    parts = re.search(
-        r"(unknown leader|\S+) -> (\S+)(?:(?! -> ).)*? What .*? Cause (.*?) (?:Danger|Next|>|\d\d:\d\d:\d\d) ", report
-    )
+    after_cause = r"Error|Blocked|Danger|Next|>|\d\d:\d\d:\d\d"
+    parts = re.search(rf"(unknown leader|\S+) -> (\S+)(?:(?! -> ).)*? What .*? Cause (.*?) (?:{after_cause}) ", report)
     assert parts, report
     return f"{parts[1]} -> {parts[2]}: {parts[3]}"
 
@@ -699,7 +698,9 @@ def test_member_that_does_not_answer_is_only_possibly_the_old_leader(tmp_path):
 
 def test_full_disk_is_read_from_the_log_of_patroni(tmp_path):
     report = explain(write_logs(tmp_path, oak=[*HEALTHY, (40, DOWN), (41, NO_SPACE)]))
-    assert "Possibly: A disk of oak was full: Patroni could not write a file. Next On oak: df -h" in report
+    assert (
+        "Possibly: A disk of oak was full: Patroni could not write a file." in report and "Next On oak: df -h" in report
+    )
 
 
 def test_full_disk_of_a_working_leader_is_only_a_note(tmp_path):
@@ -728,3 +729,229 @@ def test_leader_that_replaces_its_own_key_is_no_failover(tmp_path):
         (1, "INFO: acquired session lock as a leader"),
     ]
     assert conclude(write_logs(tmp_path, oak=oak)) == f"oak -> oak: {UNKNOWN}"
+
+
+# The order of time
+
+STOPPING = "oak systemd[1]: Stopping patroni.service..."
+KILLED = "oak systemd[1]: patroni.service: Main process exited, code=dumped, status=11/SEGV"
+NO_MEMORY = "oak kernel: Out of memory: Killed process 9 (postgres)"
+UNRENEWED = "ERROR: failed to update leader lock"
+LOST = "INFO: demoting self because I do not have the lock and I was a leader"
+OWNER = "INFO: Lock owner: oak; I am oak"
+CONFLICT = "WARNING: Concurrent update of shop"
+TOKEN = "ERROR: Invalid auth token: abc.4"
+STALLED = "ERROR: get_postgresql_status\npsycopg2.errors.QueryCanceled: canceling statement due to statement timeout"
+ORDERS = {
+    "expired token during a stop": ([(35, STOPPING), (36, TOKEN)], "systemd stopped Patroni on oak"),
+    "failed request during a stop": ([(35, STOPPING), (36, TIMEOUT)], "systemd stopped Patroni on oak"),
+    "failed request before a kill": ([(33, TIMEOUT), (38, KILLED)], "Patroni on oak was killed"),
+    "failed request without a demotion": ([(33, TIMEOUT)], "Possibly: oak alone could not reach etcd."),
+    "expired token before the store fails": ([(40, TOKEN), (43, TIMEOUT), (50, OFFLINE)], "oak alone could not"),
+    "stop after the demotion": ([(43, TIMEOUT), (50, OFFLINE), (55, STOPPING)], "oak alone could not reach etcd."),
+    "stop after a lack of memory": ([(35, NO_MEMORY), (36, STOPPING)], "oak ran out of memory"),
+    "kill after a stop": ([(35, STOPPING), (55, KILLED)], "systemd stopped Patroni on oak"),
+    "kill before a stop": ([(35, KILLED), (55, STOPPING)], "Patroni on oak was killed"),
+    "store error after PostgreSQL stopped": ([(35, DOWN), (43, TIMEOUT), (50, OFFLINE)], "PostgreSQL on oak had stop"),
+    "stalled PostgreSQL": (
+        [(40, OWNER), (75, STALLED), (75, UNRENEWED)],
+        "PostgreSQL on oak was frozen or overloaded: Patroni waited 35 s for it.",
+    ),
+    "short stall before the store fails": ([(40, OWNER), (42, STALLED), (45, TIMEOUT), (50, OFFLINE)], "oak alone"),
+    "stall after the store fails": ([(40, OWNER), (43, TIMEOUT), (62, STALLED), (63, OFFLINE)], "oak alone"),
+}
+
+
+@pytest.mark.parametrize("name", ORDERS)
+def test_order_of_the_lines_decides_the_cause(tmp_path, name):
+    oak, cause = ORDERS[name]
+    write_logs(tmp_path, oak=HEALTHY + oak, elm=[*FOLLOWS, (61, PROMOTED)])
+    assert_conclusion(conclude(tmp_path), "oak -> elm", cause)
+
+
+def test_conflict_after_a_timeout_is_its_effect(tmp_path):
+    write_logs(tmp_path, oak=[*HEALTHY, (43, TIMEOUT), (47, CONFLICT), (47, UNRENEWED)])
+    assert "oak got no answer" in conclude(tmp_path) and "concurrent" not in conclude(tmp_path)
+    write_logs(tmp_path, oak=[*HEALTHY, (40, CONFLICT), (40, UNRENEWED), (47, TIMEOUT)])
+    assert "reported a concurrent update" in conclude(tmp_path)
+
+
+def test_kill_long_before_the_return_is_the_cause(tmp_path):
+    write_logs(tmp_path, oak=[(0, KILLED), (900, STARTED), (901, "INFO: Lock owner: elm; I am oak"), (901, LOST)])
+    assert conclude(tmp_path) == "oak -> elm: Patroni on oak was killed: 11/SEGV."
+
+
+def test_kill_that_the_leader_survived_is_not_the_cause(tmp_path):
+    follows = [(second, FOLLOWS[0][1]) for second in range(0, 900, 10)]
+    write_logs(tmp_path, oak=[(35, KILLED)], elm=[*follows, (901, PROMOTED)])
+    assert conclude(tmp_path) == f"oak -> elm: {UNKNOWN}"
+
+
+def test_wrapped_request_is_joined(tmp_path):
+    write_logs(tmp_path, elm=[*FOLLOWS, (60, f"{REFUSED[:40]}\n{REFUSED[40:-5]}\n{REFUSED[-5:]}"), (61, PROMOTED)])
+    assert conclude(tmp_path) == "oak -> elm: Patroni on oak was not running, but its machine answered."
+
+
+def test_first_unknown_error_is_quoted_if_no_cause_is_found(tmp_path):
+    error = "ERROR: Unexpected exception\nTraceback (most recent call last):\n  File 'ha.py'\nKeyError: 'role'"
+    errors = [(15, "ERROR: before"), *HEALTHY[2:], (35, TOKEN), (36, error), (37, "ERROR: after")]
+    write_logs(tmp_path, oak=[*HEALTHY[:2], *errors], elm=[*FOLLOWS, (61, PROMOTED)])
+    assert """10:00:36 local time: "ERROR: Unexpected exception" "KeyError: 'role'" Next""" in explain(tmp_path)
+    write_logs(tmp_path, oak=[*HEALTHY[:2], *errors, (38, KILLED)])
+    assert "Unexpected exception" not in explain(tmp_path)
+
+
+# No outage
+
+
+def beat(start, end, cycle=10):
+    """Return the leader's healthy lines of a time."""
+    return [(second, HEALTHY[0][1]) for second in range(start, end, cycle)]
+
+
+@pytest.mark.parametrize(
+    "message",
+    [
+        KILLED,
+        NO_MEMORY,
+        NO_SPACE,
+        STALLED,
+        "ERROR: Permission denied",
+        "ERROR: new",
+        "LOG:  received fast shutdown request",
+    ],
+)
+def test_log_that_ends_in_a_failure_is_possibly_an_outage(tmp_path, message):
+    done = run(write_logs(tmp_path, oak=[*HEALTHY, (35, message)]))
+    assert done.returncode == 0 and done.stdout.startswith("oak -> possibly an outage")
+    assert explain(write_logs(tmp_path, oak=[*HEALTHY, (35, message), *beat(40, 60)])).startswith("No outage")
+
+
+def test_start_after_a_demotion_is_an_outage(tmp_path):
+    report = explain(write_logs(tmp_path, oak=[(0, "INFO: starting after demotion in progress")]))
+    assert report.startswith("oak -> no new leader")
+
+
+def test_promotion_of_a_standby_cluster_is_no_outage(tmp_path):
+    standby = [(second, text.replace("the leader", "the standby leader")) for second, text in HEALTHY]
+    promoted = [(40, "INFO: promoted self to leader because I had the session lock"), *beat(41, 70)]
+    assert explain(write_logs(tmp_path, oak=standby + promoted)).startswith("No outage in these logs.")
+    assert explain(write_logs(tmp_path, oak=HEALTHY + promoted)).startswith("oak -> oak again")
+
+
+@pytest.mark.parametrize("block_size", [2000, 2**18])
+@pytest.mark.parametrize("order", [list, reversed])
+def test_gap_in_the_log_of_the_leader_is_named(tmp_path, monkeypatch, block_size, order):
+    monkeypatch.setattr(program, "BLOCK_SIZE", block_size)
+    report = explain(write_logs(tmp_path, oak=order(beat(0, 3610) + beat(6000, 9000))))
+    assert report.startswith("Cannot tell whether there was an outage: the leader's log has a gap.")
+    assert "from 2026-03-01 11:00:00 local time to 2026-03-01 11:40:00 local time" in report
+
+
+def test_gap_between_files_counts_until_a_file_fills_it(tmp_path):
+    assert "has a gap" in explain(write_logs(tmp_path, first=beat(0, 600), third=beat(1200, 1800)))
+    assert explain(write_logs(tmp_path, second=beat(600, 1200))).startswith("No outage in these logs.")
+
+
+def test_gap_before_since_is_left_out(tmp_path):
+    write_logs(tmp_path, oak=beat(0, 600) + beat(1200, 2400))
+    assert "has a gap" in run(tmp_path, "--since", "2026-03-01 10:15").stdout
+    assert "No outage in these logs." in run(tmp_path, "--since", "2026-03-01 10:25").stdout
+
+
+def test_log_that_continues_without_a_healthy_line_has_a_gap(tmp_path):
+    unknown = [(second, "INFO: updated leader lock during a new task") for second in range(40, 200, 10)]
+    assert "has a gap" in explain(write_logs(tmp_path, oak=HEALTHY + unknown))
+
+
+FAILSAFE = "INFO: continue to run as a leader because failsafe mode is enabled and all members are accessible"
+QUIET_LOGS = {
+    "long loop_wait": beat(0, 9000, 120),
+    "loop_wait that is raised": beat(0, 600) + beat(600, 9000, 60),
+    "slow cycle": beat(0, 600) + beat(615, 1200),
+    "failsafe mode": [*HEALTHY, *((second, FAILSAFE) for second in range(40, 600, 10)), *beat(600, 700)],
+    "deduplicated, with some busy cycles": [
+        (second, text) for second in (0, 10, 20, 30, 40, 9000) for text in (OWNER, "INFO: busy", HEALTHY[0][1])
+    ],
+    "deduplicated, with pauses": [
+        (second, HEALTHY[0][1].replace("no action", "PAUSE: no action" if number % 2 else "no action"))
+        for number, second in enumerate((0, 700, 760, 9000, 9200))
+    ],
+}
+
+
+@pytest.mark.parametrize("name", QUIET_LOGS)
+def test_gaps_of_a_healthy_leader_are_no_outage(tmp_path, name):
+    assert explain(write_logs(tmp_path, oak=QUIET_LOGS[name])).startswith("No outage in these logs.")
+
+
+def test_few_lines_of_a_long_healthy_log_are_parsed(tmp_path, monkeypatch):
+    lines = beat(0, 1_000_000)
+    parsed, parse_line = [], program.parse_line
+    monkeypatch.setattr(program, "parse_line", lambda row: parsed.append(row) or parse_line(row))
+    assert explain(write_logs(tmp_path, oak=lines)).startswith("No outage in these logs.")
+    assert len(parsed) < len(lines) / 4
+
+
+# No failover
+
+DECLINED = "INFO: following a different leader because i am not the healthiest node"
+LAGS = "INFO: My wal position exceeds maximum replication lag"
+
+
+@pytest.mark.parametrize(
+    ("messages", "obstacle"),
+    [
+        ([LAGS, DECLINED], "may not lead: it lags too far behind."),
+        (["INFO: Wal position of fir is ahead of my wal position", DECLINED], "may not lead: fir has received more"),
+        (["WARNING: Primary (oak) is still alive", DECLINED], "may not lead: oak still runs as a primary."),
+        (["WARNING: Watchdog device is not usable", DECLINED], "may not lead: its watchdog does not work."),
+        (["INFO: following a different leader because I am not allowed to promote"], "may not lead: it has the tag"),
+        (["INFO: not healthy enough for leader race"], "may not lead: its PostgreSQL is not ready."),
+        (["INFO: PAUSE: no action. I am (elm)"], "may not lead: Patroni is paused."),
+        ([DECLINED], "did not take the key, and logged no reason."),
+    ],
+)
+def test_reason_of_a_replica_is_named(tmp_path, messages, obstacle):
+    write_logs(tmp_path, elm=[*FOLLOWS, *((second, text) for second in (60, 70) for text in messages)])
+    assert f"Blocked elm {obstacle}" in explain(tmp_path)
+
+
+@pytest.mark.parametrize(("second", "is_late"), [(61, False), (600, True)])
+def test_reason_of_a_replica_counts_only_without_a_quick_failover(tmp_path, second, is_late):
+    fir = [(second, "INFO: Lock owner: None; I am fir"), (second, PROMOTED)]
+    assert ("Blocked elm" in explain(write_logs(tmp_path, elm=[*FOLLOWS, (60, LAGS)], fir=fir))) == is_late
+
+
+def test_leader_that_restarts_in_place_keeps_its_key(tmp_path):
+    oak = [*HEALTHY, (35, DOWN), (35, OWNER), (35, "INFO: starting primary after failure"), *beat(50, 70)]
+    assert "Blocked No replica could take over while oak still had the" in explain(write_logs(tmp_path, oak=oak))
+
+
+def test_owner_is_not_believed_while_the_store_fails(logs):
+    assert "Blocked line1 cannot reach etcd. line3 cannot reach etcd." in explain(logs / "quorum/before")
+    assert "Blocked These logs do not show whether" in explain(logs / "quorum/before/line2")
+
+
+@pytest.mark.parametrize(
+    "message", ["updated leader lock during promote", "promoted self to leader because I had the session lock"]
+)
+def test_promotion_that_hangs_is_measured_to_its_last_line(tmp_path, monkeypatch, message):
+    monkeypatch.setattr(program, "BLOCK_SIZE", 2000)
+    elm = [*FOLLOWS, (61, PROMOTED), *((second, f"INFO: {message}") for second in range(71, 1262, 10))]
+    assert "its promotion was still running after 1200 s." in explain(write_logs(tmp_path, oak=HEALTHY, elm=elm))
+
+
+@pytest.mark.parametrize(("seconds", "has_hung"), [(10, False), (900, True)])
+def test_switchover_that_hangs_is_a_fault(tmp_path, seconds, has_hung):
+    waits = [
+        (40 + second, "INFO: updated leader lock during switchover: demote") for second in range(0, seconds + 1, 10)
+    ]
+    report = explain(write_logs(tmp_path, oak=[*HEALTHY, (40, "INFO: switchover: demoting myself"), *waits]))
+    assert (f"its demotion was still running after {seconds} s." in report) == has_hung
+    assert (REQUESTED in report) != has_hung
+
+
+def test_slow_demotion_is_measured_to_its_end(tmp_path):
+    oak = [*HEALTHY, (50, OFFLINE), (350, OFFLINE.replace("demoting", "demoted"))]
+    assert "its demotion was still running after 300 s." in explain(write_logs(tmp_path, oak=oak))
