@@ -29,6 +29,7 @@ MAX_QUOTE = 200
 EDGE = 6
 """How many lines are kept at each end of a run of repeating lines."""
 _EXCEPTION = re.compile(r"[\w.]*[A-Z][a-z]\w+: ")
+_HEARTBEAT = re.compile(rb"leader (?:with the lock|because failsafe)")
 _OWNERS = [
     re.compile(pattern) for pattern in (rb"Lock owner: ([^;]*)", rb"leader \(([^)]*)", rb"I am \(([^)]*)\), the ")
 ]
@@ -104,7 +105,8 @@ def _scan(log: Log, member: Member, since: Optional[float]) -> None:
             continue
         matters = not offset or b"database system " in data
         if PATRONI in log.programs or b" I am " in data:
-            _index_heartbeats(log, data)
+            if _HEARTBEAT.search(data):
+                _index_heartbeats(log, data)
             previous, owners = owners, _find_owners(data)
             has_changed = owners != previous or len(owners) > 1
             matters = matters or has_changed or any(trigger in data for trigger in TRIGGERS)
@@ -120,11 +122,11 @@ def _scan(log: Log, member: Member, since: Optional[float]) -> None:
 
 def _index_heartbeats(log: Log, data: bytes) -> None:
     """Note when the leader was healthy. To save time, a run of lines is parsed only if it lasts too long."""
-    rows = [row for row in data.splitlines() if b"with the lock" in row or b"failsafe mode is enabled" in row]
+    rows = list(filter(_HEARTBEAT.search, data.splitlines()))
     # With deduplicate_heartbeat_logs, Patroni writes a healthy line only after one that names the owner.
     if len(rows) > data.count(b"Lock owner") + 2:
         log.cycle = max(log.cycle, _measure_cycle(rows[:8]), _measure_cycle(rows[-8:]))
-    for run in (rows[start : start + 30] for start in range(0, len(rows), 30)):
+    for run in (rows[start : start + 60] for start in range(0, len(rows), 60)):
         first, last = _find_stamp(run), _find_stamp(run[::-1])
         if first and last and abs(last.wall - first.wall) <= len(run) * (log.cycle or CYCLE):
             log.healthy_spans.append((first, last))
