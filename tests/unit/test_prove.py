@@ -7,7 +7,7 @@ import pytest
 
 from tests.live.subjects import COURSE, EXAMPLES, NIGHT_COURSE, NIGHTS
 from tests.paths import ROOT
-from tests.prove import MOST_REPEATS, list_proofs, prove
+from tests.prove import MOST_REPEATS, list_proofs
 
 PROOFS = """
 import pytest
