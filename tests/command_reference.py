@@ -61,7 +61,8 @@ def _section(parser):
     ]
     positional = [action for action in arguments if not action.option_strings]
     usage = [parser.prog, *(["[options]"] if len(positional) < len(arguments) else []), *map(_usage, positional)]
-    lines = [parser.summary, *(["", parser.details] if parser.details else []), "", f"    {' '.join(usage)}"]
+    lines = [parser.summary, *(["", parser.details] if parser.details else [])]
+    lines += ["", f"    {parser.usage or ' '.join(usage)}"]
     if listed := [action for action in arguments if action.help != FORCE]:
         lines += ["", "| Option | Description |", "|---|---|"]
         lines += [f"| `{_name(action)}` | {action.help} |" for action in listed]
