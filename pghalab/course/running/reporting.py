@@ -30,6 +30,7 @@ from pghalab.course.running.failure_causes import find_causes, find_causes_while
 from pghalab.course.running.preparation import Preparation, needs_lab
 from pghalab.course.running.restart import restart_cluster
 from pghalab.course.running.runner import Runner
+from pghalab.lab.types import ProgressText
 from pghalab.out import say_error, say_json
 from pghalab.text import HeadTailBuffer, clean, one_line
 
@@ -115,7 +116,7 @@ class TextReporter(ActivityBar, Reporter):
         self._counts = counts
         self._numbers: dict[str, int] = {}
         self._titles: dict[str, str] = {}
-        """The titles of the running steps."""
+        """The titles of the running steps, or the current part of those that report their progress."""
 
     def expect_more(self, steps: int) -> None:
         """Expect so many steps after those that have ended."""
@@ -130,6 +131,8 @@ class TextReporter(ActivityBar, Reporter):
         if title := getattr(event, "title", ""):
             self._titles[event.step] = title
             self.set_text(title)
+        elif isinstance(event, Printed) and isinstance(progress := event.output.text, ProgressText):
+            self._titles[event.step] = f"{progress.words} ({progress.number} of {progress.of})"
 
     def on_step_end(self, report: StepReport) -> None:
         """Print the result of a step, with details if it failed."""

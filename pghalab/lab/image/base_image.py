@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import logging
 import os
 import re
@@ -155,7 +156,9 @@ def relabel(api: Any, image: str, tag: str, labels: dict[str, str]) -> str:
     from pghalab.lab.image.build import BuildLog, build
 
     log_parser = BuildLog()
-    for chunk in build(api, {"Dockerfile": f"FROM {image}\n".encode()}, tag=tag, labels=labels):
+    # The option `labels` would cost an instruction for each.
+    pairs = " ".join(f"{name}={json.dumps(value)}" for name, value in labels.items())
+    for chunk in build(api, {"Dockerfile": f"FROM {image}\nLABEL {pairs}\n".encode()}, tag=tag):
         log_parser.feed(chunk)
     if not log_parser.image_id:
         raise LabError(f"The engine did not return the ID of the image {tag}.", todo="Try again: pghalab build")

@@ -26,7 +26,7 @@ from pghalab.lab.host.environment import proxies
 from pghalab.lab.host.process import ProcessIdentity, this_process
 from pghalab.lab.image.base_image import LABEL, ensure_base, find_image, is_own, labels_of, relabel, require_own
 from pghalab.lab.lab_lock import HOLDER_LABEL
-from pghalab.lab.types import LabError, ProgressText, Report
+from pghalab.lab.types import LabError, ProgressReporter, Report
 from pghalab.text import truncate
 
 log = logging.getLogger(__name__)
@@ -41,6 +41,9 @@ NO_CACHE = "PGHALAB_NO_CACHE"
 """The variable that disables the build cache, to install current packages."""
 VERSIONS_LABEL = "pghalab.versions"
 VERSIONS_FILE = "/usr/share/pghalab/versions.json"
+PHASES = 5
+"""The base image, and each `phase` of the script `install-node`."""
+_PHASE = re.compile(r"  ==> (.+)")
 LAST_LINES = 20
 MAX_TEXT = 160
 """Characters of an instruction or an error that are shown."""
@@ -166,8 +169,7 @@ class BuildLog:
         if match := _STEP.match(line):
             self.step, self.steps, self.instruction = int(match[1]), int(match[2]), match[3]
             self._tail.clear()
-            of, words = self.steps + self._extra, truncate(self.instruction, MAX_TEXT)
-            return ProgressText(f"step {self.step} of {of}: {words}", self.step, of, words)
+            return f"step {self.step} of {self.steps + self._extra}: {truncate(self.instruction, MAX_TEXT)}"
         if match := _BUILT.match(line):
             self.image_id = self.image_id or match[1]
         if _CACHED.match(line):
@@ -191,9 +193,13 @@ async def build_image(engine: Engine, tag: str, report: Report, packages: Sequen
     Unchanged steps come from the cache.
     """
 
+    progress = ProgressReporter(report, PHASES)
+
     def report_line(line: str) -> None:
-        text = line + "\n"
-        report(ProgressText(text, line.number, line.of, line.words) if isinstance(line, ProgressText) else text)
+        if match := _PHASE.fullmatch(line):
+            progress.next(match[1], f"{line}\n")
+        else:
+            report(f"{line}\n")
 
     def work(send: Report, cancel: Cancellation) -> None:
         try:
@@ -210,6 +216,7 @@ async def build_image(engine: Engine, tag: str, report: Report, packages: Sequen
 
     if not await engine.query("Looking for the image", _require_free, engine.api, tag):
         report(FIRST_BUILD_NOTICE)
+    progress.next("getting Debian")
     await run_in_thread(work, report_line)
 
 
@@ -260,7 +267,7 @@ def _build_nodes_image(tag: str, packages: Sequence[str], report: Report, cancel
     if not build_log.image_id:
         raise build_log.failure("the engine ended the build without a result")
     last = build_log.steps + 1
-    report(ProgressText(f"step {last} of {last}: record the versions", last, last, "record the versions"))
+    report(f"step {last} of {last}: record the versions")
     if not _is_labelled(api, tag, build_log.image_id):
         text = _read_file(api, build_log.image_id, VERSIONS_FILE).strip()
         if parse_versions(text) is None:

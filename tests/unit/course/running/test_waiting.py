@@ -8,13 +8,14 @@ import pytest
 
 from pghalab.course.diagnostics.base import NO_ETCD, START_AGAIN, Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
-from pghalab.course.events import StepStarted
+from pghalab.course.events import Printed, StepStarted
 from pghalab.course.run import Run
 from pghalab.course.running import activity, preparation, waiting
 from pghalab.course.running.preparation import find_building_steps
 from pghalab.course.running.reporting import SilentReporter, StepReport, TextReporter, run_step
 from pghalab.course.running.service_start import ServiceError
 from pghalab.course.running.waiting import select_lasting, wait_for_condition
+from pghalab.lab.types import Output, ProgressText
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.sources import cluster_of_three
 from tests.shipped import shipped_course
@@ -113,6 +114,8 @@ async def test_silence_is_ended_without_a_terminal(monkeypatch):
             await until(lambda: " s: Waiting for the lab\n" in out.getvalue())
             reporter.on_event(StepStarted("build", "Build the image"))
             await until(lambda: " s: Build the image\n" in out.getvalue())
+            reporter.on_event(Printed("build", Output("stdout", ProgressText("", 2, 5, "installing Python"))))
+            await until(lambda: " s: installing Python (2 of 5)\n" in out.getvalue())
 
 
 def test_total_includes_the_last_step_of_an_unfinished_lesson():

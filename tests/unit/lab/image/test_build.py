@@ -13,6 +13,7 @@ from pghalab.lab.image.build import (
     CA_PLACE,
     IMAGE_FOLDER,
     LAST_LINES,
+    PHASES,
     BuildLog,
     ca_bundle,
     image_files,
@@ -20,7 +21,7 @@ from pghalab.lab.image.build import (
     parse_versions,
     remove_overwritten_text,
 )
-from pghalab.lab.types import LabError, ProgressText
+from pghalab.lab.types import LabError
 from tests.paths import DATA
 
 
@@ -64,6 +65,10 @@ def test_requirements_are_pinned_with_hashes():
         entries = re.split(r"\n(?=\S)", text.strip())
         assert entries and all("==" in entry and "--hash=sha256:" in entry for entry in entries)
         assert "://" not in text
+
+
+def test_progress_counts_the_phases_of_the_script():
+    assert 1 + image_files()["early/usr/local/sbin/install-node"].count(b"\nphase \"") == PHASES
 
 
 def test_ca_bundle(tmp_path):
@@ -118,8 +123,6 @@ def test_successful_build_is_shown_step_by_step(name):
         "step 2 of 4: LABEL pghalab.image=1",
         "step 3 of 4: RUN echo out; echo err >&2; printf 'a\\nb\\n'",
     ]
-    parts = [(line.number, line.of, line.words) for line in lines if isinstance(line, ProgressText)]
-    assert parts[1] == (2, 4, "LABEL pghalab.image=1") and len(parts) == 3
     assert sorted(lines[-4:]) == ["  a", "  b", "  err", "  out"]
     assert len(lines) == 3 + 4 + log.cached
     assert log.image_id.startswith("sha256:")
