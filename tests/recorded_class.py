@@ -4,8 +4,8 @@ import asyncio
 import sys
 
 from pghalab.classroom.board import Board
-from pghalab.classroom.console_process import ConsoleProcess
-from pghalab.classroom.consoles import ParticipantConsoles
+from pghalab.classroom.consoles.console_pool import ParticipantConsoles
+from pghalab.classroom.consoles.console_process import ConsoleProcess
 from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.web_server import ClassServer
 from pghalab.presenter.audience.address import open_socket

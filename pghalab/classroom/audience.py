@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from pghalab.classroom.status import Answer, ParticipantStatus
+from pghalab.classroom.status.messages import Answer, ParticipantStatus
 from pghalab.codec import from_json, to_json
 from pghalab.lab.host.json_lines import JsonLines, keep_connected
 from pghalab.presenter.audience.entries import PageEntry

@@ -9,7 +9,7 @@ from statistics import median
 from typing import Literal
 
 from pghalab.classroom.models import Classroom, Participant
-from pghalab.classroom.status import Answer, ParticipantStatus
+from pghalab.classroom.status.messages import Answer, ParticipantStatus
 from pghalab.cluster.alerts import Health
 from pghalab.course.audience_answers import AudienceAnswers, ValueCount, compare_estimates, count_estimates
 from pghalab.course.models import Course, Step

@@ -8,13 +8,13 @@ import time
 from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from typing import Any
 
-from pghalab.classroom.capacity import PARALLEL
-from pghalab.classroom.consoles import ParticipantConsoles
-from pghalab.classroom.engine_labs import EngineLabs
+from pghalab.classroom.consoles.console_pool import ParticipantConsoles
 from pghalab.classroom.handouts import keep_handout, name_folder
+from pghalab.classroom.labs.capacity import PARALLEL
+from pghalab.classroom.labs.engine_labs import EngineLabs
 from pghalab.classroom.models import EARLIER_STATE, Participant
 from pghalab.classroom.state import ClassState
-from pghalab.classroom.status import ParticipantStatus
+from pghalab.classroom.status.messages import ParticipantStatus
 from pghalab.course.models import Course
 from pghalab.course.places import find_lesson
 from pghalab.lab.types import LabError, Report

@@ -9,12 +9,12 @@ from contextlib import suppress
 from pghalab.classroom.address import board_address, join_address, load_certificate
 from pghalab.classroom.audience import ClassAudience
 from pghalab.classroom.board_server import BoardServer, Command
-from pghalab.classroom.consoles import ParticipantConsoles
-from pghalab.classroom.engine_labs import EngineLabs
+from pghalab.classroom.consoles.console_pool import ParticipantConsoles
+from pghalab.classroom.labs.engine_labs import EngineLabs
 from pghalab.classroom.models import Classroom
 from pghalab.classroom.service import HANDOUT_SECONDS, ClassService
 from pghalab.classroom.store import class_folder
-from pghalab.classroom.swarm_service import SwarmService
+from pghalab.classroom.swarm.swarm_service import SwarmService
 from pghalab.classroom.web_server import ClassServer
 from pghalab.course.models import Course
 from pghalab.lab.host.paths import lab_folder

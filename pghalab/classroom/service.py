@@ -20,15 +20,15 @@ from pghalab.classroom.board import (
     merge_answers,
 )
 from pghalab.classroom.board_server import Command
-from pghalab.classroom.consoles import ParticipantConsoles
-from pghalab.classroom.engine_labs import EngineLabs
+from pghalab.classroom.consoles.console_pool import ParticipantConsoles
 from pghalab.classroom.handouts import build_handout
 from pghalab.classroom.lab_changes import CREATING, REOPENS, LabChanges
+from pghalab.classroom.labs.engine_labs import EngineLabs
 from pghalab.classroom.models import EARLIER_STATE, MOST_PARTICIPANTS, Classroom, Participant, create_participant
 from pghalab.classroom.pace import GroupPace
 from pghalab.classroom.state import ClassState
-from pghalab.classroom.status import ParticipantStatus
-from pghalab.classroom.status_client import StatusClient
+from pghalab.classroom.status.client import StatusClient
+from pghalab.classroom.status.messages import ParticipantStatus
 from pghalab.course.models import Course
 from pghalab.course.places import find_lesson
 from pghalab.lab.host.paths import lab_folder

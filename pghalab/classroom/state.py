@@ -9,7 +9,7 @@ from typing import Any
 from pghalab.classroom import store
 from pghalab.classroom.board import collect_answers
 from pghalab.classroom.models import Classroom, Participant
-from pghalab.classroom.status import ParticipantStatus
+from pghalab.classroom.status.messages import ParticipantStatus
 from pghalab.course.models import Course
 from pghalab.lab.types import LabError
 

@@ -14,7 +14,7 @@ from typing import Any
 
 from pghalab import __version__
 from pghalab.classroom.models import Classroom, ParticipantResult
-from pghalab.classroom.status import ParticipantStatus
+from pghalab.classroom.status.messages import ParticipantStatus
 from pghalab.codec import from_json, to_json
 from pghalab.course.audience_answers import AudienceAnswers
 from pghalab.course.definition import BUILTIN

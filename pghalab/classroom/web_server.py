@@ -25,8 +25,8 @@ from aiohttp import WSMsgType, web
 
 from pghalab.classroom.address import machine_address
 from pghalab.classroom.board_server import Command, answer_command, watch_changes
-from pghalab.classroom.browser_view import WRITE_TIMEOUT, BrowserView, read_size
-from pghalab.classroom.consoles import ParticipantConsoles
+from pghalab.classroom.consoles.browser_view import WRITE_TIMEOUT, BrowserView, read_size
+from pghalab.classroom.consoles.console_pool import ParticipantConsoles
 from pghalab.classroom.models import Participant
 from pghalab.classroom.service import ClassService
 from pghalab.codec import to_json

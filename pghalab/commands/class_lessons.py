@@ -6,8 +6,8 @@ import re
 from collections.abc import Sequence
 from itertools import dropwhile
 
-from pghalab.classroom.engine_labs import choose_group
-from pghalab.classroom.lesson_snapshots import prepare_lesson
+from pghalab.classroom.labs.engine_labs import choose_group
+from pghalab.classroom.labs.lesson_snapshots import prepare_lesson
 from pghalab.classroom.store import load_classroom
 from pghalab.classroom.timetable import build_timetable, format_time
 from pghalab.commands.course_access import open_course

@@ -23,18 +23,18 @@ from pghalab.classroom.address import (
 )
 from pghalab.classroom.board import Board, describe_undone
 from pghalab.classroom.board_server import BoardClient, Command
-from pghalab.classroom.capacity import Capacity, measure_capacity
-from pghalab.classroom.engine_labs import EngineLabs, choose_group, list_class_labs, list_other_labs
 from pghalab.classroom.handouts import name_folder, save_handouts
-from pghalab.classroom.labs import create_instructor_lab
-from pghalab.classroom.lesson_snapshots import prepare_lesson
+from pghalab.classroom.labs.capacity import Capacity, measure_capacity
+from pghalab.classroom.labs.clones import create_instructor_lab
+from pghalab.classroom.labs.engine_labs import EngineLabs, choose_group, list_class_labs, list_other_labs
+from pghalab.classroom.labs.lesson_snapshots import prepare_lesson
 from pghalab.classroom.models import MOST_PARTICIPANTS, Classroom, create_participant
 from pghalab.classroom.server import serve_class
 from pghalab.classroom.server_process import end_server, ensure_server, lock_server, send_command
 from pghalab.classroom.store import class_folder, copy_course, delete_classroom, load_classroom, save_classroom
+from pghalab.classroom.swarm.machines import end_machines, remove_labs, serve_machine, share_places, start_machines
 from pghalab.codec import to_json
 from pghalab.commands.class_lessons import prepare_lessons, print_plan
-from pghalab.commands.class_machines import end_machines, remove_labs, serve_machine, share_places, start_machines
 from pghalab.commands.console import console, forget_exported_size
 from pghalab.commands.course_access import open_course
 from pghalab.course.definition import BUILTIN

@@ -8,8 +8,8 @@ from __future__ import annotations
 import asyncio
 import sys
 
-from pghalab.classroom.console_process import ConsoleProcess
-from pghalab.classroom.consoles import ParticipantConsoles
+from pghalab.classroom.consoles.console_pool import ParticipantConsoles
+from pghalab.classroom.consoles.console_process import ConsoleProcess
 from pghalab.classroom.server import serve_class
 from pghalab.classroom.server_process import lock_server
 from pghalab.classroom.store import load_classroom

@@ -14,7 +14,7 @@ from typing import get_args
 
 import pytest
 
-from pghalab.classroom import labs
+from pghalab.classroom.labs import clones
 from pghalab.lab.deploy import lifecycle, planning, subnets
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.lab_lock import RIGHT_LABEL, Right
@@ -191,8 +191,8 @@ async def restore_cluster(engine, settings, snapshot):
     """Return a new lab with the cluster of another lab's snapshot."""
     # The nodes keep the names that they have in the snapshot.
     save_settings(replace(settings, containers=settings.prefix))
-    async with labs.open_lab(settings.name) as opened:
-        await labs.restore_lab(opened, snapshot, print)
+    async with clones.open_lab(settings.name) as opened:
+        await clones.restore_lab(opened, snapshot, print)
     return CourseLab(load_settings(settings.name), engine)
 
 

@@ -15,7 +15,7 @@ import pytest
 from textual.screen import ModalScreen
 
 from pghalab.app import PghalabApp
-from pghalab.classroom.status_reporter import StatusReporter
+from pghalab.classroom.status.reporter import StatusReporter
 from pghalab.course.events import SUCCESSFUL, StepEnded
 from pghalab.course.reading.loader import load_course
 from pghalab.course.running.reporting import SilentReporter

@@ -14,7 +14,7 @@ import aiohttp
 import pytest
 from yarl import URL
 
-from pghalab.classroom.engine_labs import list_class_labs
+from pghalab.classroom.labs.engine_labs import list_class_labs
 from tests.console_view import ConsoleView
 from tests.live.course_lab import run_class
 

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from playwright.async_api import async_playwright, expect
 
-from pghalab.classroom.engine_labs import list_class_labs, list_other_labs
+from pghalab.classroom.labs.engine_labs import list_class_labs, list_other_labs
 from pghalab.classroom.store import class_folder
 from pghalab.session.stage_work import ENTER_PAUSE
 from tests.browser import Browser, chromium

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from playwright.async_api import async_playwright, expect
 
-from pghalab.classroom.swarm_image import IMAGE, build_class_image
+from pghalab.classroom.swarm.image import IMAGE, build_class_image
 from pghalab.lab.settings import DEFAULT_IMAGE
 from tests.browser import Browser, chromium
 from tests.live.swarm_machines import swarm_of_two

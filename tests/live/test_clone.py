@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab.classroom import labs
+from pghalab.classroom.labs import clones
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import load_settings, save_settings
 from tests.live.cluster import start_cluster
@@ -21,7 +21,7 @@ async def test_course_continues_in_a_clone(lab, engine, make_settings):
 
     planned = await make_settings(5)
     save_settings(replace(planned, prefix="pgha", containers=planned.prefix))
-    await labs.create_labs([planned.name], snapshot, print)
+    await clones.create_labs([planned.name], snapshot, print)
     settings = load_settings(planned.name)
     assert (settings.prefix, settings.subnet) == (lab.prefix, planned.subnet)
     assert settings.password == lab.password

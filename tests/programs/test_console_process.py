@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from pghalab.classroom.console_process import ConsoleProcess, build_environment
+from pghalab.classroom.consoles.console_process import ConsoleProcess, build_environment
 from tests.console_view import ConsoleView
 
 APP = (sys.executable, str(Path(__file__).parents[1] / "fake_lab" / "browser_app.py"))
@@ -149,7 +149,7 @@ async def test_console_that_ends_by_itself_is_reported_and_opens_again(console):
 async def test_console_ends_with_its_server():
     program = (
         "import asyncio, os, sys\n"
-        "from pghalab.classroom.console_process import ConsoleProcess\n"
+        "from pghalab.classroom.consoles.console_process import ConsoleProcess\n"
         "async def main():\n"
         f"    console = ConsoleProcess('class-a1', {APP!r})\n"
         "    await console.open()\n"

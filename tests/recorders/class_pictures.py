@@ -7,7 +7,7 @@ from pathlib import Path
 
 from pghalab.classroom.board import Board, LabState, build_rows, count_lessons
 from pghalab.classroom.models import Classroom, Participant
-from pghalab.classroom.status import ParticipantStatus, UndoneStep
+from pghalab.classroom.status.messages import ParticipantStatus, UndoneStep
 from pghalab.cluster.alerts import judge_health
 from pghalab.cluster.render import build_headline
 from pghalab.cluster.tables import format_cell

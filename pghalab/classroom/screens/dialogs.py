@@ -13,7 +13,7 @@ from textual.content import Content
 from textual.screen import ModalScreen
 from textual.widgets import Button, Input, Static
 
-from pghalab.classroom.status_reporter import LONGEST_NOTICE
+from pghalab.classroom.status.reporter import LONGEST_NOTICE
 from pghalab.lab.types import LabError
 from pghalab.screens.dialogs import BOX_CSS, FormDialog
 from pghalab.theme import ACCENT, BAD, QUIET

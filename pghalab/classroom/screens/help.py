@@ -15,7 +15,7 @@ from pghalab.widgets.text import plain
 
 if TYPE_CHECKING:
     from pghalab.classroom.screens.participant import ParticipantApp
-    from pghalab.classroom.status_reporter import StatusReporter
+    from pghalab.classroom.status.reporter import StatusReporter
 
 
 class ParticipantHelpScreen(HelpScreen):

@@ -14,8 +14,8 @@ from textual.dom import DOMNode
 
 from pghalab.app import PghalabApp
 from pghalab.classroom.screens.help import ParticipantHelpScreen
-from pghalab.classroom.status import NAME
-from pghalab.classroom.status_reporter import StatusReporter
+from pghalab.classroom.status.messages import NAME
+from pghalab.classroom.status.reporter import StatusReporter
 from pghalab.policy import ConsolePolicy
 from pghalab.screens.home import HomeScreen
 from pghalab.session.backend import Connect, RecordingInfo

@@ -10,7 +10,7 @@ from pghalab.classroom.board import (
 )
 from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.screens.board_widgets import Columns, render_details, render_row
-from pghalab.classroom.status import Answer, ParticipantStatus, UndoneStep
+from pghalab.classroom.status.messages import Answer, ParticipantStatus, UndoneStep
 from pghalab.course.audience_answers import AudienceAnswers, ValueCount
 from pghalab.course.steps import EstimateStep, QuestionStep
 from tests.shipped import shipped_course

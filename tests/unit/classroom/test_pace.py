@@ -6,7 +6,7 @@ from dataclasses import replace
 from pghalab.classroom.board import ClassSnapshot
 from pghalab.classroom.models import Participant
 from pghalab.classroom.pace import GroupPace
-from pghalab.classroom.status import ParticipantStatus
+from pghalab.classroom.status.messages import ParticipantStatus
 from tests.shipped import shipped_course
 
 TEN = time.mktime((2026, 5, 4, 10, 0, 0, 0, 0, -1))

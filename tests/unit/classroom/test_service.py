@@ -14,8 +14,8 @@ from pghalab.classroom.board_server import Command
 from pghalab.classroom.lab_changes import CREATING, FULL, PAUSED, REMOVED
 from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.service import ENDED, ClassService
-from pghalab.classroom.status import Answer, ParticipantStatus
-from pghalab.classroom.status_client import StatusClient
+from pghalab.classroom.status.client import StatusClient
+from pghalab.classroom.status.messages import Answer, ParticipantStatus
 from pghalab.course.journal import Journal
 from pghalab.course.journal.journal import Answered
 from pghalab.lab.host.paths import lab_folder

@@ -14,11 +14,12 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from pghalab import cli
-from pghalab.classroom import engine_labs, handouts, server_process
+from pghalab.classroom import handouts, server_process
 from pghalab.classroom.address import board_address, is_encrypted, join_address, load_certificate, read_certificate_url
 from pghalab.classroom.board import Board, BoardRow
-from pghalab.classroom.capacity import Capacity, Resource
-from pghalab.classroom.lesson_snapshots import find_start
+from pghalab.classroom.labs import engine_labs
+from pghalab.classroom.labs.capacity import Capacity, Resource
+from pghalab.classroom.labs.lesson_snapshots import find_start
 from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.store import load_classroom, save_classroom
 from pghalab.commands import classroom as verb

@@ -68,7 +68,7 @@ def test_requirements_are_pinned_with_hashes():
 
 
 def test_progress_counts_the_phases_of_the_script():
-    assert 1 + image_files()["early/usr/local/sbin/install-node"].count(b"\nphase \"") == PHASES
+    assert 1 + image_files()["early/usr/local/sbin/install-node"].count(b'\nphase "') == PHASES
 
 
 def test_ca_bundle(tmp_path):

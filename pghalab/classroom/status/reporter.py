@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from pghalab.classroom.status import LONGEST_TEXT, Answer, LabProblem, ParticipantStatus, UndoneStep
+from pghalab.classroom.status.messages import LONGEST_TEXT, Answer, LabProblem, ParticipantStatus, UndoneStep
 from pghalab.cluster.alerts import Health, find_alerts, judge_health
 from pghalab.codec import from_json, to_json
 from pghalab.course.models import Course, Lesson, Step

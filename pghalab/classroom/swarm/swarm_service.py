@@ -11,11 +11,11 @@ from typing import Any
 
 from pghalab.classroom.board import ClassSnapshot, LabState
 from pghalab.classroom.board_server import Command
-from pghalab.classroom.machine_client import MachineClient
 from pghalab.classroom.models import Machine, Participant
 from pghalab.classroom.service import ClassService
-from pghalab.classroom.status import ParticipantStatus
-from pghalab.classroom.swarm import find_problem
+from pghalab.classroom.status.messages import ParticipantStatus
+from pghalab.classroom.swarm.global_service import find_problem
+from pghalab.classroom.swarm.machine_client import MachineClient
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.types import LabError
 

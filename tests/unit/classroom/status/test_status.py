@@ -7,10 +7,10 @@ from contextlib import asynccontextmanager, suppress
 
 import pytest
 
-from pghalab.classroom import status_reporter
-from pghalab.classroom.status import NAME, Answer, LabProblem, ParticipantStatus, UndoneStep
-from pghalab.classroom.status_client import StatusClient
-from pghalab.classroom.status_reporter import StatusReporter
+from pghalab.classroom.status import reporter
+from pghalab.classroom.status.client import StatusClient
+from pghalab.classroom.status.messages import NAME, Answer, LabProblem, ParticipantStatus, UndoneStep
+from pghalab.classroom.status.reporter import StatusReporter
 from pghalab.lab.host import json_lines
 from pghalab.lab.types import CommandResult, LabError
 from pghalab.session.events import Noticed
@@ -31,7 +31,7 @@ question:
 
 @pytest.fixture(autouse=True)
 def quick(monkeypatch):
-    monkeypatch.setattr(status_reporter, "UPDATE_INTERVAL", 0.01)
+    monkeypatch.setattr(reporter, "UPDATE_INTERVAL", 0.01)
     monkeypatch.setattr(json_lines, "RECONNECT_SECONDS", 0.02)
 
 

@@ -12,18 +12,17 @@ import aiohttp
 import pytest
 
 from pghalab import cli
-from pghalab.classroom import machine_client, swarm, swarm_service
 from pghalab.classroom.board_server import Command
-from pghalab.classroom.consoles import ParticipantConsoles
+from pghalab.classroom.consoles.console_pool import ParticipantConsoles
 from pghalab.classroom.models import Classroom, Machine, create_participant
 from pghalab.classroom.service import ClassService
 from pghalab.classroom.state import ClassState
 from pghalab.classroom.store import load_classroom, save_classroom
-from pghalab.classroom.swarm import SwarmNode
-from pghalab.classroom.swarm_service import SwarmService
+from pghalab.classroom.swarm import global_service, machine_client, machines, swarm_service
+from pghalab.classroom.swarm.global_service import SwarmNode
+from pghalab.classroom.swarm.swarm_service import SwarmService
 from pghalab.classroom.web_server import ClassServer
 from pghalab.codec import to_json
-from pghalab.commands import class_machines
 from pghalab.lab.lab_lock import RIGHT_LABEL
 from pghalab.lab.types import LabError
 from pghalab.presenter.audience.address import open_socket
@@ -133,7 +132,7 @@ async def test_machine_pages_need_their_own_code(plan, browser):
 
 def test_places_go_to_the_machines_with_the_most_room():
     places = tuple(map(create_participant, range(1, 7)))
-    shares = swarm.share_places(places, (1, 5, 2))
+    shares = global_service.share_places(places, (1, 5, 2))
     assert [len(share) for share in shares] == [1, 4, 1] and {*places} == {*shares[0], *shares[1], *shares[2]}
 
 
@@ -168,7 +167,7 @@ class FakeSwarm:
         return next(each for each in self.nodes() if each["ID"] == node)
 
     def tasks(self, filters):
-        labels = {swarm.IMAGES_LABEL: "pghalab-class pghalab-pg17"}
+        labels = {global_service.IMAGES_LABEL: "pghalab-class pghalab-pg17"}
         spec = {"ContainerSpec": {"Labels": labels}}
         old = {"NodeID": "id-two", "CreatedAt": "2026-01-01", "Status": {"State": "failed"}, "Spec": spec}
         return [{**old, "CreatedAt": "2026-01-02", "Status": self.task}, old]
@@ -208,21 +207,21 @@ async def test_swarm_that_cannot_run_a_class_is_explained():
         ({"ControlAvailable": False}, "not a manager", "docker node promote one"),
     ):
         with pytest.raises(LabError, match=message) as raised:
-            await swarm.find_other_nodes(FakeEngine(api=FakeSwarm(**known)))
+            await global_service.find_other_nodes(FakeEngine(api=FakeSwarm(**known)))
         assert todo in raised.value.todo
     known = FakeSwarm()
-    assert await swarm.find_other_nodes(FakeEngine(api=known)) == [
+    assert await global_service.find_other_nodes(FakeEngine(api=known)) == [
         SwarmNode("id-two", "two", "192.0.2.2", {"MemTotal": 2**34, "NCPU": 4})
     ]
     known.manager = {"Addr": "192.0.2.3:2377"}
-    assert [each.address for each in await swarm.find_other_nodes(FakeEngine(api=known))] == ["192.0.2.3"]
+    assert [each.address for each in await global_service.find_other_nodes(FakeEngine(api=known))] == ["192.0.2.3"]
     known.states["two"] = "down"
     with pytest.raises(LabError, match="two is down") as raised:
-        await swarm.find_other_nodes(FakeEngine(api=known))
+        await global_service.find_other_nodes(FakeEngine(api=known))
     assert "docker node update --availability drain id-two" in raised.value.todo
     del known.states["two"]
     with pytest.raises(LabError, match="no other machine"):
-        await swarm.find_other_nodes(FakeEngine(api=known))
+        await global_service.find_other_nodes(FakeEngine(api=known))
 
 
 async def test_server_that_does_not_answer_is_explained(plan):
@@ -235,32 +234,34 @@ async def test_server_that_does_not_answer_is_explained(plan):
         ("running", "", f"open port 8080 of {OTHER}"),
     ):
         known.task = {"State": state, "Err": error}
-        assert message in str(await swarm.find_problem(FakeEngine(api=known), machine, 8080))
+        assert message in str(await global_service.find_problem(FakeEngine(api=known), machine, 8080))
 
     def removed(filters):
         raise LabError("service not found", kind="not-found")
 
     known.tasks = removed
     assert "The service pghalab-class was removed" in str(
-        await swarm.find_problem(FakeEngine(api=known), machine, 8080)
+        await global_service.find_problem(FakeEngine(api=known), machine, 8080)
     )
     known.states["two"] = "down"
-    assert "The machine two is down." in str(await swarm.find_problem(FakeEngine(api=known), machine, 8080))
+    assert "The machine two is down." in str(await global_service.find_problem(FakeEngine(api=known), machine, 8080))
 
 
 async def test_service_has_the_codes_in_a_secret_only(plan):
     classroom, _ = plan
     known = FakeSwarm()
-    known.found["services"] = [{"ID": "id-last", "Spec": {"Name": swarm.SERVICE, "Labels": swarm.LABELS}}]
-    await swarm.create_service(FakeEngine(api=known), classroom, "sha256:12", "pghalab-pg17")
+    known.found["services"] = [
+        {"ID": "id-last", "Spec": {"Name": global_service.SERVICE, "Labels": global_service.LABELS}}
+    ]
+    await global_service.create_service(FakeEngine(api=known), classroom, "sha256:12", "pghalab-pg17")
     assert known.removed == ["id-last"]
     secret, (template, options) = known.created
     assert MACHINE in secret.decode() and MACHINE not in str((template, options))
     assert template["ContainerSpec"]["Image"] == "sha256:12"
     assert template["Placement"]["Constraints"] == ["node.id!=id-one"]
-    known.found["services"] = [{"ID": "id-foreign", "Spec": {"Name": swarm.SERVICE}}]
+    known.found["services"] = [{"ID": "id-foreign", "Spec": {"Name": global_service.SERVICE}}]
     with pytest.raises(LabError, match="did not create"):
-        await swarm.remove_service(FakeEngine(api=known))
+        await global_service.remove_service(FakeEngine(api=known))
     assert known.removed == ["id-last"]
 
 
@@ -269,7 +270,7 @@ async def test_locks_of_a_killed_server_are_removed():
     names = ("class-a2/driver", "class-lesson-welcome/change", "pgha/driver")
     found = [{"Name": name, "Labels": {RIGHT_LABEL: name}} for name in names]
     known.volumes = lambda filters: {"Volumes": found}
-    await swarm.release_labs(FakeEngine(api=known))
+    await global_service.release_labs(FakeEngine(api=known))
     assert known.removed == ["class-a2/driver", "class-lesson-welcome/change"]
 
 
@@ -277,10 +278,10 @@ async def test_machine_deletes_labs_of_an_earlier_class_and_at_the_end(plan, mon
     first, _ = plan
     secret = tmp_path / "secret"
     secret.write_text(json.dumps(to_json(first)))
-    monkeypatch.setattr(swarm, "SECRET_FILE", secret)
+    monkeypatch.setattr(global_service, "SECRET_FILE", secret)
     known = FakeSwarm(NodeID="id-two")
     known.volumes = lambda filters: {"Volumes": None}
-    monkeypatch.setattr(class_machines.Engine, "connect", lambda: FakeEngine(api=known, close=lambda: None))
+    monkeypatch.setattr(machines.Engine, "connect", lambda: FakeEngine(api=known, close=lambda: None))
     removed, served, ends = [], [], iter((False, False, True))
     # A lab that cannot be removed at once is removed later.
     results = iter(([], ["class-a2"], []))
@@ -296,19 +297,19 @@ async def test_machine_deletes_labs_of_an_earlier_class_and_at_the_end(plan, mon
         served.append(classroom)
         return next(ends)
 
-    monkeypatch.setattr(class_machines, "list_class_labs", list_labs)
-    monkeypatch.setattr(class_machines, "remove_labs", remove)
-    monkeypatch.setattr(class_machines, "serve_class", serve)
-    monkeypatch.setattr(class_machines, "RETRY_SECONDS", 0)
+    monkeypatch.setattr(machines, "list_class_labs", list_labs)
+    monkeypatch.setattr(machines, "remove_labs", remove)
+    monkeypatch.setattr(machines, "serve_class", serve)
+    monkeypatch.setattr(machines, "RETRY_SECONDS", 0)
     save_classroom(replace(first, join_code="earlier"))
-    assert await class_machines.serve_machine() == 1, "the Swarm starts a stopped server again"
+    assert await machines.serve_machine() == 1, "the Swarm starts a stopped server again"
     assert removed == [["class-a9"]]
     assert [each.number for each in served[0].participants] == [2, 3] and served[0].listen == OTHER
-    assert await class_machines.serve_machine() == 1 and len(removed) == 1
-    assert await class_machines.serve_machine() == 0
+    assert await machines.serve_machine() == 1 and len(removed) == 1
+    assert await machines.serve_machine() == 0
     assert removed[1:] == [["class-a2", "class-a3"]] * 2 and load_classroom() is None
     known.swarm["NodeID"] = "id-three"
-    assert await class_machines.serve_machine() == 0 and len(served) == 3
+    assert await machines.serve_machine() == 0 and len(served) == 3
 
 
 def test_lab_on_another_machine_is_watched_in_the_browser(plan, capsys):

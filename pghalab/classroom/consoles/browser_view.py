@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 from aiohttp import web
 
-from pghalab.classroom.console_process import ConsoleProcess
+from pghalab.classroom.consoles.console_process import ConsoleProcess
 
 log = logging.getLogger(__name__)
 

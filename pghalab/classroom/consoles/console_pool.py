@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from pghalab.classroom.board import Presence
-from pghalab.classroom.console_process import ConsoleProcess
+from pghalab.classroom.consoles.console_process import ConsoleProcess
 
 
 class ParticipantConsoles:

@@ -8,12 +8,13 @@ import errno
 import pytest
 
 from pghalab import cli
-from pghalab.classroom import handouts, lesson_snapshots
-from pghalab.classroom import labs as labs_module
-from pghalab.classroom.capacity import Capacity, Resource
-from pghalab.classroom.engine_labs import EngineLabs, choose_group, list_class_labs
-from pghalab.classroom.labs import create_instructor_lab, create_labs
-from pghalab.classroom.lesson_snapshots import name_lab, prepare_lesson
+from pghalab.classroom import handouts
+from pghalab.classroom.labs import clones as labs_module
+from pghalab.classroom.labs import lesson_snapshots
+from pghalab.classroom.labs.capacity import Capacity, Resource
+from pghalab.classroom.labs.clones import create_instructor_lab, create_labs
+from pghalab.classroom.labs.engine_labs import EngineLabs, choose_group, list_class_labs
+from pghalab.classroom.labs.lesson_snapshots import name_lab, prepare_lesson
 from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.store import class_folder, load_classroom, save_classroom
 from pghalab.course.journal import Journal
@@ -26,7 +27,7 @@ from pghalab.lab.snapshots.store import list_finished
 from pghalab.lab.types import LabError, ProgressText
 from pghalab.session import lesson_start
 from pghalab.session.lesson_start import LessonStart
-from tests.unit.classroom.test_labs import disk, docker, nodes
+from tests.unit.classroom.labs.test_clones import disk, docker, nodes
 
 __all__ = ["disk", "docker"]
 

@@ -21,7 +21,7 @@ from textual_serve.app_service import AppService
 from textual_serve.download_manager import DownloadManager
 
 if TYPE_CHECKING:
-    from pghalab.classroom.browser_view import BrowserView
+    from pghalab.classroom.consoles.browser_view import BrowserView
 
 log = logging.getLogger(__name__)
 

@@ -10,9 +10,9 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab.classroom import disk_guard, labs
-from pghalab.classroom.capacity import NODE_LIMITS
-from pghalab.classroom.engine_labs import EngineLabs
+from pghalab.classroom.labs import clones, disk_guard
+from pghalab.classroom.labs.capacity import NODE_LIMITS
+from pghalab.classroom.labs.engine_labs import EngineLabs
 from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.selection import use_course
 from pghalab.course.running.runner import Runner
@@ -112,7 +112,7 @@ def read_progress(lab):
 
 async def test_labs_are_clones_with_addresses_and_limits_of_their_own(docker, snapshot):
     ready = []
-    await labs.create_labs(NAMES, snapshot, lambda _: None, ready.append)
+    await clones.create_labs(NAMES, snapshot, lambda _: None, ready.append)
     assert sorted(ready) == list(NAMES)
     settings = [load_settings(name) for name in NAMES]
     assert [(each.prefix, each.password, each.limits) for each in settings] == [("pgha", "secret", NODE_LIMITS)] * 2
@@ -123,7 +123,7 @@ async def test_labs_are_clones_with_addresses_and_limits_of_their_own(docker, sn
 
 async def test_labs_have_the_nodes_of_their_course(docker, disk):
     with use_course(str(ROOT / "examples" / "logical-replication")):
-        await labs.create_labs(NAMES[:2], None, lambda _: None)
+        await clones.create_labs(NAMES[:2], None, lambda _: None)
     for name in NAMES[:2]:
         settings = load_settings(name)
         assert settings.node_names == ("srv1", "srv2")
@@ -131,9 +131,9 @@ async def test_labs_have_the_nodes_of_their_course(docker, disk):
 
 
 async def test_repeated_creation_changes_nothing(docker, disk, snapshot):
-    await labs.create_labs(NAMES, snapshot, lambda _: None)
+    await clones.create_labs(NAMES, snapshot, lambda _: None)
     before, copies = {name: nodes(docker, name) for name in NAMES}, disk.ran["CLONE"]
-    await labs.create_labs(NAMES, snapshot, lambda _: None)
+    await clones.create_labs(NAMES, snapshot, lambda _: None)
     assert {name: nodes(docker, name) for name in NAMES} == before
     assert disk.ran["CLONE"] == copies
 
@@ -142,9 +142,9 @@ async def test_repeated_creation_changes_nothing(docker, disk, snapshot):
 async def test_interrupted_creation_continues(docker, disk, snapshot, script):
     disk.fails = script
     with pytest.raises(LabError):
-        await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+        await clones.create_labs(NAMES[:1], snapshot, lambda _: None)
     disk.fails = ""
-    await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+    await clones.create_labs(NAMES[:1], snapshot, lambda _: None)
     assert len(nodes(docker, NAMES[0])) == 5 and set(read_progress(NAMES[0])) == set(DONE)
     assert restore_volume(NAMES[0]) not in docker.vols
     assert {name for name in docker.vols if "snapshot" in name and NAMES[0] in name} == {
@@ -155,12 +155,12 @@ async def test_interrupted_creation_continues(docker, disk, snapshot, script):
 async def test_one_failed_lab_does_not_stop_the_others(docker, snapshot):
     docker.add("class-a1-3")
     with pytest.raises(LabError, match="class-a1-3 is in use"):
-        await labs.create_labs(NAMES, snapshot, lambda _: None)
+        await clones.create_labs(NAMES, snapshot, lambda _: None)
     assert len(nodes(docker, "class-a2")) == 5
 
 
 async def test_moved_lab_keeps_its_state_as_a_snapshot(docker, disk, snapshot):
-    await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+    await clones.create_labs(NAMES[:1], snapshot, lambda _: None)
     # Another source may have another password, to which the data is tied.
     later = await take_snapshot(SOURCE, "lesson-15", (*DONE, "hba-proof"))
     disk.password = "other"
@@ -180,7 +180,7 @@ async def test_moved_lab_keeps_its_state_as_a_snapshot(docker, disk, snapshot):
 
 
 async def test_moved_participant_keeps_finished_steps_of_other_lessons(docker, snapshot):
-    await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+    await clones.create_labs(NAMES[:1], snapshot, lambda _: None)
     saved = Progress.load(lab_folder(NAMES[0]) / "progress.json")
     for step in ("hba-proof", "failover-kill", "lost-crash"):
         saved.mark_done(step)
@@ -196,7 +196,7 @@ async def test_moved_participant_keeps_finished_steps_of_other_lessons(docker, s
 
 
 async def test_moves_keep_the_newest_states_and_the_participants_snapshots(docker, snapshot):
-    await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+    await clones.create_labs(NAMES[:1], snapshot, lambda _: None)
     await take_snapshot(load_settings(NAMES[0]), "before-move")
     for _ in range(12):
         await EngineLabs().move(NAMES[0], snapshot, lambda _: None)
@@ -205,7 +205,7 @@ async def test_moves_keep_the_newest_states_and_the_participants_snapshots(docke
 
 
 async def test_interrupted_move_does_not_hide_the_earlier_state(docker, snapshot):
-    await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+    await clones.create_labs(NAMES[:1], snapshot, lambda _: None)
     await EngineLabs().move(NAMES[0], snapshot, lambda _: None)
     moved = time.time()
     for _ in range(2):
@@ -220,10 +220,10 @@ async def test_interrupted_move_does_not_hide_the_earlier_state(docker, snapshot
 async def test_lab_whose_subnet_was_taken_gets_another(docker, disk, snapshot):
     disk.fails = "CLONE"
     with pytest.raises(LabError):
-        await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+        await clones.create_labs(NAMES[:1], snapshot, lambda _: None)
     planned, disk.fails = load_settings(NAMES[0]), ""
     docker.deploy(replace(default_settings("another"), subnet=planned.subnet))
-    await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+    await clones.create_labs(NAMES[:1], snapshot, lambda _: None)
     assert load_settings(NAMES[0]).subnet != planned.subnet and nodes(docker, NAMES[0])
 
 
@@ -243,14 +243,14 @@ async def read_snapshots(name):
 
 async def test_removed_lab_leaves_nothing(docker, snapshot):
     before = set(docker.held), set(docker.vols), set(docker.nets)
-    await labs.create_labs(NAMES, snapshot, lambda _: None)
+    await clones.create_labs(NAMES, snapshot, lambda _: None)
     for name in NAMES:
         await EngineLabs().remove(name, lambda _: None)
     assert (set(docker.held), set(docker.vols), set(docker.nets)) == before
 
 
 async def test_paused_lab_is_resumed(docker, snapshot):
-    await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+    await clones.create_labs(NAMES[:1], snapshot, lambda _: None)
     await EngineLabs().pause(NAMES[0])
     assert {docker.held[each].state for each in nodes(docker, NAMES[0]).values()} == {"paused"}
     await EngineLabs().resume(NAMES[0], lambda _: None)
@@ -263,7 +263,7 @@ async def test_services_start_only_in_a_lab_that_had_stopped(docker, snapshot, m
 
     async def start(runner, report):
         started.append(runner.lab.name)
-        if len(started) < labs.ATTEMPTS:
+        if len(started) < clones.ATTEMPTS:
             raise LabError("etcd does not answer.")
 
     async def connected(lab):
@@ -272,25 +272,25 @@ async def test_services_start_only_in_a_lab_that_had_stopped(docker, snapshot, m
     monkeypatch.setattr(Runner, "start_services", start)
     monkeypatch.setattr(NodePool, "start", lambda pool: None)
     monkeypatch.setattr(LocalLab, "wait_for_connections", connected)
-    await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+    await clones.create_labs(NAMES[:1], snapshot, lambda _: None)
     await EngineLabs().pause(NAMES[0])
     await EngineLabs().resume(NAMES[0], lambda _: None)
     assert started == []
     for each in nodes(docker, NAMES[0]).values():
         docker.held[each].state = "exited"
     await EngineLabs().resume(NAMES[0], lambda _: None)
-    assert started == [NAMES[0]] * labs.ATTEMPTS
+    assert started == [NAMES[0]] * clones.ATTEMPTS
     assert {docker.held[each].state for each in nodes(docker, NAMES[0]).values()} == {"running"}
 
 
 async def test_change_waits_for_the_console_of_a_killed_server(docker, snapshot, monkeypatch):
-    await labs.create_labs(NAMES[:1], snapshot, lambda _: None)
+    await clones.create_labs(NAMES[:1], snapshot, lambda _: None)
     with LabLock(NAMES[0]):
         resuming = asyncio.ensure_future(EngineLabs().resume(NAMES[0], lambda _: None))
         done, _ = await asyncio.wait({resuming}, timeout=0.05)
         assert not done
     await resuming
-    monkeypatch.setattr(labs, "CONSOLE_SECONDS", 0)
+    monkeypatch.setattr(clones, "CONSOLE_SECONDS", 0)
     with LabLock(NAMES[0]), pytest.raises(LabError, match="Another console controls the lab"):
         await EngineLabs().resume(NAMES[0], lambda _: None)
 

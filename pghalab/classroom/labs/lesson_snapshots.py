@@ -16,7 +16,7 @@ from contextlib import asynccontextmanager, closing
 from dataclasses import replace
 from hashlib import sha256
 
-from pghalab.classroom.labs import ATTEMPTS, create_labs, open_lab
+from pghalab.classroom.labs.clones import ATTEMPTS, create_labs, open_lab
 from pghalab.classroom.models import FIRST_GROUP
 from pghalab.classroom.store import class_folder
 from pghalab.course.models import Course, Lesson

@@ -22,7 +22,7 @@ CONTENT_LABEL = "pghalab.content"
 """A digest of the files from which the image was built."""
 STATE_FOLDER = "/var/lib/pghalab"
 COURSE_FOLDER = "/opt/pghalab/source/course"
-_PACKAGE = Path(__file__).resolve().parent.parent
+_PACKAGE = Path(__file__).resolve().parents[2]
 # The engine's folder is empty here. It is on the same disk, so its free space can be measured.
 _DOCKERFILE = f"""\
 FROM {{nodes}}

@@ -13,7 +13,7 @@ from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
 from dataclasses import replace
 
 from pghalab.advice import DEFAULT_LAB
-from pghalab.classroom.capacity import PARALLEL, choose_limits, measure_capacity
+from pghalab.classroom.labs.capacity import PARALLEL, choose_limits, measure_capacity
 from pghalab.course.definition import CourseDefinition
 from pghalab.course.reading.lab_settings import fit_settings
 from pghalab.course.reading.selection import read_chosen_definition

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab.classroom import capacity
-from pghalab.classroom.capacity import GIB, NODE_LIMITS, choose_limits, estimate_capacity, measure_capacity
+from pghalab.classroom.labs import capacity
+from pghalab.classroom.labs.capacity import GIB, NODE_LIMITS, choose_limits, estimate_capacity, measure_capacity
 from pghalab.lab.host import disk_space
 
 MACHINE = {"MemTotal": 64 * GIB, "NCPU": 16}

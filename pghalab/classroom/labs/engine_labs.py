@@ -9,9 +9,9 @@ from collections.abc import Callable, Sequence
 from contextlib import closing
 from string import ascii_lowercase
 
-from pghalab.classroom.disk_guard import pause_large_labs
-from pghalab.classroom.labs import ATTEMPTS, create_labs, open_lab, restore_lab
-from pghalab.classroom.lesson_snapshots import prepare_lesson
+from pghalab.classroom.labs.clones import ATTEMPTS, create_labs, open_lab, restore_lab
+from pghalab.classroom.labs.disk_guard import pause_large_labs
+from pghalab.classroom.labs.lesson_snapshots import prepare_lesson
 from pghalab.classroom.models import FIRST_GROUP, Classroom, find_group
 from pghalab.course.reading.loader import load_course
 from pghalab.course.running.runner import Runner

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from pghalab.classroom.status import LONGEST_TEXT, NAME, LabProblem, ParticipantStatus
+from pghalab.classroom.status.messages import LONGEST_TEXT, NAME, LabProblem, ParticipantStatus
 from pghalab.codec import from_json, to_json
 from pghalab.lab.host.json_lines import JsonLines, keep_connected
 from pghalab.lab.types import LabError

@@ -9,18 +9,18 @@ from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
-from pghalab.classroom import swarm
 from pghalab.classroom.board_server import Command
-from pghalab.classroom.capacity import PARALLEL, estimate_capacity, measure_capacity
-from pghalab.classroom.engine_labs import EngineLabs, list_class_labs
 from pghalab.classroom.handouts import save_handout
-from pghalab.classroom.lesson_snapshots import build_nodes_image, name_lab
-from pghalab.classroom.machine_client import MachineClient
+from pghalab.classroom.labs.capacity import PARALLEL, estimate_capacity, measure_capacity
+from pghalab.classroom.labs.engine_labs import EngineLabs, list_class_labs
+from pghalab.classroom.labs.lesson_snapshots import build_nodes_image, name_lab
 from pghalab.classroom.models import Classroom, Machine
 from pghalab.classroom.server import serve_class
 from pghalab.classroom.server_process import lock_server
 from pghalab.classroom.store import delete_classroom, load_classroom, save_classroom
-from pghalab.classroom.swarm_image import COURSE_FOLDER, build_class_image
+from pghalab.classroom.swarm import global_service
+from pghalab.classroom.swarm.image import COURSE_FOLDER, build_class_image
+from pghalab.classroom.swarm.machine_client import MachineClient
 from pghalab.course.definition import BUILTIN
 from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import use_course
@@ -41,11 +41,11 @@ END_SECONDS = 600.0
 async def share_places(classroom: Classroom, *, force: bool) -> Classroom:
     """Return the class with its places shared between all machines of the swarm; raises LabError."""
     with closing(await asyncio.to_thread(Engine.connect)) as engine:
-        nodes = await swarm.find_other_nodes(engine)
+        nodes = await global_service.find_other_nodes(engine)
         local_room = measure_capacity(await engine.info()).labs
         rooms = [local_room, *(estimate_capacity(node.info, free_memory=None, free_disk=None).labs for node in nodes)]
         _require_room(["this machine", *(node.name for node in nodes)], rooms, len(classroom.participants), force)
-        first, *others = swarm.share_places(classroom.participants, rooms)
+        first, *others = global_service.share_places(classroom.participants, rooms)
         machines = tuple(
             Machine(node.id, node.name, node.address, places)
             for node, places in zip(nodes, others, strict=True)
@@ -64,7 +64,7 @@ async def start_machines(classroom: Classroom) -> None:
         course = None if classroom.course == BUILTIN else Path(classroom.course)
         image = await build_class_image(engine, nodes_image, course, _say_line)
         theirs = classroom if course is None else replace(classroom, course=COURSE_FOLDER)
-        await swarm.create_service(engine, theirs, image, nodes_image)
+        await global_service.create_service(engine, theirs, image, nodes_image)
         try:
             await _follow_start(engine, classroom)
         except LabError as error:
@@ -92,13 +92,13 @@ async def _follow_start(engine: Engine, classroom: Classroom) -> None:
     waiting = {machine.node: machine for machine in classroom.machines}
     until = time.monotonic() + START_SECONDS
     while waiting and time.monotonic() < until:
-        tasks = await swarm.read_tasks(engine)
+        tasks = await global_service.read_tasks(engine)
         for node, machine in tuple(waiting.items()):
             task = tasks.get(node)
             if task is not None and task.state == "running":
                 del waiting[node]
             elif task is not None and task.error:
-                say_error(swarm.explain_task(machine, task, classroom.port))
+                say_error(global_service.explain_task(machine, task, classroom.port))
                 say(f"The class starts on {machine.name} by itself after that.")
                 del waiting[node]
         await asyncio.sleep(0.5)
@@ -108,8 +108,8 @@ async def serve_machine() -> int:
     """Be the server of the class on another machine. After the end of the class, delete the labs."""
     with lock_server():
         with closing(await asyncio.to_thread(Engine.connect)) as engine:
-            assigned = await swarm.load_assignment(engine)
-            await swarm.release_labs(engine)
+            assigned = await global_service.load_assignment(engine)
+            await global_service.release_labs(engine)
         if assigned is None:
             say("The class has no places on this machine.")
             return 0
@@ -157,18 +157,18 @@ async def end_machines(classroom: Classroom, handouts: Path) -> None:
         with closing(await asyncio.to_thread(Engine.connect)) as engine:
             for machine in await _wait_for_end(engine, ending):
                 _report_remaining(machine)
-            await swarm.remove_service(engine)
+            await global_service.remove_service(engine)
     except LabError as error:
         # Without the swarm, the labs of this machine can still be deleted.
         say_error(error)
-        say_error(f"If the service remains, remove it on a manager: docker service rm {swarm.SERVICE}")
+        say_error(f"If the service remains, remove it on a manager: docker service rm {global_service.SERVICE}")
 
 
 async def _wait_for_end(engine: Engine, ending: dict[str, Machine]) -> Iterable[Machine]:
     """Wait until the machines have deleted their labs, and return those that have not; raises LabError."""
     until = time.monotonic() + END_SECONDS
     while ending and time.monotonic() < until:
-        tasks = await swarm.read_tasks(engine)
+        tasks = await global_service.read_tasks(engine)
         for node in tuple(ending):
             if (task := tasks.get(node)) is None or task.state == "complete":
                 del ending[node]

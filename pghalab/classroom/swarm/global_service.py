@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from pghalab.classroom.models import Classroom, Machine, Participant, find_group
-from pghalab.classroom.swarm_image import IMAGE, STATE_FOLDER
+from pghalab.classroom.swarm.image import IMAGE, STATE_FOLDER
 from pghalab.codec import from_json, to_json
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.lab_lock import RIGHT_LABEL

@@ -1,0 +1,1 @@
+"""The participants' consoles, each a process of its own, and the browsers that show them."""

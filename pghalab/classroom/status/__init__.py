@@ -1,0 +1,1 @@
+"""How a participant's console reports to the server of the class."""
