@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from pghalab.course.answers.reading import FOLDER as ANSWERS_FOLDER
 from pghalab.course.models import Course
+from pghalab.course.reading.answer_file import FOLDER as ANSWERS_FOLDER
 from pghalab.course.reading.loader import load_course
 from pghalab.lab.types import LabError
 from pghalab.out import say_error

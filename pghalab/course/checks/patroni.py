@@ -19,9 +19,9 @@ from pghalab.course.checks.base import (
     or_error,
 )
 from pghalab.course.checks.nodes import describe_value_differences, format_value
+from pghalab.course.checks.patroni_start_order import read_situation
 from pghalab.course.checks.probe import is_conclusive
 from pghalab.course.events import CheckResult
-from pghalab.course.running.patroni_start_order import read_situation
 from pghalab.lab.types import LabError, Node
 from pghalab.text import join_words
 

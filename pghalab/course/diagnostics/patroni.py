@@ -9,6 +9,7 @@ from functools import partial
 
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH, PGDATA
 from pghalab.cluster.patroni import get_role
+from pghalab.course.checks.patroni_start_order import decide_start_order, read_situation
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
 from pghalab.course.diagnostics.base import (
     NO_PATRONI,
@@ -36,7 +37,6 @@ from pghalab.course.diagnostics.postgres import (
     describe_changed_rows,
     writes_beside_leader,
 )
-from pghalab.course.running.patroni_start_order import decide_start_order, read_situation
 from pghalab.lab.types import LabError, Node
 from pghalab.text import join_words
 

@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
-from pghalab.course.answers.reading import list_answer_files
 from pghalab.course.node_files import FOLDER
+from pghalab.course.reading.answer_file import list_answer_files
 
 INTERVAL: Final = 0.5
 """Seconds between two checks."""

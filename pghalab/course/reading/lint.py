@@ -6,7 +6,6 @@ import re
 from collections.abc import Collection, Container, Iterator, Sequence
 from difflib import get_close_matches
 
-from pghalab.course.answers.lint import check_answers
 from pghalab.course.checks import CHECKS
 from pghalab.course.checks.base import find_param_errors
 from pghalab.course.checks.output import PatternError, check_pattern
@@ -21,6 +20,7 @@ from pghalab.course.node_files import FOLDER, LARGEST, list_node_files
 from pghalab.course.output_diff.compare import parse_lines
 from pghalab.course.output_diff.rules import NONE, Rule, Rules, mask_values
 from pghalab.course.places import find_measuring_steps, find_place
+from pghalab.course.reading.answer_lint import check_answers
 from pghalab.course.reading.asked_commands import check_by_heart
 from pghalab.course.reading.file_changes import check_file_change
 from pghalab.course.reading.lesson_file import find_key_line, is_lesson_file

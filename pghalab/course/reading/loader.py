@@ -10,7 +10,6 @@ from itertools import takewhile
 from pathlib import Path
 from typing import Final
 
-from pghalab.course.answers.reading import MOST_ANSWERS, add_answers_to_steps, list_answer_files, load_answer
 from pghalab.course.definition import (
     BUILTIN,
     FILE_NAME,
@@ -25,6 +24,7 @@ from pghalab.course.definition import (
 from pghalab.course.known_names import suggest
 from pghalab.course.models import Course, Lesson, Problem, Step
 from pghalab.course.places import find_practice
+from pghalab.course.reading.answer_file import MOST_ANSWERS, add_answers_to_steps, list_answer_files, load_answer
 from pghalab.course.reading.lesson_file import (
     find_key_line,
     is_lesson_file,

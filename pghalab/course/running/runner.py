@@ -46,8 +46,8 @@ from pghalab.course.running.cluster_identity import forget_cluster, is_cluster_r
 from pghalab.course.running.conditions import CONDITIONS
 from pghalab.course.running.evaluator import StepEvaluator
 from pghalab.course.running.hand_work import Results
-from pghalab.course.running.patroni_start_order import StartOrderGuard
 from pghalab.course.running.service_start import remove_incomplete_cluster, start_services
+from pghalab.course.running.start_order_guard import StartOrderGuard
 from pghalab.course.running.step_execution import Confirm, StepExecution, fetch_target, fill_target
 from pghalab.course.steps import ActionStep, CommandTarget
 from pghalab.course.templating import LabNames

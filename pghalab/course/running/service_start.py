@@ -13,14 +13,9 @@ from typing import Final
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, PGDATA
 from pghalab.cluster.patroni import SCOPE
+from pghalab.course.checks.patroni_start_order import read_situation
 from pghalab.course.running.evaluator import CONNECT_TIMEOUT, StepEvaluator
-from pghalab.course.running.patroni_start_order import (
-    ANSWER_TIMEOUT,
-    LEADER_TIMEOUT,
-    RETRY_EVERY,
-    StartOrderGuard,
-    read_situation,
-)
+from pghalab.course.running.start_order_guard import ANSWER_TIMEOUT, LEADER_TIMEOUT, RETRY_EVERY, StartOrderGuard
 from pghalab.lab.types import LabError, Node, Report
 from pghalab.text import join_words
 

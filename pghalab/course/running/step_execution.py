@@ -33,7 +33,7 @@ from pghalab.course.progress.lesson_progress import describe_unfinished_lesson, 
 from pghalab.course.progress.progress import Record
 from pghalab.course.run import Run
 from pghalab.course.running.evaluator import CONNECT_TIMEOUT, RETRY_EVERY, StepEvaluator, is_node_slow
-from pghalab.course.running.patroni_start_order import StartOrderGuard
+from pghalab.course.running.start_order_guard import StartOrderGuard
 from pghalab.course.steps import EVERY_NODE, ActionStep, CommandStep, CommandTarget, EditStep
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, LabNames, fill_placeholders, find_placeholders
 from pghalab.lab.parallel import run_on_all

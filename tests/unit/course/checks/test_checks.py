@@ -6,10 +6,10 @@ import pytest
 
 from pghalab.course.checks import CHECKS, evaluate, patroni
 from pghalab.course.checks.base import CheckContext, find_param_errors
+from pghalab.course.checks.patroni_start_order import MemberData, Situation
 from pghalab.course.checks.probe import ClusterProbe, Process, parse_processes
 from pghalab.course.events import explain
 from pghalab.course.models import CheckSpec
-from pghalab.course.running.patroni_start_order import MemberData, Situation
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandOutput, Container, LabError
 from tests.fake_lab.sources import MOMENT, cluster_of_three

@@ -7,11 +7,11 @@ from dataclasses import replace
 
 import pytest
 
+from pghalab.course.checks.patroni_start_order import MemberData, Situation
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics import MISTAKES, diagnose, find_step_nodes, patroni
 from pghalab.course.diagnostics.base import read_logs
 from pghalab.course.diagnostics.typed_commands import find_in_output
-from pghalab.course.running.patroni_start_order import MemberData, Situation
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandOutput, LabError
 from tests.fake_lab.sources import cluster_of_three

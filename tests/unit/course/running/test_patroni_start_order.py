@@ -1,15 +1,15 @@
 import pytest
 
-from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.events import StepEnded
-from pghalab.course.reading.lint import lint
-from pghalab.course.running.patroni_start_order import (
+from pghalab.course.checks.patroni_start_order import (
     MemberData,
     Situation,
     decide_start_order,
     read_control_data,
     read_situation,
 )
+from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.events import StepEnded
+from pghalab.course.reading.lint import lint
 from pghalab.course.steps import CommandStep
 from pghalab.lab.types import CommandResult
 from tests.fake_lab.backend import runner_on
@@ -233,7 +233,7 @@ async def test_wrong_first_start_is_refused(tmp_path, stopped, sources):
 
 
 async def test_starting_leader_is_waited_for(tmp_path, stopped, sources, monkeypatch):
-    monkeypatch.setattr("pghalab.course.running.patroni_start_order.RETRY_EVERY", 0.01)
+    monkeypatch.setattr("pghalab.course.running.start_order_guard.RETRY_EVERY", 0.01)
     stopped.nodes["pgha2"].processes["patroni"] = "postgres"
     made = runner(tmp_path, stopped, sources)
     real, looks = sources.keys, 0
@@ -250,7 +250,7 @@ async def test_starting_leader_is_waited_for(tmp_path, stopped, sources, monkeyp
     monkeypatch.setattr(sources, "keys", keys)
     end = await ended(made, "start-pgha1")
     assert end.outcome == "done" and looks >= 3
-    monkeypatch.setattr("pghalab.course.running.patroni_start_order.LEADER_TIMEOUT", 0.0)
+    monkeypatch.setattr("pghalab.course.running.start_order_guard.LEADER_TIMEOUT", 0.0)
     sources.dcs.pop("leader")
     end = await ended(made, "start-pgha3")
     assert (end.code, end.first) == ("order", "") and "is not the leader yet" in end.reason
@@ -309,7 +309,7 @@ def test_lint_requires_starts_for_patroni(tmp_path):
 
 
 async def test_slow_node_is_asked_again(tmp_path, stopped, sources, monkeypatch):
-    monkeypatch.setattr("pghalab.course.running.patroni_start_order.RETRY_EVERY", 0.01)
+    monkeypatch.setattr("pghalab.course.running.start_order_guard.RETRY_EVERY", 0.01)
     node = stopped.nodes["pgha2"]
     node.slow = 3
     made = runner(tmp_path, stopped, sources)

@@ -6,8 +6,8 @@ from unittest.mock import AsyncMock
 import pytest
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
+from pghalab.course.checks.patroni_start_order import Decision
 from pghalab.course.running import service_start
-from pghalab.course.running.patroni_start_order import Decision
 from pghalab.lab.types import CommandOutput, LabError
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.control import SYSTEM, at

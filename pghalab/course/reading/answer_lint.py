@@ -7,12 +7,12 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from pghalab.course.answers.commands import UnknownCommand, find_command, replace_lab_values
-from pghalab.course.answers.reading import REFERENCE
 from pghalab.course.command_lines import split_commands
 from pghalab.course.definition import get_course_id, to_local_id
 from pghalab.course.known_names import suggest
 from pghalab.course.models import Answer, Course, Problem
 from pghalab.course.places import find_place
+from pghalab.course.reading.answer_file import REFERENCE
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import LabError
 from pghalab.markdown import create_parser
