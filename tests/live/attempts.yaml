@@ -432,7 +432,7 @@ hang-processes: {mistake: ["stat,", "pid,"], names: has not printed}
 hang-kill: {mistake: ["-9 ", ""], names: can wake up as a primary}
 hang-return: {mistake: ["sudo ", ""], names: Patroni is not running}
 hang-switchover: {mistake: [switchover, switch], names: is not shutting down}
-hang-tree: {mistake: psql -c "table pg_stat_activity", names: has not printed}
+hang-tree: {mistake: psql -c "table pg_stat_activity", names: the database system is shutting down}
 hang-finish: {mistake: ["-9 ", ""], names: ignores a plain `kill`, solution: pg_ctl stop -m immediate}
 
 subscribers-settings: {mistake: ["\n  - host postgres replicator 192.168.50.0/24 scram-sha-256", ""], names: a rule for replicator}

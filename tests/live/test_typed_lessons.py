@@ -53,7 +53,7 @@ async def take(typist, lab, name, step):
             mistake = step.kind.target.command.replace(*mistake)
         printed = await asyncio.to_thread(typist.attempt, await fill(mistake))
         async with asyncio.timeout(NAMED_WITHIN):
-            while attempt["names"] not in (findings := f"{printed}\n{await list_findings(runner, step)}"):
+            while not contains(findings := f"{printed}\n{await list_findings(runner, step)}", attempt["names"]):
                 print(findings)
                 await asyncio.sleep(2)
         assert not typist.is_done(step), typist.screen
@@ -69,6 +69,11 @@ async def take(typist, lab, name, step):
         if isinstance(attempt.get("mistake"), list):
             # A part of the command may have worked already, and prints something else now.
             typist.differs.pop(step.id, None)
+
+
+def contains(screen, text):
+    """Return whether a screen has a text, also if a terminal has wrapped it."""
+    return "".join(text.split()) in "".join(screen.split())
 
 
 async def list_findings(runner, step):
