@@ -25,7 +25,7 @@ def measure(parts):
                 details = f"{seconds * 1000:.0f} ms / {bare * 1000:.0f} ms"
                 yield f"{name} / bare Textual app", seconds / bare, "x", 1.5, details
         if "class" in parts:
-            yield from measure_participants()
+            yield from measure_participants(folder)
         if "report" in parts:
             size, seconds, baseline, memory = failover_report.measure_report()
             details = f"{seconds:.1f} s / {baseline:.1f} s of processor time for {size / 1e9:.2f} GB"
@@ -50,9 +50,10 @@ def measure(parts):
                 yield "leader change to display", statistics.median(latencies), "ms", 250, f"worst {max(latencies):.0f}"
 
 
-def measure_participants():
+def measure_participants(folder):
     """Yield the figures of a class."""
-    seconds, latencies, processor, memory = classroom.measure_class()
+    with bench_lab(folder) as instructor_lab:
+        seconds, latencies, processor, memory = classroom.measure_class(instructor_lab)
     yield "lab of a class, for each", seconds, "s", 45, ""
     slowest = statistics.quantiles(latencies, n=100)[98] * 1000
     details = f"median {statistics.median(latencies) * 1000:.0f} ms, {classroom.PLACES} participants in Chromium"

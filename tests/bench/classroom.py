@@ -29,11 +29,14 @@ def run_class(*words):
     return done.stdout, time.perf_counter() - began
 
 
-def measure_class():
+def measure_class(instructor_lab):
     """Return the seconds for each further lab, the seconds from keys to their display, and for each console the share
     of a processor and the bytes of memory."""
-    printed, _ = run_class("start", "1", "--lesson", "8", "--listen", "127.0.0.1", "--force")
+    options = ("--lesson", "8", "--listen", "127.0.0.1", "--lab", instructor_lab.name, "--force")
+    printed, _ = run_class("start", "1", *options)
     try:
+        # The figures are those of the participants alone.
+        instructor_lab.pghalab("down")
         _, seconds = run_class("add", str(PLACES - 1), "--force")
         address = re.search(r"http://\S+", printed)[0]
         return seconds / (PLACES - 1), *asyncio.run(_measure_consoles(address))

@@ -14,6 +14,7 @@ from typing import get_args
 
 import pytest
 
+from pghalab.advice import DEFAULT_LAB
 from pghalab.classroom.labs import clones
 from pghalab.lab.deploy import lifecycle, planning, subnets
 from pghalab.lab.docker.client import Engine
@@ -109,11 +110,12 @@ def image(engine, shared_folder):
 
 @pytest.fixture(autouse=True)
 def state(tmp_path, monkeypatch):
-    """Use a state folder for each test, without automatic snapshots."""
+    """Use a state folder for each test, without automatic snapshots. The default lab is the user's."""
     folder = tmp_path / "state"
     monkeypatch.setenv(DISABLE_VARIABLE, "1")
     monkeypatch.setenv("PGHALAB_STATE_DIR", str(folder))
-    return folder
+    yield folder
+    assert load_settings(DEFAULT_LAB).origin != "file", f"the test has created the lab {DEFAULT_LAB}"
 
 
 async def free_settings(engine, image, nodes, others=()):
