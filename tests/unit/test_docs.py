@@ -1,4 +1,4 @@
-"""The links of the manual lead somewhere, and the README lists every page."""
+"""The links of the manual lead somewhere, the README lists every page, and the changelog has this release."""
 
 import re
 from collections import Counter
@@ -9,9 +9,11 @@ from urllib.parse import unquote, urlsplit
 import pytest
 from markdown_it import MarkdownIt
 
+from pghalab import __version__
 from tests.paths import ROOT
 
 README = ROOT / "README.md"
+CHANGELOG = ROOT / "CHANGELOG.md"
 DOCS = sorted((ROOT / "docs").glob("*.md"))
 
 
@@ -38,7 +40,7 @@ def list_anchors(page):
     return {f"{name}-{number}" if number else name for name, count in names.items() for number in range(count)}
 
 
-@pytest.mark.parametrize("page", [README, ROOT / "CONTRIBUTING.md", *DOCS], ids=lambda page: page.name)
+@pytest.mark.parametrize("page", [README, CHANGELOG, ROOT / "CONTRIBUTING.md", *DOCS], ids=lambda page: page.name)
 def test_links_resolve(page):
     broken = [
         f"{target.name}#{anchor}"
@@ -50,3 +52,7 @@ def test_links_resolve(page):
 
 def test_readme_lists_every_page():
     assert {page.resolve() for page in DOCS} <= {target for target, _ in list_links(README)}
+
+
+def test_changelog_has_this_release():
+    assert f"## {__version__}" in CHANGELOG.read_text(encoding="utf-8").splitlines()
