@@ -10,15 +10,19 @@ from typing import Final
 MOST_COMMANDS: Final = 3
 FILTERS: Final = ("grep", "head", "tail", "jq", "psql")
 """The programs into which a plain command may pipe its output."""
-LAB_PROGRAMS: Final = ("writer", "heal", "fault", "tls", "inherited", "second-site")
-"""Programs that exist only in the lab."""
+LAB_PROGRAMS: Final = (
+    "edit-yaml", "fault", "heal", "inherited", "orders", "power-off", "second-site", "shop", "tls", "watch-commits",
+    "writer",
+)  # fmt: skip
+"""Programs that exist only in the lab. `alerts` is not one, because `export --real` installs it on real machines."""
+_SOLUTION_TEST: Final = ["orders", "test"]
 _KEYWORDS: Final = ("for", "while", "until", "if", "case", "function", "{", "(", "[", "[[", "test")
 _HERE_DOCUMENT: Final = re.compile(r"<<-? *(['\"]?)(\w+)\1(.*)\n(?s:.*?)^\t*\2$", re.MULTILINE)
 _SINGLE_QUOTED: Final = re.compile(r"""("(?:[^"\\]|\\.)*")|'[^']*'""")
 
 
 def find_script_parts(command: str, *, is_solution: bool = False) -> Iterator[str]:
-    """Yield what makes a command a script. The solution of an exercise may have any number of commands."""
+    """Yield what makes a command a script. A solution may have any number of commands, and may start its test."""
     text = _HERE_DOCUMENT.sub(r"\3", command).replace("\\\n", " ")
     if re.search(r"\$\(|`|<\(", _SINGLE_QUOTED.sub(lambda quoted: quoted[1] or "", text)):
         yield "a command inside another one"
@@ -29,7 +33,9 @@ def find_script_parts(command: str, *, is_solution: bool = False) -> Iterator[st
     except ValueError:
         yield "an open quote"
         return
-    if len(commands) > MOST_COMMANDS and not is_solution:
+    if is_solution:
+        commands = [words for words in commands if words != _SOLUTION_TEST]
+    elif len(commands) > MOST_COMMANDS:
         yield f"more than {MOST_COMMANDS} commands"
     yield from dict.fromkeys(part for words in commands for part in _check_words(words))
 

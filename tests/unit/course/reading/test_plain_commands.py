@@ -3,7 +3,8 @@
 import pytest
 
 from pghalab.course.reading.lint import FIRST_PLAIN_LESSON
-from pghalab.course.reading.plain_commands import find_script_parts
+from pghalab.course.reading.plain_commands import LAB_PROGRAMS, find_script_parts
+from tests.paths import ROOT
 from tests.shipped import shipped_course
 
 
@@ -42,6 +43,18 @@ def test_script_is_named_by_its_part(command, part):
 
 def test_solution_may_have_more_commands():
     assert list(find_script_parts("a\nb\nc\nd", is_solution=True)) == []
+
+
+def test_only_a_solution_may_start_its_test():
+    assert list(find_script_parts("orders test", is_solution=True)) == []
+    assert list(find_script_parts("orders test")) == ["`orders`, a program of the lab"]
+    assert list(find_script_parts("orders cut", is_solution=True)) == ["`orders`, a program of the lab"]
+
+
+def test_every_program_of_the_lab_is_listed():
+    programs = {path.name for path in (ROOT / "pghalab/image/rootfs/usr/local/bin").iterdir() if path.is_file()}
+    also_on_real_machines = {"alerts", "failover-report", "journalctl", "systemctl"}
+    assert programs - also_on_real_machines == set(LAB_PROGRAMS)
 
 
 def test_later_lessons_show_no_script():
