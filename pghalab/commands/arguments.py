@@ -269,7 +269,7 @@ def define_night(parser: CommandParser) -> None:
     parser.describe(
         "Without a name, it lists the nights and your best results. A night begins with an alert, a shell and a clock. "
         "Type `exit` when you think the cluster is safe. The night is then counted, in most nights after a second "
-        f"failure. The nights always use a lab of their own, `{NIGHT_LAB}`. The first start takes about two minutes. "
+        f"failure. The nights always use a lab of their own, `{NIGHT_LAB}`. "
         "Commands can come from standard input, so that a program can play.",
         example="pghalab night gitlab",
         exit_statuses={0: "the night was won", 1: "the night was lost or left, or it could not begin"},
