@@ -116,7 +116,7 @@ async def _describe_unfinished_lesson(lab: LocalLab) -> list[str]:
     if not (folder / "progress.json").exists():
         return []
     runner = Runner.open(lab, folder, read_only=True)
-    await runner.check_cluster_removed()
+    await runner.identity.check_removed()
     lesson = runner.find_unfinished_lesson()
     return [] if lesson is None else [describe_unfinished_lesson(lesson, runner.course, runner.names.adapt_text)]
 

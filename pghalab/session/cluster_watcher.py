@@ -34,7 +34,7 @@ class ClusterWatcher:
         state.cluster = replace(state.cluster, taught=backend.runner.course.definition.has_builtin_lessons)
         self._monitor = backend.monitor(partial(self._publish, backend), state.cluster)
         self._monitor.pause(state.paused)
-        backend.runner.watch_processes(self._processes_listed)
+        backend.runner.evaluator.on_processes = self._processes_listed
         await self._monitor.run()
 
     def refresh(self) -> None:

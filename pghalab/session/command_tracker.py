@@ -150,7 +150,7 @@ class CommandTracker:
             if not (
                 command.only_looks or _is_own(state.course.step(step), command) or _is_part(command, where.command)
             ):
-                state.backend.runner.command_typed(step)
+                state.backend.runner.evaluator.hand_work.command_typed(step)
         if step and command.is_dialogue:
             self._background.spawn(self._follow_dialogue(step, command), "following a dialogue")
         if step and not state.is_done(step):
@@ -397,7 +397,7 @@ class CommandTracker:
             # Another command may rightly print more or in another format: without `grep`, or with `-w table`.
             run.comparison = comparison if comparison is not None and (is_own or comparison.fits) else None
             if run.comparison is not None and self._state.backend is not None:
-                self._state.backend.runner.save_comparison(step.id, run.comparison)
+                self._state.backend.runner.journal.record_comparison(step.id, run.comparison)
         self._task_runner.runs[step.id] = run
         return run
 

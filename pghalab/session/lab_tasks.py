@@ -95,7 +95,7 @@ async def prepare_lab(runner: Runner, place: str, report: Report, *, ends_lesson
 async def restart_lesson(runner: Runner, lesson: Lesson, report: Report = report_nothing) -> None:
     """Put back what a lesson has changed with its last step, then reset its steps; raises LabError."""
     await _end_lesson(runner, lesson, report)
-    runner.reset_runs(lesson)
+    runner.tracker.reset_runs(lesson)
 
 
 async def retake_exercise(runner: Runner, exercise: Step, report: Report = report_nothing) -> None:
@@ -109,7 +109,7 @@ async def retake_exercise(runner: Runner, exercise: Step, report: Report = repor
     commands = [step for step in earlier if step.kind.acts and not step.optional]
     # At once, because a finished exercise shows its solution. `reset` would also forget that it is the user's place.
     progress.forget_runs([exercise.id])
-    runner.show_progress()
+    runner.tracker.update_statuses()
     try:
         await _end_lesson(runner, lesson, report)
         await prepare_lab(runner, lesson.id, report, ends_lesson=True)
@@ -130,7 +130,7 @@ async def retake_exercise(runner: Runner, exercise: Step, report: Report = repor
             progress.record(step.id).at = time.time()
     finally:
         progress.save()
-        runner.show_progress()
+        runner.tracker.update_statuses()
 
 
 async def _end_lesson(runner: Runner, lesson: Lesson, report: Report) -> None:

@@ -132,7 +132,7 @@ async def _restore(lab: LocalLab, runner: Runner, snapshot: SnapshotInfo, report
     await restore_without_console(lab, report, name=snapshot.name)
     # The runner would write its old progress over the restored one.
     if (place := snapshot.place).done is not None:
-        runner.reset_to(place.done, place.last, place.values, place.prepared)
+        runner.tracker.reset_to(place.done, place.last, place.values, place.prepared)
     await wait_for_replicas(lab, snapshot, report)
 
 
@@ -152,5 +152,5 @@ async def _create_nodes(lab: LocalLab, runner: Runner, report: Report, *, has_da
     if has_data:
         await lab.down(report)
         await lab.rmvolumes(report)
-    runner.reset_to((), "", {})
+    runner.tracker.reset_to((), "", {})
     await lab.up(report, auto=True)

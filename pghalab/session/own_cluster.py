@@ -66,13 +66,13 @@ async def replace_lab(
     # Without a mark, the next cluster does not count as another one, which would reset all lessons.
     progress.set_cluster("", "")
     progress.forget_all_runs(keep={step.id for step in course.steps})
-    runner.reopen(lost)
+    runner.tracker.reopen(lost)
     forget_results([step.id for step in lost])
     await prepare_lab(runner, lesson.id, report)
     # A preparation leaves out drills, and steps that only print.
     for step in course.steps[: course.steps.index(lesson.steps[0])]:
         if progress.record(step.id).was_own and not progress.record(step.id).done:
-            runner.mark_done(step.id)
+            runner.tracker.mark_done(step.id)
     progress.save()
 
 

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from pghalab.course.models import Lesson
 from pghalab.course.progress.course_progress import next_step
 from pghalab.course.progress.exercises import note_solution
 from pghalab.course.progress.step_status import StepStatus
+from pghalab.course.run import Run
 from pghalab.course.steps import QuestionStep, ReadStep
 from pghalab.session.command_tracker import CommandTracker
 from pghalab.session.events import HintShown, RunFinished, SessionEvent, StatesChanged, StepOpened, TaskStarted
@@ -55,7 +57,7 @@ class ProgressActions:
         runner.show_step(step_id)
         self._task_runner.restore_run(step_id, runner.get_recorded_run(step_id))
         if step_id not in self._task_runner.runs:
-            self._task_runner.restore_run(step_id, runner.find_interrupted_run(step_id))
+            self._task_runner.restore_run(step_id, _find_interrupted_run(runner, step_id))
 
     def set_place(self, step_id: str) -> None:
         """Continue at this step next time."""
@@ -111,12 +113,12 @@ class ProgressActions:
     def mark_read(self, step_id: str) -> None:
         """Mark a step as read."""
         if not self._state.read_only and not self._state.is_done(step_id):
-            self._save(step_id, lambda runner: runner.complete(step_id), done=True)
+            self._save(step_id, lambda runner: runner.tracker.complete(step_id), done=True)
 
     def pass_question(self, step_id: str) -> None:
         """Mark a question as done that was not asked, so that it has no answer."""
         if not self._state.is_done(step_id):
-            self._save(step_id, lambda runner: runner.mark_done(step_id))
+            self._save(step_id, lambda runner: runner.tracker.mark_done(step_id))
 
     def save_hints(self, step_id: str, count: int) -> None:
         """Save how many hints the user has seen for an exercise that is not done. The last one shows the solution."""
@@ -163,7 +165,7 @@ class ProgressActions:
             record = runner.progress.record(step_id)
             record.first_choice = choice if record.first_choice is None else record.first_choice
             if right:
-                runner.complete(step_id)
+                runner.tracker.complete(step_id)
             record.choice = choice
             if not hidden:
                 runner.journal.append(Answered(step_id, choice, right))
@@ -183,7 +185,7 @@ class ProgressActions:
             from pghalab.course.journal.journal import Estimated
 
             runner.progress.record(step_id).estimate = value
-            runner.complete(step_id)
+            runner.tracker.complete(step_id)
             runner.journal.append(Estimated(step_id, value))
 
         self._save(step_id, save, done=True)
@@ -198,7 +200,7 @@ class ProgressActions:
             state.bus.notice(refusal, "warning")
             return False
         steps = [step.id for step in (lesson or state.course).steps]
-        state.backend.runner.reset(steps)
+        state.backend.runner.tracker.reset(steps)
         self.forget_results(steps)
         self._step_watcher.check_soon()
         what = "Progress" if lesson is None else "Lesson progress"
@@ -228,6 +230,19 @@ class ProgressActions:
         self._apply(change_and_save)
         if self._state.backend is None and done:
             self._state.statuses.update({step_id: StepStatus("done")})
+
+
+def _find_interrupted_run(runner: Runner, step_id: str) -> Run | None:
+    """Return the last run of a step with its output, if it began and has no result, as when its console ended."""
+    record = runner.progress.record(step_id)
+    if record.done or not record.ran or step_id in runner.running:
+        return None
+    history = runner.read_history()
+    runs = [run for run in history.commands if isinstance(run, Run) and run.step == step_id and not run.typed]
+    if not runs or runs[-1].outcome not in (None, "stopped"):
+        return None
+    reason = "it was interrupted, but may have had its effect. Check the cluster before you run it again"
+    return replace(runs[-1], output=history.output(runs[-1]), outcome="stopped", reason=reason)
 
 
 def _record_first_answer(runner: Runner, step_id: str) -> None:

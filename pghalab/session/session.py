@@ -209,7 +209,7 @@ class Session:
         while await asyncio.to_thread(backend.is_controlled):
             await asyncio.sleep(CONTROL_INTERVAL)
             await asyncio.to_thread(backend.runner.progress.reload)
-            backend.runner.show_progress()
+            backend.runner.tracker.update_statuses()
         if time.monotonic() - self._started_at < TAKEOVER_WINDOW:
             self._spawn_reopening(self._take_over_when_idle(), "taking control")
             return

@@ -267,7 +267,7 @@ class SnapshotController:
     def _restore_progress(self, place: CoursePosition) -> Sequence[str]:
         assert self._state.backend is not None
         runner = self._state.backend.runner
-        steps = runner.reset_to(place.done or (), place.last, place.values, place.prepared)
+        steps = runner.tracker.reset_to(place.done or (), place.last, place.values, place.prepared)
         self._auto_snapshots.lab_restored(place.before)
         # Failed runs of other steps are undone too.
         todo = [step for step, state in runner.statuses.states.items() if state == "todo"]

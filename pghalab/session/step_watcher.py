@@ -127,7 +127,7 @@ class StepWatcher:
 
         course, backend = self._state.course, self._state.backend
         assert course is not None and backend is not None
-        await backend.runner.check_cluster_removed()
+        await backend.runner.identity.check_removed()
         if (unfinished := self._find_other_lesson(lesson)) is not None:
             return f"Lesson {unfinished.number} is unfinished"
         condition = find_condition(course, lesson)

@@ -268,7 +268,7 @@ class TaskRunner:
                         # In a thread, because comparing long output would block the keys.
                         run.comparison = await asyncio.to_thread(compare_output, self._state, run)
                         if run.comparison is not None:
-                            self._state.backend.runner.save_comparison(run.step, run.comparison)
+                            self._state.backend.runner.journal.record_comparison(run.step, run.comparison)
                         self._cluster_watcher.refresh()
                         updates.now()
                     elif isinstance(event, ChecksSeen):

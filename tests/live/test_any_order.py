@@ -166,7 +166,7 @@ async def check_end(runner, lesson):
     assert await prepare_lab(runner, lesson.id, SilentReporter(), [], lines.append), lines
     steps, end = [step for step in lesson.steps if step.kind.acts], runner.course.step(lesson.end)
     for count in range(1, steps.index(end) + 1):
-        runner.reset_runs(lesson)
+        runner.tracker.reset_runs(lesson)
         for step in steps[:count]:
             await run(runner, step)
         for again in (False, True):

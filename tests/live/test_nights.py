@@ -82,7 +82,7 @@ async def run_as_player(runner, commands):
 
 async def type_plan(runner, plan, attempt):
     if not attempt.rang_again:
-        marks = await runner.run_checks([mark.check for mark in attempt.night.lesson.marks])
+        marks = await runner.evaluator.run_checks([mark.check for mark in attempt.night.lesson.marks])
         assert not any(all(result.ok for result in results) for results in marks), "a mark passes at the alert"
     result = await run_as_player(runner, plan.again if attempt.rang_again else plan.commands)
     print(result.stdout, result.stderr)

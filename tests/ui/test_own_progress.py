@@ -89,7 +89,7 @@ async def test_building_lesson_gets_a_new_lab_after_a_question(folder, monkeypat
         await until(pilot, lambda: prepared and not console.app.session.task_runner.busy)
         assert (console.lab.acted, prepared) == (["down volumes"], [("etcd-config", False)])
         # The new cluster does not reset the lessons of the old one.
-        await console.runner.forget_removed_cluster()
+        await console.runner.identity.forget_removed()
         await console.runner.recognise_cluster()
         assert list_counted(console) == {"deploy": "done", "failover": "done"}
         state = console.app.session.state

@@ -30,6 +30,9 @@ from pghalab.course.output_diff.models import Comparison, summarize
 from pghalab.lab.types import Lab, LabError
 from pghalab.redact import Secrets
 
+MOST_MISFITS = 20
+"""The most differences of an output that are described in the journal."""
+
 
 @wire_name("Answered")
 @dataclass(frozen=True, slots=True)
@@ -139,6 +142,14 @@ class Journal:
             self._versions = versions
             self._write(self.cluster_file, tagged(versions), time.time())
 
+    def record_comparison(self, step_id: str, comparison: Comparison) -> None:
+        """Add the comparison of a step's output with the expected one."""
+        # Imported here because the first screen does not need it.
+        from pghalab.course.output_diff.compare import describe_differences
+
+        misfits = tuple(describe_differences(comparison))[:MOST_MISFITS]
+        self.append(Compared(step_id, comparison.fits, summarize(comparison), misfits))
+
     def entries(self) -> Iterator[dict[str, Any]]:
         """Yield all commands and results, oldest first, without damaged lines."""
         return self.commands_file.entries()
@@ -153,19 +164,6 @@ class Journal:
             return False
         whole = {"at": round(at, 3), **entry}
         return lines.append(json.dumps(self.secrets.redact_json(whole)), at)
-
-
-MOST_MISFITS = 20
-"""The most differences of an output that are described in the journal."""
-
-
-def record_comparison(journal: Journal, step_id: str, comparison: Comparison) -> None:
-    """Add the comparison of a step's output with the expected one."""
-    # Imported here because the first screen does not need it.
-    from pghalab.course.output_diff.compare import describe_differences
-
-    misfits = tuple(describe_differences(comparison))[:MOST_MISFITS]
-    journal.append(Compared(step_id, comparison.fits, summarize(comparison), misfits))
 
 
 async def record_versions(journal: Journal, lab: Lab, course: Course) -> bool:

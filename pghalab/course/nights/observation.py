@@ -59,7 +59,9 @@ class NightObserver:
         marks, at = tuple(self._pending), time.time()
         if not marks:
             return
-        for mark, results in zip(marks, await self._runner.run_checks([mark.check for mark in marks]), strict=True):
+        for mark, results in zip(
+            marks, await self._runner.evaluator.run_checks([mark.check for mark in marks]), strict=True
+        ):
             # The player's bedtime causes a second round, which can overlap with this one.
             if all(result.ok for result in results) and mark in self._pending:
                 self._pending.remove(mark)
@@ -70,7 +72,9 @@ class NightObserver:
         faults = self._attempt.night.lesson.still_broken
         if not faults:
             return
-        for fault, results in zip(faults, await self._runner.run_checks([f.check for f in faults]), strict=True):
+        for fault, results in zip(
+            faults, await self._runner.evaluator.run_checks([f.check for f in faults]), strict=True
+        ):
             verdicts = {result.verdict: result for result in results}
             if "fails" in verdicts:
                 continue

@@ -16,6 +16,7 @@ from pghalab.course.diagnostics.patroni_yaml import PATRONI_YAML
 from pghalab.course.models import Course
 from pghalab.course.progress.lesson_progress import has_ended
 from pghalab.course.progress.progress import Progress
+from pghalab.course.progress.tracker import ProgressTracker
 from pghalab.course.running.evaluator import StepEvaluator
 from pghalab.course.steps import ActionStep
 from pghalab.lab.types import LabError
@@ -26,7 +27,36 @@ _PREFIX = "key:"
 _log = logging.getLogger(__name__)
 
 
-async def recognise_cluster(course: Course, evaluator: StepEvaluator) -> bool:
+class ClusterIdentity:
+    """Opens the steps again that were done on a cluster which the lab no longer has."""
+
+    def __init__(self, evaluator: StepEvaluator, tracker: ProgressTracker) -> None:
+        self._evaluator, self._tracker = evaluator, tracker
+        self._course, self._progress = tracker.course, tracker.progress
+
+    async def recognise(self) -> None:
+        """Forget what was done on an earlier cluster, if the lab has another one now."""
+        await self.check_removed()
+        if not self._progress.read_only and await _forget_other_cluster(self._course, self._evaluator):
+            self._tracker.save()
+
+    async def check_removed(self) -> bool:
+        """Return whether the cluster was deleted with its data. Until there is a new one, no lesson has begun."""
+        self._progress.cluster_removed = await _is_removed(self._evaluator)
+        return self._progress.cluster_removed
+
+    async def forget_removed(self) -> None:
+        """Forget a cluster whose data was deleted, and which steps were run on it.
+
+        Call this only before a new cluster is built: the user may have chosen another engine by mistake.
+        """
+        if not self._progress.read_only and await self.check_removed():
+            self._progress.set_cluster("", "")
+            _forget_runs(self._course, self._progress)
+            self._tracker.save()
+
+
+async def _forget_other_cluster(course: Course, evaluator: StepEvaluator) -> bool:
     """Forget which steps were run if the nodes belong to another cluster now, and return whether they do.
 
     If no node answers, everything stays as it is.
@@ -55,7 +85,7 @@ async def recognise_cluster(course: Course, evaluator: StepEvaluator) -> bool:
     return True
 
 
-async def is_cluster_removed(evaluator: StepEvaluator) -> bool:
+async def _is_removed(evaluator: StepEvaluator) -> bool:
     """Return whether the saved progress belongs to a cluster whose nodes and data are gone."""
     lab, progress = evaluator.lab, evaluator.progress
     had_cluster = progress.cluster or _has_servers(evaluator.course, progress)
@@ -66,15 +96,6 @@ async def is_cluster_removed(evaluator: StepEvaluator) -> bool:
     except LabError:
         # Without an engine, nothing is known about the cluster.
         return False
-
-
-def forget_cluster(course: Course, progress: Progress) -> None:
-    """Forget a removed cluster, and which steps were run on it.
-
-    Call this only before a new cluster is built: the user may have chosen another engine by mistake.
-    """
-    progress.set_cluster("", "")
-    _forget_runs(course, progress)
 
 
 def _forget_runs(course: Course, progress: Progress) -> None:

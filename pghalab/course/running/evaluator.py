@@ -7,6 +7,7 @@ import time
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import replace
+from itertools import chain
 from typing import TypeVar
 
 from pghalab.course.checks import evaluate
@@ -80,6 +81,14 @@ class StepEvaluator:
         """Run some checks with a new probe and return the results of each."""
         async with aclosing(self.new_probe()) as probe:
             return await self._run_checks(specs, probe, output)
+
+    async def wait_for_checks(self, specs: Sequence[CheckSpec]) -> Results:
+        """Run some checks like `run_checks`, but wait for nodes that are connecting or slow."""
+
+        def list_unknown(groups: Results) -> list[CheckResult]:
+            return [result for result in chain.from_iterable(groups) if not result.known]
+
+        return await self.wait_for_results(lambda: self.run_checks(specs), list_unknown)
 
     async def _run_checks(self, specs: Sequence[CheckSpec], probe: ClusterProbe, output: str | None) -> Results:
         context = CheckContext(probe, self.names, output, may_write=not self.progress.read_only)

@@ -11,7 +11,7 @@ from pghalab.course.events import CheckResult, explain
 from pghalab.course.models import ClusterCondition, Course, Lesson, Step
 from pghalab.course.progress.lesson_progress import list_needed_steps
 from pghalab.course.running.runner import Runner
-from pghalab.course.running.service_start import ServiceError
+from pghalab.course.running.service_start import ServiceError, remove_incomplete_cluster
 from pghalab.course.running.waiting import Lack, describe_causes, explains_stop, wait_for_condition
 from pghalab.course.steps import WaitStep
 from pghalab.lab.types import LabError
@@ -87,7 +87,7 @@ def find_built_condition(runner: Runner) -> ClusterCondition | None:
 async def _check_effect(runner: Runner, step: Step) -> list[CheckResult]:
     """Run the checks of a step, apart from those of its output."""
     specs = [spec for spec in step.checks if spec.name != "output"]
-    return [result for group in await runner.wait_for_checks(specs) for result in group]
+    return [result for group in await runner.evaluator.wait_for_checks(specs) for result in group]
 
 
 async def has_effect(runner: Runner, step: Step) -> bool:
@@ -140,7 +140,7 @@ class Preparation:
         runner, earlier = self._runner, self._list_earlier_steps()
         try:
             if needs_lab(self._lesson):
-                await runner.forget_removed_cluster()
+                await runner.identity.forget_removed()
             needed = list_needed_steps(runner.progress, self._lesson)
             results = [result for step in needed for result in await _check_effect(runner, step)]
             is_intact = not any(result.verdict == "fails" for result in results)
@@ -175,7 +175,7 @@ class Preparation:
         )
         if not await self._run(self._runner.course.step(self._lesson.end), False):
             return False
-        self._runner.reopen(self._lesson.steps)
+        self._runner.tracker.reopen(self._lesson.steps)
         return True
 
     async def _end_lesson(self, unfinished: Lesson | None) -> bool:
@@ -197,9 +197,9 @@ class Preparation:
         if is_there:
             # A condition knows nothing of what the lessons of another course add to the cluster.
             return await self._run_missing([step for step in self._building if get_course_id(step.id) != BUILTIN])
-        if await runner.remove_incomplete_cluster(self._report):
+        if await remove_incomplete_cluster(runner.evaluator, self._report):
             # The steps that had begun to create it have to run again.
-            runner.reopen([step for step in self._building if await is_effect_gone(runner, step)])
+            runner.tracker.reopen([step for step in self._building if await is_effect_gone(runner, step)])
         elif lack is not None and _needs_user(lack):
             self._report_problem(lack.describe())
             return False

@@ -181,7 +181,7 @@ async def run_step(
             elif isinstance(event, CommandEnded) and event.ended.how == "exited":
                 comparison = compare_step(step, output.text(), runner.names)
                 if comparison is not None:
-                    runner.save_comparison(step.id, comparison)
+                    runner.journal.record_comparison(step.id, comparison)
             reporter.on_event(event)
     run.output = clean(output.text())
     report = StepReport(step, run, runner.names.adapt_text(step.title), comparison=comparison)
@@ -235,7 +235,7 @@ async def run_steps(
     printed_notices = len(runner.progress.notices)
     prepared = ""
     if any(step.kind.acts for step in steps):
-        await runner.forget_removed_cluster()
+        await runner.identity.forget_removed()
     on_lab = [step for step in steps if step.kind.acts and needs_lab(runner.course.lesson_of(step.id))]
     is_finished = on_lab and all(runner.statuses[step.id].done or _is_superseded(runner, step) for step in on_lab)
     if is_finished and (problem := await restart_cluster(runner, reporter.print_line, without)):

@@ -57,7 +57,9 @@ def _find_lesson_with_fault(runner: Runner) -> Lesson | None:
 
 async def _was_restarted(runner: Runner, lesson: Lesson) -> bool:
     """Return whether no service runs on any node, and the last drill of the lesson is not the reason."""
-    if any(result.verdict != "fails" for group in await runner.wait_for_checks(_SERVICES) for result in group):
+    if any(
+        result.verdict != "fails" for group in await runner.evaluator.wait_for_checks(_SERVICES) for result in group
+    ):
         return False
     drills = [step for step in lesson.steps if step.drill and runner.statuses[step.id].done]
     return not drills or not await has_effect(runner, drills[-1])

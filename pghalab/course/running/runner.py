@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import time
-from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Iterable, Mapping
 from contextlib import aclosing
 from dataclasses import replace
 from functools import partial
 from itertools import chain
 from pathlib import Path
-from typing import Any, cast
+from typing import Any
 
 from pghalab.course.checks.sources import ProbeSources
 from pghalab.course.diagnostics import MISTAKES, Diagnosis, diagnose, find_step_nodes
@@ -25,33 +25,29 @@ from pghalab.course.events import (
     explain,
 )
 from pghalab.course.journal import Journal
-from pghalab.course.journal.journal import record_comparison, record_versions
+from pghalab.course.journal.journal import record_versions
 from pghalab.course.journal.reader import RECENT_LINES, History, read_history
-from pghalab.course.models import CheckSpec, ClusterCondition, Course, Lesson, Step
+from pghalab.course.models import ClusterCondition, Course, Lesson, Step
 from pghalab.course.node_files import NodeFiles
-from pghalab.course.output_diff.models import Comparison
-from pghalab.course.progress.exercises import note_solution
 from pghalab.course.progress.lesson_progress import (
     find_exercise,
     find_unfinished_lesson,
     has_ended,
-    keep_finished_lessons,
-    restore_progress,
 )
-from pghalab.course.progress.progress import KeptValues, Progress
-from pghalab.course.progress.step_status import StepStatus, StepStatuses
+from pghalab.course.progress.progress import Progress
+from pghalab.course.progress.step_status import StepStatus
+from pghalab.course.progress.tracker import ProgressTracker
 from pghalab.course.reading.loader import load_course
 from pghalab.course.run import Run
-from pghalab.course.running.cluster_identity import forget_cluster, is_cluster_removed, recognise_cluster
+from pghalab.course.running.cluster_identity import ClusterIdentity
 from pghalab.course.running.conditions import CONDITIONS
 from pghalab.course.running.evaluator import StepEvaluator
-from pghalab.course.running.hand_work import Results
-from pghalab.course.running.service_start import remove_incomplete_cluster, start_services
+from pghalab.course.running.service_start import start_services
 from pghalab.course.running.start_order_guard import StartOrderGuard
 from pghalab.course.running.step_execution import Confirm, StepExecution, fetch_target, fill_target
 from pghalab.course.steps import ActionStep, CommandTarget
 from pghalab.course.templating import LabNames
-from pghalab.lab.types import CommandResult, Lab, User
+from pghalab.lab.types import CommandResult, Lab
 
 
 class Runner:
@@ -66,33 +62,19 @@ class Runner:
         progress.course = course.definition.id
         self.journal = journal
         journal.hide(lambda: (lab.password,))
-        self.statuses = StepStatuses(course)
+        self.tracker = ProgressTracker(course, progress)
+        self.statuses = self.tracker.statuses
         """The latest status of each step, at first from the saved progress."""
         self._sources = sources
         self._running: list[str] = []
-        self._preparing: set[str] = set()
-        """The running steps that prepare the lab for another one."""
         self._versions_noted = False
         """The journal has the current versions."""
         self._finished_runs = 0
-        self._evaluator = StepEvaluator(course, lab, progress, sources)
+        self.evaluator = StepEvaluator(course, lab, progress, sources)
+        self.identity = ClusterIdentity(self.evaluator, self.tracker)
         self._mistakes = {**create_mistakes(course.definition), **MISTAKES}
         self._node_files = NodeFiles(course, lab)
-        self._start_order = StartOrderGuard(course, self._evaluator)
-        for step in course.steps:
-            progress.migrate_aliases(step)
-        keep_finished_lessons(progress, course)
-        self.show_progress()
-
-    def show_progress(self) -> None:
-        """Set each status from the saved progress."""
-        records = {step.id: self.progress.record(step.id) for step in self.course.steps}
-        self.statuses.update(
-            {
-                step: StepStatus("done", at=record.at, prepared=record.prepared) if record.done else StepStatus()
-                for step, record in records.items()
-            }
-        )
+        self._start_order = StartOrderGuard(course, self.evaluator)
 
     @classmethod
     def open(cls, lab: Lab, state: Path, *, course: Course | None = None, read_only: bool = False) -> Runner:
@@ -104,7 +86,7 @@ class Runner:
         """Return a runner for a changed course on the same lab. This one must not be used any more."""
         self._node_files.close()
         runner = type(self)(course, self.lab, self.progress, self.journal, self._sources)
-        runner._evaluator.on_processes = self._evaluator.on_processes
+        runner.evaluator.on_processes = self.evaluator.on_processes
         return runner
 
     @property
@@ -112,25 +94,9 @@ class Runner:
         """The ids of the running steps."""
         return tuple(self._running)
 
-    def watch_processes(self, callback: Callable[[str, Mapping[str, int]], object]) -> None:
-        """Call `callback` with a node's name and its processes with their ages, whenever a check has listed them."""
-        self._evaluator.on_processes = callback
-
     def get_recorded_run(self, step_id: str) -> Run | None:
         """Return the recorded run of a step. Only a replay has one."""
         return None
-
-    def find_interrupted_run(self, step_id: str) -> Run | None:
-        """Return the last run of a step with its output, if it began and has no result, as when its console ended."""
-        record = self.progress.record(step_id)
-        if record.done or not record.ran or step_id in self._running:
-            return None
-        history = self.read_history()
-        runs = [run for run in history.commands if isinstance(run, Run) and run.step == step_id and not run.typed]
-        if not runs or runs[-1].outcome not in (None, "stopped"):
-            return None
-        reason = "it was interrupted, but may have had its effect. Check the cluster before you run it again"
-        return replace(runs[-1], output=history.output(runs[-1]), outcome="stopped", reason=reason)
 
     def read_history(self, lines: int = RECENT_LINES) -> History:
         """Read the latest commands and cluster states from the journal."""
@@ -144,27 +110,23 @@ class Runner:
     def show_step(self, step_id: str) -> None:
         """Set the step that is on the screen."""
         self.progress.shown = step_id
-        self._evaluator.hand_work.open_step(step_id)
-
-    def command_typed(self, step_id: str) -> None:
-        """Note that a command began in a shell that is not the open step's own, but may do the same."""
-        self._evaluator.hand_work.command_typed(step_id)
+        self.evaluator.hand_work.open_step(step_id)
 
     @property
     def names(self) -> LabNames:
         """The names of this lab, for use in lesson texts."""
-        return self._evaluator.names
+        return self.evaluator.names
 
     @property
     def values(self) -> dict[str, str]:
         """The values that steps have kept, by name."""
-        return self._evaluator.values
+        return self.evaluator.values
 
     async def check(self, step_ids: Iterable[str]) -> dict[str, tuple[CheckResult, ...]]:
         """Run the checks of some steps once, and return their results. The progress does not change."""
         steps = [self.course.step(step_id) for step_id in step_ids]
         await self._copy_files()
-        results = await self._evaluator.check_steps(steps)
+        results = await self.evaluator.check_steps(steps)
         return {step.id: tuple(chain.from_iterable(groups)) for step, groups in zip(steps, results, strict=True)}
 
     async def evaluate(self, step_id: str) -> StepStatus:
@@ -181,27 +143,15 @@ class Runner:
         if passes and not record.done:
             if step.kind.acts:
                 self.journal.append(StepSeen(step.id, "done", results))
-            self.progress.mark_done(step.id, prepared=step.id in self._preparing)
+            self.progress.mark_done(step.id, prepared=step.id in self.tracker.preparing)
             self.progress.save()
         status = StepStatus("done" if record.done else "todo", results, record.at, record.prepared)
         self.statuses.update({step.id: status})
         return status
 
-    async def run_checks(self, specs: Sequence[CheckSpec]) -> Results:
-        """Run some checks once, and return the results of each."""
-        return await self._evaluator.run_checks(specs)
-
-    async def wait_for_checks(self, specs: Sequence[CheckSpec]) -> Results:
-        """Run some checks like `run_checks`, but wait for nodes that are connecting or slow."""
-
-        def list_unknown(groups: Results) -> list[CheckResult]:
-            return [result for result in chain.from_iterable(groups) if not result.known]
-
-        return await self._evaluator.wait_for_results(lambda: self.run_checks(specs), list_unknown)
-
     async def find_missing(self, condition: ClusterCondition) -> str:
         """Return the first cause for which a lesson that begins with this condition cannot begin; empty if it can."""
-        groups = await self._evaluator.run_checks(CONDITIONS[condition])
+        groups = await self.evaluator.run_checks(CONDITIONS[condition])
         return next((explain(result) for result in chain.from_iterable(groups) if not result.ok), "")
 
     async def start_services(self, report: Callable[[str], object], without: Collection[str] = ()) -> bool:
@@ -216,32 +166,13 @@ class Runner:
             started = True
             report(line)
 
-        await start_services(self._evaluator, self._start_order, count, without)
+        await start_services(self.evaluator, self._start_order, count, without)
         await self.recognise_cluster()
         return started
 
-    async def remove_incomplete_cluster(self, report: Callable[[str], object]) -> bool:
-        """Remove a cluster that Patroni had only begun to create, and return whether there was one."""
-        return await remove_incomplete_cluster(self._evaluator, report)
-
     async def recognise_cluster(self) -> None:
         """Forget what was done on an earlier cluster, if the lab has another one now."""
-        await self.check_cluster_removed()
-        if not self.progress.read_only and await recognise_cluster(self.course, self._evaluator):
-            self.progress.save()
-            self.show_progress()
-
-    async def check_cluster_removed(self) -> bool:
-        """Return whether the cluster was deleted with its data. Until there is a new one, no lesson has begun."""
-        self.progress.cluster_removed = await is_cluster_removed(self._evaluator)
-        return self.progress.cluster_removed
-
-    async def forget_removed_cluster(self) -> None:
-        """Forget what was done on a cluster whose data was deleted, before a new one is built."""
-        if not self.progress.read_only and await self.check_cluster_removed():
-            forget_cluster(self.course, self.progress)
-            self.progress.save()
-            self.show_progress()
+        await self.identity.recognise()
 
     def find_unfinished_lesson(self) -> Lesson | None:
         """Return the lesson that was begun, and whose last step has not put everything back yet."""
@@ -255,13 +186,13 @@ class Runner:
     async def diagnose(self, step_id: str) -> tuple[Diagnosis, ...]:
         """Return the common mistakes of a step that are present now."""
         step = self.course.step(step_id)
-        async with aclosing(self._evaluator.new_probe()) as probe:
+        async with aclosing(self.evaluator.new_probe()) as probe:
             nodes = find_step_nodes(step, probe, self.names)
             return await diagnose(step.diagnoses, probe, nodes, self.names, self._mistakes)
 
     async def diagnose_lab(self) -> LabDiagnosis:
         """Check the lab for all known mistakes."""
-        async with aclosing(self._evaluator.new_probe()) as probe:
+        async with aclosing(self.evaluator.new_probe()) as probe:
             return await diagnose_lab(probe, self.names, self._find_open_lessons())
 
     def _find_open_lessons(self) -> set[str]:
@@ -282,15 +213,11 @@ class Runner:
 
         Raises LabError if a part is unknown.
         """
-        return await fetch_target(step, self._evaluator, command)
+        return await fetch_target(step, self.evaluator, command)
 
     def get_output(self, step_id: str) -> str | None:
         """Return the saved output of a step's last run; None if there is none."""
         return self.progress.record(step_id).output
-
-    def save_comparison(self, step_id: str, comparison: Comparison) -> None:
-        """Add the comparison of a step's output with the expected one to the journal."""
-        record_comparison(self.journal, step_id, comparison)
 
     async def save_versions(self) -> None:
         """Add the current versions to the journal, if it does not have them yet."""
@@ -303,44 +230,13 @@ class Runner:
         """
         step = self.course.step(step_id)
         specs = [spec for spec in step.checks if spec.name == "output"]
-        groups = await self._evaluator.run_checks(specs, output)
+        groups = await self.evaluator.run_checks(specs, output)
         if not specs or not all(result.ok for group in groups for result in group):
             return False
         self.progress.set_output(step, output)
         self.progress.record(step_id).exit_status = status
         self.progress.save()
         return True
-
-    def mark_done(self, step_id: str, results: tuple[CheckResult, ...] = ()) -> None:
-        """Mark a step as done, with the results of its checks if it has any."""
-        self.progress.mark_done(step_id, prepared=step_id in self._preparing)
-        record = self.progress.record(step_id)
-        if step_id not in self._preparing:
-            record.by = ""
-        self.statuses.update({step_id: StepStatus("done", results, time.time(), record.prepared)})
-
-    def complete(self, step_id: str) -> None:
-        """Mark a step as done that the user reads or answers."""
-        self.course.step(step_id).kind.mark_completed(self.progress.record(step_id))
-        self.mark_done(step_id)
-
-    def reset(self, step_ids: Iterable[str]) -> None:
-        """Reset the progress of some steps. The lab does not change."""
-        self.progress.forget(step_ids)
-        self.progress.save()
-        self.show_progress()
-
-    def reset_runs(self, lesson: Lesson) -> None:
-        """Forget which steps of a lesson were run. Pages read and questions answered are kept."""
-        self.progress.forget_runs(step.id for step in lesson.steps if step.kind.acts)
-        self.progress.save()
-        self.show_progress()
-
-    def reopen(self, steps: Iterable[Step]) -> None:
-        """Open steps whose effect is lost. Those of the user stay theirs when a preparation runs them again."""
-        self.progress.reopen(step.id for step in steps if step.kind.acts)
-        self.progress.save()
-        self.show_progress()
 
     def repeat(self, step_id: str) -> None:
         """Open the steps that the user has to do again, because a step is repeated on purpose.
@@ -350,18 +246,9 @@ class Runner:
         """
         step, lesson = self.course.step(step_id), self.course.lesson_of(step_id)
         if step.id != lesson.end and self.progress.record(step.id).done and has_ended(self.progress, lesson):
-            self.reset_runs(lesson)
+            self.tracker.reset_runs(lesson)
         elif (exercise := find_exercise(self.course, step)) is not None:
-            self.reset([exercise.id])
-
-    def reset_to(
-        self, done: Collection[str], last: str, values: KeptValues, prepared: Collection[str] = ()
-    ) -> list[str]:
-        """Return to the progress that was saved with a snapshot, and return the steps that are no longer done."""
-        steps = restore_progress(self.progress, self.course, done, last, values, prepared)
-        self.progress.save()
-        self.show_progress()
-        return steps
+            self.tracker.reset([exercise.id])
 
     async def run(
         self,
@@ -392,7 +279,7 @@ class Runner:
             return
         self._running.append(step_id)
         if concurrent:
-            self._preparing.add(step.id)
+            self.tracker.preparing.add(step.id)
         is_done = None if again or command is not None else partial(self._is_done_already, step)
         try:
             await self.recognise_cluster()
@@ -404,17 +291,17 @@ class Runner:
                         event = replace(event, prepares=concurrent)
                         if again and not concurrent:
                             self.repeat(step.id)
-                        self._resume_lesson(step, time.time())
-                        self._save_command(event)
+                        self.tracker.resume_lesson(step, time.time())
+                        self.tracker.save_command(event, self.journal.secrets.redact(event.command))
                     elif isinstance(event, CommandEnded) and isinstance(step.kind, ActionStep):
                         await self.recognise_cluster()
                     elif isinstance(event, StepEnded):
-                        self._save_outcome(execution.run)
+                        self.tracker.save_outcome(execution.run)
                     self.journal.append(event)
                     yield event
         finally:
             self._running.remove(step_id)
-            self._preparing.discard(step.id)
+            self.tracker.preparing.discard(step.id)
             self._finished_runs += 1
             # An action may have built a new image.
             self._versions_noted = self._versions_noted and not isinstance(step.kind, ActionStep)
@@ -423,7 +310,7 @@ class Runner:
             self.progress.save()
 
     def _create_execution(self, step: Step, **options: Any) -> StepExecution:
-        return StepExecution(step, self.course, self._evaluator, self._start_order, self.journal, **options)
+        return StepExecution(step, self.course, self.evaluator, self._start_order, self.journal, **options)
 
     def _execute(
         self, execution: StepExecution, is_done: Callable[[], Awaitable[bool]] | None
@@ -441,7 +328,7 @@ class Runner:
         step = self.course.step(step_id)
         # A command that is typed for its output leaves nothing to put back.
         if step.drill or not step.reads_output:
-            self._resume_lesson(step, time.time() - waited)
+            self.tracker.resume_lesson(step, time.time() - waited)
         record = self.progress.record(step.id)
         proven = (record.output, record.values) if record.done else None
         if step.reads_output:
@@ -453,7 +340,7 @@ class Runner:
             async with aclosing(execution.run_checks(waited=waited)) as events:
                 async for event in events:
                     if isinstance(event, StepEnded):
-                        self._save_outcome(execution.run)
+                        self.tracker.save_outcome(execution.run)
                         self.journal.append(StepSeen(step_id, self.statuses[step_id].state, execution.run.results))
                     yield event
         finally:
@@ -493,36 +380,4 @@ class Runner:
             fails = any(result.verdict == "fails" and not result.begins for result in status.results)
             return () if status.done or fails else status.results
 
-        return (await self._evaluator.wait_for_results(lambda: self.evaluate(step.id), list_missing)).done
-
-    def _resume_lesson(self, step: Step, at: float) -> None:
-        """If a step's command ran after the end of its lesson, the last step has to put everything back again."""
-        lesson = self.course.lesson_of(step.id)
-        if step.id != lesson.end and has_ended(self.progress, lesson) and at > self.progress.record(lesson.end).at:
-            self.progress.record(lesson.end).is_due_again = True
-            self.progress.save()
-
-    def _save_command(self, started: CommandStarted) -> None:
-        """Save the command as it runs, because the leader in the lesson's text may be another one soon."""
-        if started.node:
-            record = self.progress.record(started.step)
-            record.ran_by = CommandTarget(started.node, cast(User, started.user)).who
-            record.ran = self.journal.secrets.redact(started.command)
-            if not started.prepares:
-                note_solution(self.progress, self.course.step(started.step))
-            # After a crash, the next start must know that the lesson has begun.
-            self.progress.save()
-
-    def _save_outcome(self, run: Run) -> None:
-        if run.outcome == "already" and self.statuses[run.step].prepared:
-            # `run` may reach a step that it has needed earlier, and then it is the user's as all its other steps.
-            self.mark_done(run.step, self.statuses[run.step].results)
-        elif run.outcome == "done":
-            self.mark_done(run.step, run.results)
-            exercise = find_exercise(self.course, self.course.step(run.step))
-            if exercise is not None and not self.progress.record(exercise.id).done:
-                # The time of the exercise starts now, also if the step was done before.
-                self.progress.record(run.step).at = time.time()
-            self.progress.save()
-        elif run.code == "checks":
-            self.statuses.update({run.step: replace(self.statuses[run.step], results=run.results)})
+        return (await self.evaluator.wait_for_results(lambda: self.evaluate(step.id), list_missing)).done

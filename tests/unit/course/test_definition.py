@@ -214,7 +214,7 @@ def test_new_cluster_makes_runs_of_other_courses_outdated(tmp_path):
 async def test_course_decides_which_nodes_have_data(folder, lab, sources, tmp_path):
     (folder / "course.yaml").write_text(DEFINITION + "data_nodes: 1\n")
     runner = runner_on(lab, sources, tmp_path / "state", load_course(folder))
-    async with aclosing(runner._evaluator.new_probe()) as probe:
+    async with aclosing(runner.evaluator.new_probe()) as probe:
         assert [node.name for node in probe.data_nodes()] == ["pgha1"]
 
 

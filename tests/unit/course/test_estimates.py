@@ -118,14 +118,14 @@ async def test_estimate_is_shown_with_the_measured_value(make, lab, tmp_path):
     runner = make(GUESS, MEASURES)
     assert (await runner.evaluate("guess")).state == "todo"
     runner.progress.record("guess").estimate = 5.0
-    runner.complete("guess")
+    runner.tracker.complete("guess")
     assert runner.statuses["guess"].state == "done"
     assert predict(runner).describe() == "You said 5 s. It was not measured."
     lab.nodes["pgha1"].script = gap("00:00:30.6")
     await run_step(runner, runner.course.step("measures"), SilentReporter())
     assert predict(runner).describe() == "You said 5 s. It was 30.6 s. That is the lease."
     # Restoring a snapshot keeps the answer; the measurement belongs to a step that is to do again.
-    runner.reset_to([], "guess", {})
+    runner.tracker.reset_to([], "guess", {})
     again = make(GUESS, MEASURES)
     assert (await again.evaluate("guess")).state == "done"
     assert predict(again) == Prediction("guess", again.course.step("guess").kind, 5.0, None)

@@ -65,11 +65,11 @@ async def test_snapshot_brings_its_values_back(open_runner, lab):
     runner = open_runner()
     await run(runner, "choose")
     saved = runner.progress.done(), "", runner.progress.values()
-    runner.reset(["choose"])
+    runner.tracker.reset(["choose"])
     assert runner.values == {}
     play_on(lab, "pgha3")
     await run(runner, "choose")
-    runner.reset_to(*saved)
+    runner.tracker.reset_to(*saved)
     assert runner.values == {"old_member": "pgha2"}
 
 

@@ -166,7 +166,7 @@ async def test_night_wipes_only_a_lab_that_a_night_has_changed(lab, monkeypatch)
 
     async def record(lab, runner, start, report, *, wipe):
         wiped.append(wipe)
-        runner.mark_done(start.then.id)
+        runner.tracker.mark_done(start.then.id)
 
     monkeypatch.setattr(night_lab, "return_to_start", record)
     runner = Runner.open(lab, state_dir(lab.name), course=load_course(NIGHTS_FOLDER))

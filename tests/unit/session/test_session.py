@@ -166,7 +166,7 @@ async def test_left_out_step_is_named_as_a_cause(bench):
     async with opened(bench, READ, START, later) as (session, _):
         (cause,) = await session.diagnose("later")
         assert cause.problem.startswith("Step 2 of this lesson is not done")
-        session.state.backend.runner.mark_done("start")
+        session.state.backend.runner.tracker.mark_done("start")
         assert await session.diagnose("later") == ()
 
 

@@ -85,7 +85,7 @@ async def test_evaluation_before_a_restore_is_ignored(bench, monkeypatch):
         monkeypatch.setattr(node, "run", slow)
         look = asyncio.create_task(runner.evaluate("pgha1"))
         await looking.wait()
-        assert runner.reset_to((), "", {}) == ["pgha1"]
+        assert runner.tracker.reset_to((), "", {}) == ["pgha1"]
         etcd_is_gone(bench, "pgha1")
         go_on.set()
         assert not (await look).done and runner.progress.done() == ()

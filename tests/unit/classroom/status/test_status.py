@@ -95,7 +95,7 @@ async def test_skipped_and_failed_steps_are_reported_until_they_are_done(bench):
         async with followed(session, bench, last) as server:
             session.progress_actions.open_step("read")
             await server.until(lambda seen: seen.undone == last.undone)
-            bench.runner.mark_done("start")
+            bench.runner.tracker.mark_done("start")
             await server.until(lambda seen: seen.undone == last.undone[1:])
 
 

@@ -48,8 +48,8 @@ async def test_checks_that_pass_before_the_run_fail(tmp_path):
 async def test_finished_steps_are_skipped(tmp_path):
     lab = FakeLab()
     runner = runner_on(lab, FakeSources(), tmp_path / "state", write_course(tmp_path / "lessons", START, READ))
-    runner.mark_done("start")
-    runner.complete("read")
+    runner.tracker.mark_done("start")
+    runner.tracker.complete("read")
     found = [proof async for proof in prove_steps(runner, select_steps(runner.course), SilentReporter())]
     assert [to_tap(number, proof) for number, proof in enumerate(found, 1)] == [
         "ok 1 - start # SKIP already done before the test",

@@ -62,7 +62,7 @@ async def test_console_counts_only_steps_that_are_done(tmp_path, lab, sources):
         await until(lambda: session.state.backend is not None and not session.state.opening)
         bench.runner.progress.set_output(COURSE.step("lost-count"), REPORT)
         assert not any(failure.is_measured for failure in session.state.failures)
-        bench.runner.mark_done("lost-count")
+        bench.runner.tracker.mark_done("lost-count")
         assert [failure.outage for failure in session.state.failures if failure.is_measured] == [25.4]
     finally:
         await session.close()

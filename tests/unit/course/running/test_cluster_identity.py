@@ -33,8 +33,8 @@ def runner(tmp_path, lab, sources):
 async def finish_all(runner):
     await runner.recognise_cluster()
     for step in ("build", "start"):
-        runner.mark_done(step)
-    runner.complete("read")
+        runner.tracker.mark_done(step)
+    runner.tracker.complete("read")
 
 
 async def test_new_containers_on_the_same_volumes_keep_the_progress(runner, lab):
@@ -74,7 +74,7 @@ def copied(tmp_path, lab, sources):
     """The progress of a lab that was copied from a class's snapshot, and was not opened since."""
     runner = runner_on(lab, sources, tmp_path / "state", shipped_course())
     for step in find_building_steps(runner.course, runner.course.lesson_of("failover-kill")):
-        runner.mark_done(step.id)
+        runner.tracker.mark_done(step.id)
     return runner
 
 
@@ -88,5 +88,5 @@ async def test_copied_progress_needs_nodes_with_its_files(copied, lab, files):
 
 async def test_copied_progress_ends_with_the_data(copied, lab):
     lab.states, lab.created = {name: lab.container(name, "absent") for name in lab.nodes}, ""
-    await copied.forget_removed_cluster()
+    await copied.identity.forget_removed()
     assert not copied.statuses["etcd-start-rest"].done

@@ -320,7 +320,7 @@ async def test_running_cluster_does_not_wait_for_the_next_building_lesson(tmp_pa
     sources.logins["pgha4", "pgha1"] = (False, "no pg_hba.conf entry")
     runner = runner_on(lab, sources, tmp_path / "state", COURSE)
     for step in find_building_steps(COURSE, COURSE.lesson_of("hba-proof")):
-        runner.mark_done(step.id)
+        runner.tracker.mark_done(step.id)
 
     async def run(step, again):
         sources.logins["pgha4", "pgha1"] = (True, "")
@@ -336,7 +336,7 @@ async def test_own_lesson_waits_for_the_restarted_cluster(tmp_path, lab, sources
     course = load_course(ROOT / "examples/acme-rules")
     runner = runner_on(lab, sources, tmp_path / "state", course)
     for step in find_building_steps(course, course.lesson_of("acme-rules/report")):
-        runner.mark_done(step.id)
+        runner.tracker.mark_done(step.id)
     monkeypatch.setattr(runner, "start_services", AsyncMock(return_value=True))
     monkeypatch.setattr(runner, "find_missing", AsyncMock(side_effect=["no leader", ""]))
     assert await prepare(runner, "acme-rules/on-call") == (True, [], [])

@@ -54,7 +54,7 @@ async def test_failure_ends_the_run_and_shows_the_log(runner):
 
 async def test_finished_steps_are_skipped(tmp_path):
     runner = made_on(FakeLab(), tmp_path)
-    runner.mark_done("b")
+    runner.tracker.mark_done("b")
     reports = []
     await run_steps(runner, select_steps(runner.course), JsonReporter(io.StringIO()), reports)
     assert [report.outcome for report in reports] == ["done", "already", "done"]

@@ -27,7 +27,7 @@ class Services:
 
     def finish(self, step):
         for earlier in select_steps(COURSE, to=step):
-            self.runner.mark_done(earlier.id)
+            self.runner.tracker.mark_done(earlier.id)
 
     def kill(self, node):
         self.stopped[node] = self.sources.patronis.pop(node)
@@ -155,7 +155,7 @@ async def test_first_lessons_need_no_engine(tmp_path, sources):
 
 async def test_optional_step_that_a_preparation_has_left_behind_is_superseded(services):
     """`goto` leaves out the loss of etcd's quorum. Once Patroni runs, its guard refuses it."""
-    services.runner.reset(["etcd-three-away"])
+    services.runner.tracker.reset(["etcd-three-away"])
     services.kill("pgha3")
     failed, printed = await services.run(lessons=["etcd-start"])
     assert not failed and re.search(r"superseded .* etcd-three-away", printed)

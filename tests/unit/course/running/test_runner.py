@@ -181,7 +181,7 @@ async def test_finished_step_stays_done(make, lab):
     assert status.done and status.results[0].saw == "etcd is not running on pgha1"
     assert "etcd is not running on pgha1" in await runner.find_lost_result("start")
     assert end(await run(runner, "start")).outcome == "already", "it runs again only on demand"
-    runner.reset(["start"])
+    runner.tracker.reset(["start"])
     assert not (await runner.evaluate("start")).done
 
 
@@ -228,7 +228,7 @@ async def test_current_and_skipped_steps_are_saved(make, tmp_path):
     runner.progress.save()
     again = make(SHOW, "id: other\nkind: read")
     assert (again.progress.last, again.progress.record("show").skipped) == ("other", True)
-    again.reset(["show", "other"])
+    again.tracker.reset(["show", "other"])
     assert (again.progress.last, again.progress.record("show").skipped) == ("", False)
 
 
@@ -293,12 +293,12 @@ kind: question
 question: {text: Q, choices: [{text: A, explain: a}, {text: B, explain: b, right: true}]}"""
     runner = make("id: r\nkind: read", question, "id: w\nkind: wait\nchecks: [{containers: {}}]")
     assert (await runner.evaluate("q")).state == "todo"
-    runner.complete("q")
+    runner.tracker.complete("q")
     assert (await runner.evaluate("q")).state == "done"
     assert end(await run(runner, "r")).outcome == "done"
     assert end(await run(runner, "r")).outcome == "already"
     assert end(await run(runner, "w", again=True)).outcome == "done"
-    runner.reset(["r", "q"])
+    runner.tracker.reset(["r", "q"])
     assert (runner.statuses["r"].state, runner.statuses["q"].state) == ("todo", "todo")
     assert (await runner.evaluate("q")).state == "todo"
 
@@ -455,7 +455,7 @@ async def test_listed_processes_are_published(tmp_path):
     checked = "checks:\n  - process: {on: [pgha1], name: etcd}"
     made = runner(tmp_path, lab, f"id: one\nkind: command\nnode: pgha1\ncommand: x\n{checked}")
     told = []
-    made.watch_processes(lambda node, processes: told.append((node, frozenset(processes))))
+    made.evaluator.on_processes = lambda node, processes: told.append((node, frozenset(processes)))
     lab.nodes["pgha1"].processes["etcd"] = "postgres"
     await made.evaluate("one")
     assert told == [("pgha1", frozenset({"tini", "sshd", "etcd"}))]

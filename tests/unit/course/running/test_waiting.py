@@ -40,7 +40,7 @@ def runner(tmp_path, lab, sources, monkeypatch):
     cluster_of_three(lab, sources)
     runner = runner_on(lab, sources, tmp_path / "state", COURSE)
     for step in find_building_steps(COURSE, COURSE.lesson_of("failover-kill")):
-        runner.mark_done(step.id)
+        runner.tracker.mark_done(step.id)
     runner.start_services = AsyncMock(return_value=True)
     return runner
 

@@ -1,0 +1,119 @@
+"""Change the saved progress, and keep the status of each step in line with it."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection, Iterable
+from dataclasses import replace
+from typing import cast
+
+from pghalab.course.events import CheckResult, CommandStarted
+from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.progress.exercises import note_solution
+from pghalab.course.progress.lesson_progress import find_exercise, has_ended, keep_finished_lessons, restore_progress
+from pghalab.course.progress.progress import KeptValues, Progress
+from pghalab.course.progress.step_status import StepStatus, StepStatuses
+from pghalab.course.run import Run
+from pghalab.course.steps import CommandTarget
+from pghalab.lab.types import User
+
+
+class ProgressTracker:
+    """Marks steps as done and opens them again. It never touches the lab."""
+
+    def __init__(self, course: Course, progress: Progress) -> None:
+        self.course, self.progress = course, progress
+        self.statuses = StepStatuses(course)
+        self.preparing: set[str] = set()
+        """The running steps that prepare the lab for another one."""
+        for step in course.steps:
+            progress.migrate_aliases(step)
+        keep_finished_lessons(progress, course)
+        self.update_statuses()
+
+    def update_statuses(self) -> None:
+        """Set each status from the saved progress."""
+        records = {step.id: self.progress.record(step.id) for step in self.course.steps}
+        self.statuses.update(
+            {
+                step: StepStatus("done", at=record.at, prepared=record.prepared) if record.done else StepStatus()
+                for step, record in records.items()
+            }
+        )
+
+    def save(self) -> None:
+        """Save the progress after steps were opened again, and update the statuses."""
+        self.progress.save()
+        self.update_statuses()
+
+    def mark_done(self, step_id: str, results: tuple[CheckResult, ...] = ()) -> None:
+        """Mark a step as done, with the results of its checks if it has any."""
+        self.progress.mark_done(step_id, prepared=step_id in self.preparing)
+        record = self.progress.record(step_id)
+        if step_id not in self.preparing:
+            record.by = ""
+        self.statuses.update({step_id: StepStatus("done", results, time.time(), record.prepared)})
+
+    def complete(self, step_id: str) -> None:
+        """Mark a step as done that the user reads or answers."""
+        self.course.step(step_id).kind.mark_completed(self.progress.record(step_id))
+        self.mark_done(step_id)
+
+    def reset(self, step_ids: Iterable[str]) -> None:
+        """Reset the progress of some steps. The lab does not change."""
+        self.progress.forget(step_ids)
+        self.save()
+
+    def reset_runs(self, lesson: Lesson) -> None:
+        """Forget which steps of a lesson were run. Pages read and questions answered are kept."""
+        self.progress.forget_runs(step.id for step in lesson.steps if step.kind.acts)
+        self.save()
+
+    def reopen(self, steps: Iterable[Step]) -> None:
+        """Open steps whose effect is lost. Those of the user stay theirs when a preparation runs them again."""
+        self.progress.reopen(step.id for step in steps if step.kind.acts)
+        self.save()
+
+    def reset_to(
+        self, done: Collection[str], last: str, values: KeptValues, prepared: Collection[str] = ()
+    ) -> list[str]:
+        """Return to the progress that was saved with a snapshot, and return the steps that are no longer done."""
+        steps = restore_progress(self.progress, self.course, done, last, values, prepared)
+        self.save()
+        return steps
+
+    def resume_lesson(self, step: Step, at: float) -> None:
+        """If a step's command ran after the end of its lesson, the last step has to put everything back again."""
+        lesson = self.course.lesson_of(step.id)
+        if step.id != lesson.end and has_ended(self.progress, lesson) and at > self.progress.record(lesson.end).at:
+            self.progress.record(lesson.end).is_due_again = True
+            self.progress.save()
+
+    def save_command(self, started: CommandStarted, redacted: str) -> None:
+        """Save the command as it runs, because the leader in the lesson's text may be another one soon.
+
+        `redacted` is the command without its secrets.
+        """
+        if started.node:
+            record = self.progress.record(started.step)
+            record.ran_by = CommandTarget(started.node, cast(User, started.user)).who
+            record.ran = redacted
+            if not started.prepares:
+                note_solution(self.progress, self.course.step(started.step))
+            # After a crash, the next start must know that the lesson has begun.
+            self.progress.save()
+
+    def save_outcome(self, run: Run) -> None:
+        """Mark the step of a finished run as done, or store the results of its failed checks."""
+        if run.outcome == "already" and self.statuses[run.step].prepared:
+            # `run` may reach a step that it has needed earlier, and then it is the user's as all its other steps.
+            self.mark_done(run.step, self.statuses[run.step].results)
+        elif run.outcome == "done":
+            self.mark_done(run.step, run.results)
+            exercise = find_exercise(self.course, self.course.step(run.step))
+            if exercise is not None and not self.progress.record(exercise.id).done:
+                # The time of the exercise starts now, also if the step was done before.
+                self.progress.record(run.step).at = time.time()
+            self.progress.save()
+        elif run.code == "checks":
+            self.statuses.update({run.step: replace(self.statuses[run.step], results=run.results)})
