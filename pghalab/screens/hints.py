@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from textual.worker import Worker
 
 from pghalab.course.events import Outcome
+from pghalab.screens.lesson_controller import LessonController
 from pghalab.session.command_tracker import TYPED_ELSEWHERE
 from pghalab.session.live_run import LiveRun
 
@@ -18,11 +19,11 @@ DIAGNOSE_FROM = 2
 """The number of the hint that also starts a diagnosis. The first hint is a nudge, the last one is the command."""
 
 
-class HintController:
+class HintController(LessonController):
     """Shows hints, and the mistakes that a diagnosis of the lab finds."""
 
     def __init__(self, screen: LessonScreen) -> None:
-        self._screen = screen
+        super().__init__(screen)
         self._diagnosed_run: tuple[LiveRun, Outcome | None] | None = None
         self._diagnosis: Worker[None] | None = None
         self._asked = False
@@ -30,21 +31,25 @@ class HintController:
         self._repeat = False
         """Whether the lab changed during the diagnosis."""
 
-    def show_next_hint(self) -> None:
+    def action_hint(self) -> None:
         """Show the next hint. From the second hint on, diagnose the lab too."""
         screen, view = self._screen, self._screen.step_view
         if view.show_hint():
-            screen.console.session.progress_actions.save_hints(screen.step.id, view.hints_shown)
+            self._session.progress_actions.save_hints(screen.step.id, view.hints_shown)
             # In an exercise, a diagnosis would name the fault before the hints do.
             first = len(screen.step.hints) if screen.step.kind.exercise else DIAGNOSE_FROM
             if view.hints_shown >= min(first, len(screen.step.hints)):
                 self.diagnose(asked=True)
         else:
             screen.notify("There is no other hint." if screen.step.hints else "This step has no hints.", markup=False)
+        if screen.step.kind.exercise:
+            # The last hint also reveals the command, its keys and the checks.
+            screen.show_state()
+            screen.refresh_bindings()
 
     def diagnose_typed_command(self) -> None:
         """Diagnose the lab after the user typed the step's command and it failed."""
-        run = self._screen.console.session.task_runner.runs.get(self._screen.step.id)
+        run = self._session.task_runner.runs.get(self._screen.step.id)
         if run is not None and (run.awaits_effect or run.outcome == "failed") and run.typed:
             previous, self._diagnosed_run = self._diagnosed_run, (run, run.outcome)
             if previous != self._diagnosed_run:
@@ -69,7 +74,7 @@ class HintController:
         self._diagnosis = self._screen.run_worker(work, exclusive=True, group="diagnose", exit_on_error=False)
 
     async def _diagnose(self, asked: bool, scroll: bool) -> None:
-        step, session, view = self._screen.step, self._screen.console.session, self._screen.step_view
+        step, session, view = self._screen.step, self._session, self._screen.step_view
         self._repeat = True
         while self._repeat and step is self._screen.step:
             self._repeat = False

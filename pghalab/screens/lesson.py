@@ -1,8 +1,7 @@
-"""The lesson screen: one step, its key actions, and the live panes."""
+"""The lesson screen: one step and the live panes."""
 
 from __future__ import annotations
 
-from functools import partial
 from typing import ClassVar
 
 from textual import on, work
@@ -16,12 +15,13 @@ from textual.widgets import OptionList
 from pghalab.course.goals import list_goals
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.steps import ReadStep, is_page
-from pghalab.lab.types import LabError
-from pghalab.screens import lesson_layout
 from pghalab.screens.base import ActivityLine, PaneScreen, SessionMessage, on_session_event
 from pghalab.screens.hints import HintController
+from pghalab.screens.lesson_details import DetailController
 from pghalab.screens.lesson_layout import FocusManager, LessonHead
+from pghalab.screens.lesson_navigation import Navigator
 from pghalab.screens.lesson_shells import ShellArea
+from pghalab.screens.lesson_step import StepController
 from pghalab.screens.own_cluster import offer_own_cluster
 from pghalab.session.events import (
     ClusterSeen,
@@ -40,7 +40,6 @@ from pghalab.session.events import (
 )
 from pghalab.session.exercise_log import list_own_commands
 from pghalab.session.recall import ask_for_known, save_typed
-from pghalab.session.repair import find_obstacle
 from pghalab.session.step_command import StepCommand
 from pghalab.theme import OK, QUIET
 from pghalab.widgets.command import CommandView
@@ -54,7 +53,6 @@ from pghalab.widgets.question import QuestionCard
 from pghalab.widgets.stage_line import StageLine
 from pghalab.widgets.step import StepView
 from pghalab.widgets.text import plain
-from pghalab.widgets.why import find_reasons
 
 SAMPLE_NAMES = "pgha1 192.168.50.10 {{auth_method}}"
 """A text with a lab's own names. If its rendering changes, the step must be rendered again."""
@@ -63,7 +61,7 @@ TASK_ROWS = 6
 
 
 class LessonScreen(PaneScreen):
-    """Shows one step beside the live cluster."""
+    """Shows one step beside the live cluster. Its controllers handle the keys that act on the step or leave it."""
 
     CSS_PATH = "lesson.tcss"
     HORIZONTAL_BREAKPOINTS: list[tuple[int, str]] | None = [(0, "-one"), (100, "-two"), (160, "-three")]  # noqa: RUF012
@@ -78,6 +76,9 @@ class LessonScreen(PaneScreen):
         self.focus_manager = FocusManager(self)
         self.add_class(f"-area-{self.focus_manager.area}", update=False)
         self.hint_controller = HintController(self)
+        self.navigator = Navigator(self)
+        self._step_controller = StepController(self)
+        self._detail_controller = DetailController(self)
         self._was_busy = False
         self._names = ""
         """The names and kept values with which the current step was rendered."""
@@ -151,7 +152,7 @@ class LessonScreen(PaneScreen):
         self._show_outline()
         self.query_one(Outline).point_at(f"step:{step.id}")
         self.refresh_bindings()
-        self._show_state()
+        self.show_state()
         visible_step = session.state.shown
         session.progress_actions.open_step(step.id)
         if not self.is_active:
@@ -171,6 +172,12 @@ class LessonScreen(PaneScreen):
         view = self.step_view
         self._rows_seen = max(self._rows_seen, view.scroll_y + view.scrollable_content_region.height)
 
+    def has_unseen_rows(self) -> bool:
+        """Return whether the end of the page has not been on the screen yet."""
+        view = self.step_view
+        self._note_rows_seen()
+        return view.ready and view.step is self.step and view.virtual_size.height - self._rows_seen > 1
+
     def _render_names(self) -> str:
         state = self.console.session.state
         return state.text(SAMPLE_NAMES) + repr(state.values)
@@ -180,7 +187,7 @@ class LessonScreen(PaneScreen):
         if self in self.app.screen_stack:
             self.query_one(PaneColumn).tick()
             self.step_view.tick()
-            self._show_stage_work()
+            self.show_stage_work()
 
     def _show_outline(self) -> None:
         state = self.console.session.state
@@ -188,7 +195,8 @@ class LessonScreen(PaneScreen):
             self.course, state.steps, self.step, skipped=state.skipped, text=state.text, route=state.route
         )
 
-    def _show_state(self) -> None:
+    def show_state(self) -> None:
+        """Show the status and the run of the step."""
         session, step = self.console.session, self.step
         state = session.state
         self.step_view.show_status(state.statuses[step.id], done_by=state.describe_completion(step.id))
@@ -216,16 +224,17 @@ class LessonScreen(PaneScreen):
             hides_checks=seeks_fault or session.state.hides_checks(self.step),
         )
         self._show_command()
-        self._show_stage_work()
+        self.show_stage_work()
         self._update_keys()
 
     @on_session_event(StageWorkChanged)
-    def _show_stage_work(self) -> None:
+    def show_stage_work(self) -> None:
+        """Show the progress of the stage work that leads to the page."""
         self.query_one(StageLine).show(self.console.session, self.step)
 
     def _show_command(self) -> None:
         """Show the command that the step has run, or would run now: in the lesson, and above a shell that hides it."""
-        step, command, task = self.step, self._find_command(), self.query_one("#task", CommandView)
+        step, command, task = self.step, self.find_command(), self.query_one("#task", CommandView)
         self.step_view.show_command(command)
         if step.kind.exercise:
             task.show(None, self._describe_exercise())
@@ -235,14 +244,15 @@ class LessonScreen(PaneScreen):
             task.show(command)
         task.set_class(step.kind.exercise or bool(command.text), "-some")
 
-    def _find_command(self) -> StepCommand:
+    def find_command(self) -> StepCommand:
         """Return the step's command. Its known parts are asked for, until it runs or the user wants to see it."""
         session, step = self.console.session, self.step
         command = session.get_command(step)
         has_run = step.id in session.task_runner.runs or session.command_tracker.find_running(step) is not None
         return command if has_run or step.id == self._revealed else ask_for_known(session.state, step, command)
 
-    def _reveal_command(self) -> None:
+    def reveal_command(self) -> None:
+        """Show the whole command, instead of asking for its known parts."""
         self._revealed = self._step_id
         self._show_command()
 
@@ -292,7 +302,7 @@ class LessonScreen(PaneScreen):
             self._show_step(again=True)
             return
         self._show_outline()
-        self._show_state()
+        self.show_state()
         self.hint_controller.diagnose_typed_command()
         self.hint_controller.repeat_diagnosis()
 
@@ -306,13 +316,13 @@ class LessonScreen(PaneScreen):
         if not self.is_covered:
             save_typed(self.console.session.state, self.step, message.event.run)
         self.step_view.note_command()
-        self._show_state()
+        self.show_state()
         self.hint_controller.repeat_diagnosis()
 
     @on_session_event(RunFinished)
     def _run_finished(self, message: SessionMessage[RunFinished]) -> None:
         self._show_outline()
-        self._show_state()
+        self.show_state()
         if message.event.step != self._step_id:
             self.hint_controller.repeat_diagnosis()
             return
@@ -321,26 +331,7 @@ class LessonScreen(PaneScreen):
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Return whether an action can be used now. None shows its key greyed out, False hides it."""
-        session, step = self.console.session, self.step
-        busy, card, run = session.task_runner.busy, step.kind.card, session.task_runner.runs.get(step.id)
-        match action:
-            case "stop":
-                return busy
-            case "run_elsewhere":
-                return card is not None and card.free_subnet
-            case "type_here" | "copy_command" | "edit_step" if self.step_view.concealed:
-                return False
-            case "type_here":
-                return card is not None and card.copyable
-            case "run_step" if not step.kind.acts:
-                return False
-            case "run_step" if run is not None and run.waits_for_confirmation:
-                return True
-            case "edit_step" if card is None or not card.editable:
-                return False
-            case "run_step" | "edit_step":
-                return None if busy or session.state.read_only else True
-        return True
+        return self._step_controller.check_action(action)
 
     def shows(self, step_id: str) -> bool:
         """Return whether this step is visible, even beside a shell or as a line of progress."""
@@ -358,258 +349,13 @@ class LessonScreen(PaneScreen):
         """Catch up with events that arrived while another screen was open."""
         self.console.session.state.shown = self._step_id
         self._show_outline()
-        self._show_state()
+        self.show_state()
 
     def on_screen_suspend(self) -> None:
         """Report that no step is visible."""
         self.console.session.state.shown = ""
 
-    # Actions on the step
-
-    def action_run_step(self) -> None:
-        """Run the step, or open the pending question of its last run."""
-        if self.focus_manager.reveal_step() or self.catch_up():
-            return
-        if self.console.session.state.statuses[self._step_id].prepared and offer_own_cluster(
-            self.console, self.step, again=True
-        ):
-            return
-        if self.console.session.describe_ending(self.lesson):
-            # The step would be refused while another lesson is unfinished.
-            self.console.prepare_lesson(self.lesson)
-        elif self._open_question():
-            self._show_state()
-        elif self.step.kind.acts and find_obstacle(self.console.session.state):
-            self.console.prepare_lesson(self.lesson)
-        elif self.step.kind.acts and self.console.session.state.is_done(self._step_id):
-            self._offer_repeat()
-        elif self.step.kind.exercise and (cause := self.console.session.state.find_missing_cause(self.step)):
-            # Its checks would pass, and it would stay done when its fault appears.
-            title = self.console.session.state.text(cause.title)
-            self.notify(f"There is nothing to solve yet. Do the step “{title}” first.", markup=False)
-        elif self.step_view.concealed:
-            self.console.confirm("Show and run the solution? It repairs the lab.", "Run the solution", self._run)
-        else:
-            self._run()
-
-    def catch_up(self) -> bool:
-        """Start the stage work that the page still needs, and return whether there is any."""
-        stage_work = self.console.session.stage_work
-        if not stage_work.list_due(self.step):
-            return False
-        self._prepare_for_stage_work()
-        stage_work.catch_up(self.step)
-        return True
-
-    def _prepare_for_stage_work(self) -> None:
-        if self.console.session.stage_work.needs_preparation(self.lesson):
-            self.console.prepare_lesson(self.lesson)
-
-    @work(exclusive=True, group="repeat", exit_on_error=False)
-    async def _offer_repeat(self) -> None:
-        """Offer to run a finished step again, or to restart its lesson if that has put everything back."""
-        from pghalab.screens.dialogs import Confirm
-
-        session, press, lesson = self.console.session, self.console.last_press, self.lesson
-        if session.has_ended(lesson):
-            question = "This lesson has ended, and its changes are undone. To run a step again, restart the lesson."
-            self.console.confirm(question, "Restart lesson", partial(self._restart, lesson))
-            return
-        question = await session.describe_finished_step(self.step)
-        if await self.console.open_dialog(press, Confirm(f"{question} Run it again?", "Run again")):
-            self._run(again=True)
-
-    def _restart(self, lesson: Lesson) -> None:
-        if self.console.session.restart_lesson(lesson):
-            self.go_to(lesson.steps[0].id)
-
-    def _open_question(self) -> bool:
-        """Open the question that the last run of the step left. Return whether there was one.
-
-        A run ends seconds after the key that started it, when the user may be typing elsewhere. So its question waits
-        in the lesson, and the step's card names the key that opens it.
-        """
-        work, status = self.console.session.task_runner, self.console.session.state.statuses[self._step_id]
-        run = work.runs.get(self._step_id)
-        question = run.question(status) if run is not None else ""
-        if run is None or not question:
-            return False
-        if question == "change":
-            from pghalab.screens.dialogs import ConfirmChange
-
-            self.app.push_screen(ConfirmChange(run.diff), lambda yes: work.confirm(bool(yes)))
-        elif question == "again":
-            self._offer_repeat()
-        else:
-            nodes, names = run.without, " and ".join(run.without)
-            # Ask only once: the next run tries all nodes again.
-            run.without = ()
-            self.console.confirm(
-                f"pghalab cannot check {names}, which may have rows that no other node has.\n\n"
-                f"If you start without {names}, those rows are lost, even if {names} comes back.",
-                f"Start without {names}",
-                lambda: self._run(without=nodes),
-                danger=True,
-            )
-        return True
-
-    def action_run_elsewhere(self) -> None:
-        """Create the nodes on the next free subnet."""
-        if not self.focus_manager.reveal_step():
-            self._run(free_subnet=True)
-
-    def _run(self, *, free_subnet: bool = False, without: tuple[str, ...] = (), again: bool = False) -> None:
-        work = self.console.session.task_runner
-        if work.run_step(self._step_id, free_subnet=free_subnet, without=without, again=again):
-            self._show_state()
-            self.step_view.show_results()
-
-    def action_onward(self) -> None:
-        """Run the page's command, once it is visible. If none is left, show the rest of the page, then the next one."""
-        if self.focus_manager.is_shell_focused or self.focus_manager.reveal_step():
-            return
-        session, step, view = self.console.session, self.step, self.step_view
-        if offer_own_cluster(self.console, step):
-            return
-        progress = session.stage_work.get_progress(step)
-        self._note_rows_seen()
-        if progress is not None and progress.state in ("failed", "stopped"):
-            self.go_to(progress.step.id)
-        elif is_page(step) and step.kind.acts and not session.state.is_done(step.id):
-            self._run_on_enter()
-        elif view.ready and view.step is step and view.virtual_size.height - self._rows_seen > 1:
-            view.scroll_page_down(animate=False)
-        else:
-            self._go_on()
-
-    def _run_on_enter(self) -> None:
-        is_held = self.console.session.stage_work.hold_enter(self.step)
-        self._show_stage_work()
-        if is_held or self.catch_up():
-            return
-        if not self.step_view.is_command_visible:
-            self.step_view.scroll_to_command()
-        elif self._find_command().asked:
-            self._reveal_command()
-            self.call_after_refresh(self.step_view.scroll_to_command)
-        else:
-            self.action_run_step()
-
-    def _go_on(self) -> None:
-        """Go to the next page, and run the stage work on the way."""
-        stage_work = self.console.session.stage_work
-        self._mark_read()
-        if stage_work.list_ahead(self.step):
-            self._prepare_for_stage_work()
-        self._show_next(stage_work.go_on(self.step))
-
-    @work(exclusive=True, group="edit", exit_on_error=False)
-    async def action_edit_step(self) -> None:
-        """Edit the command, then run it."""
-        from pghalab.screens.dialogs import EditCommand
-
-        card = self.step.kind.card
-        if card is None or not card.editable:
-            self.show_notice("Only commands can be edited.")
-            return
-        if self.catch_up():
-            return
-        self._reveal_command()
-        target = self.console.session.state.get_target(self.step)
-        edited = await self.app.push_screen_wait(EditCommand(target.who, target.command))
-        if edited is not None and self.console.session.task_runner.run_step(self._step_id, command=edited):
-            self._show_state()
-
-    @work(exclusive=True, group="copy", exit_on_error=False)
-    async def action_copy_command(self) -> None:
-        """Copy the command with the current leader; copy nothing if the leader is unknown."""
-        session, step = self.console.session, self.step
-        self._reveal_command()
-        try:
-            target = await session.fetch_target(step)
-        except LabError as error:
-            self.notify(f"Cannot copy the command: {error}", severity="warning", markup=False)
-        else:
-            self.console.copy(step.kind.to_shell_command(target.command), "the command")
-
-    def action_copy_output(self) -> None:
-        """Copy the output of the command."""
-        self.console.copy(lesson_layout.get_output(self.console.session, self.step), "the output")
-
-    def action_full_log(self) -> None:
-        """Open the full log of the step's last run."""
-        run = self.console.session.task_runner.runs.get(self._step_id)
-        if run is None or run.log is None:
-            self.show_notice("This step has no output yet.")
-            return
-        from pghalab.screens.text_viewer import LogScreen
-
-        self.app.push_screen(LogScreen(run.log))
-
-    def action_hint(self) -> None:
-        """Show the next hint and, from the second one on, a diagnosis."""
-        self.hint_controller.show_next_hint()
-        if self.step.kind.exercise:
-            # The last hint also reveals the command, its keys and the checks.
-            self._show_state()
-            self.refresh_bindings()
-
-    def action_expected(self) -> None:
-        """Open or close the expected output."""
-        if not self.step_view.toggle_expected():
-            self.show_notice("This step has no expected output.")
-
-    def action_checks(self) -> None:
-        """Show all checks of the step, or only its goals again."""
-        self.focus_manager.reveal_step()
-        if self.step_view.toggle_checks():
-            self.show_notice("Steps now show their checks. Press {lesson.checks} to see the goals again.")
-        self._show_state()
-
-    def action_why(self) -> None:
-        """Open or fold the answers to common questions about the step."""
-        self.focus_manager.reveal_step()
-        if self.step_view.toggle_why():
-            return
-        if not find_reasons(self.step.notes):
-            self.show_notice("This step has no “Why?”.")
-        elif self.console.session.state.in_exercise:
-            self.show_notice("“Why?” appears when the exercise is solved.")
-        else:
-            self.show_notice("“Why?” appears when the step is done.")
-
-    def action_look(self) -> None:
-        """Refresh the cluster's state and run the step's checks now."""
-        if self.console.session.state.backend is not None:
-            self.console.session.cluster_watcher.refresh()
-            self.console.session.step_watcher.check_soon()
-            busy = self.console.session.task_runner.busy
-            words = "The checks run after the current command." if busy else "Running the checks…"
-            self.notify(words, markup=False, timeout=2)
-
-    def action_notes(self) -> None:
-        """Show or hide the presenter's notes."""
-        visible = self.step_view.toggle_notes()
-        if visible and not self.step.notes:
-            self.show_notice("Presenter's notes are on; this step has none. {lesson.notes} hides them.")
-        elif not visible:
-            self.notify("Presenter's notes are hidden.", markup=False, timeout=2)
-
-    def action_source_text(self) -> None:
-        """Show or hide where the tutorial is wrong, in every lesson."""
-        layout = self.console.pane_layout
-        layout.show_source_text(not layout.source_text)
-        self.step_view.show_corrections(layout.source_text)
-        state = "shown" if layout.source_text else "hidden"
-        self.show_notice(f"Errors in the tutorial are {state}. Press {{lesson.source-text}} to change this.")
-
-    def action_skip(self) -> None:
-        """Skip an optional step."""
-        if self.step.optional or self.lesson.optional:
-            self.console.session.progress_actions.skip(self._step_id)
-            self._show_next(self.console.session.stage_work.find_page(self.step, 1))
-        else:
-            self.show_notice("Only optional steps can be skipped. Press {lesson.next} to see the next step.")
+    # Answers
 
     @on(QuestionCard.Answered)
     def _answered(self, message: QuestionCard.Answered) -> None:
@@ -627,72 +373,12 @@ class LessonScreen(PaneScreen):
     def _leave_field(self) -> None:
         self.step_view.focus(scroll_visible=False)
 
-    # Navigation
-
-    def action_next_step(self) -> None:
-        """Go to the next page without running anything."""
-        self._mark_read()
-        self._show_next(self.console.session.stage_work.find_page(self.step, 1))
-
-    def action_previous_step(self) -> None:
-        """Go to the previous page."""
-        if (page := self.console.session.stage_work.find_page(self.step, -1)) is not None:
-            self.go_to(page.id)
-        else:
-            self.notify("This is the first step.", markup=False)
-
-    def _mark_read(self) -> None:
-        if isinstance(self.step.kind, ReadStep):
-            self.console.session.progress_actions.mark_read(self._step_id)
-        elif self.console.session.state.find_earlier_guess(self.step) is not None:
-            self.console.session.progress_actions.pass_question(self._step_id)
-
-    def _show_next(self, page: Step | None) -> None:
-        """Show the next page. After the last one, open the end of the course."""
-        from pghalab.screens.course_end import CourseEndScreen
-
-        if page is not None:
-            self.console.session.progress_actions.move_on(self._step_id, page.id)
-            self.go_to(page.id)
-        else:
-            self.app.push_screen(CourseEndScreen())
-
-    def action_return_to_place(self) -> None:
-        """Return from a lesson that the user only looks at."""
-        if (place := self.console.session.state.find_way_back(self._step_id)) is None:
-            self.show_notice("You are in the lesson that you work on.")
-            return
-        self.console.session.progress_actions.set_place(place[1].id)
-        self.go_to(place[1].id)
-        self.focus_manager.minimize_and_show("lesson")
-
-    def action_lesson(self, by: int) -> None:
-        """Go to the first step of another lesson, in the order of the user's route."""
-        route = self.course.find_route(self.console.session.state.route)
-        lessons = route if self.lesson in route else self.course.teaching_order
-        index = lessons.index(self.lesson) + by
-        if 0 <= index < len(lessons):
-            self.go_to(lessons[index].steps[0].id)
-
-    def action_sideways(self, by: int) -> None:
-        """Scroll wide output sideways."""
-        self.step_view.scroll_sideways(by)
-
-    def action_wide(self) -> None:
-        """Show the actual and the expected output on the whole screen."""
-        from pghalab.screens.text_viewer import WideScreen
-
-        session, step = self.console.session, self.step
-        pages = lesson_layout.build_pages(session, step, self.step_view)
-        if pages:
-            self.app.push_screen(WideScreen(session.state.text(step.title), pages))
-        else:
-            self.show_notice("This step has no output.")
+    # Areas, panes and shells
 
     def action_zoom(self) -> None:
         """Enlarge the current area to the whole screen, or restore it."""
         if not self.focus_manager.toggle_zoom():
-            self.action_wide()
+            self._detail_controller.action_wide()
 
     def action_home(self) -> None:
         """Return to the home screen. A running step continues."""
@@ -710,8 +396,6 @@ class LessonScreen(PaneScreen):
         else:
             lesson = next(lesson for lesson in self.course.lessons if lesson.id == key)
             self.go_to(lesson.steps[0].id)
-
-    # Areas, panes and shells
 
     def action_area(self, area: str) -> None:
         """Show and focus an area."""
@@ -746,20 +430,9 @@ class LessonScreen(PaneScreen):
         """Search the answers and the lessons."""
         self.console.open_search()
 
-    def action_shell(self) -> None:
-        """Focus a shell on the node of the step."""
-        self.catch_up()
-        self.query_one(ShellArea).enter()
-
     def action_another_shell(self) -> None:
         """Open another shell."""
         self.query_one(ShellArea).open_another()
-
-    def action_type_here(self) -> None:
-        """Insert the step's command at the prompt of a shell."""
-        self.catch_up()
-        self._reveal_command()
-        self.query_one(ShellArea).insert_command()
 
     def action_shell_tab(self, by: int) -> None:
         """Select another shell."""

@@ -1,4 +1,4 @@
-"""The head of the lesson screen, its focus, and the texts that its actions copy and show."""
+"""The head of the lesson screen, and its focus."""
 
 from __future__ import annotations
 
@@ -10,12 +10,8 @@ from textual.widget import Widget
 from textual.widgets import OptionList, Static
 
 from pghalab.cluster.tables import Cell, Line, join_cells
-from pghalab.course.models import Step
-from pghalab.screens.text_viewer import Page
 from pghalab.session.repair import find_repair
-from pghalab.session.session import Session
 from pghalab.session.state import SessionState
-from pghalab.text import clean
 from pghalab.theme import WARN
 from pghalab.widgets.banner import describe_problem, describe_way_back
 from pghalab.widgets.cluster_map import MapStrip
@@ -23,7 +19,7 @@ from pghalab.widgets.common import StableStatic
 from pghalab.widgets.headline import Headline
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.live_pane import PaneColumn
-from pghalab.widgets.output import OutputView, format_comparison
+from pghalab.widgets.output import OutputView
 from pghalab.widgets.question import QuestionCard, QuorumTable
 from pghalab.widgets.shell_pane import ShellPane
 from pghalab.widgets.step import StepView
@@ -162,30 +158,3 @@ class FocusManager:
                 return True
         screen.maximize(screen.query_one(f"#{self.area}"), container=False)
         return True
-
-
-def get_output(session: Session, step: Step) -> str:
-    """Return the output of the step's last run, or an empty text."""
-    run = session.task_runner.runs.get(step.id)
-    return "\n".join(run.buffer.lines) if run else ""
-
-
-def build_pages(session: Session, step: Step, view: StepView) -> list[Page]:
-    """Return the pages that a step has: output, expected output, comparison and command.
-
-    The comparison comes first if there is an unexpected difference.
-    """
-    run = session.task_runner.runs.get(step.id)
-    command = session.state.get_target(step).command if step.kind.stage_work else session.get_command(step).text
-    pages = [Page("What it printed", lambda _: run.buffer.lines)] if run is not None and run.buffer.total else []
-    if step.expect and not step.kind.exercise:
-        expected = Page("What a healthy lab prints", lambda _: view.get_expected_lines(step))
-        # If the user has opened the expected output, it comes first.
-        pages.insert(0 if view.expected_opened else len(pages), expected)
-    comparison = run.comparison if run is not None else None
-    if comparison is not None:
-        comparison_page = Page("Expected and printed", lambda width: format_comparison(comparison, width))
-        pages.insert(len(pages) if comparison.fits else 0, comparison_page)
-    if command and not view.concealed:
-        pages.append(Page("The command", lambda _: clean(command).rstrip("\n").split("\n")))
-    return pages

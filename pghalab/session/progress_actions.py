@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from pghalab.course.models import Lesson
+from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.course_progress import next_step
 from pghalab.course.progress.exercises import note_solution
 from pghalab.course.progress.step_status import StepStatus
@@ -115,10 +115,12 @@ class ProgressActions:
         if not self._state.read_only and not self._state.is_done(step_id):
             self._save(step_id, lambda runner: runner.tracker.complete(step_id), done=True)
 
-    def pass_question(self, step_id: str) -> None:
-        """Mark a question as done that was not asked, so that it has no answer."""
-        if not self._state.is_done(step_id):
-            self._save(step_id, lambda runner: runner.tracker.mark_done(step_id))
+    def pass_page(self, step: Step) -> None:
+        """Mark a page as done that the user leaves: a text, or a question that was not asked and so has no answer."""
+        if isinstance(step.kind, ReadStep):
+            self.mark_read(step.id)
+        elif self._state.find_earlier_guess(step) is not None and not self._state.is_done(step.id):
+            self._save(step.id, lambda runner: runner.tracker.mark_done(step.id))
 
     def save_hints(self, step_id: str, count: int) -> None:
         """Save how many hints the user has seen for an exercise that is not done. The last one shows the solution."""

@@ -22,6 +22,9 @@ from pghalab.session.task_runner import TaskRunner
 ENTER_PAUSE = 1.5
 """Seconds without Enter after stage work, before Enter runs a command again."""
 
+Prepare = Callable[[Lesson], object]
+"""Starts to prepare the lab for a lesson that cannot begin yet, or asks the user first."""
+
 
 @dataclass(frozen=True, slots=True)
 class StageProgress:
@@ -97,15 +100,16 @@ class StageWork:
         """Return the stage work that has to run before the command of a page; none if this console cannot run it."""
         return self._list_before(self._get_lesson(page), page) if page.kind.acts and is_page(page) else []
 
-    def list_ahead(self, step: Step) -> list[Step]:
+    def _list_ahead(self, step: Step) -> list[Step]:
         """Return the stage work on the way from a step to the next page, or to the end of its lesson."""
         lesson = self._get_lesson(step)
         later = lesson.steps[lesson.steps.index(step) + 1 :]
         return self._list_before(lesson, next(filter(is_page, later), None))
 
-    def go_on(self, step: Step) -> Step | None:
+    def go_on(self, step: Step, prepare: Prepare | None = None) -> Step | None:
         """Open the next page, start the stage work on the way, and return the page; None at the end of the route."""
-        ahead = [] if self.needs_preparation(self._get_lesson(step)) else self.list_ahead(step)
+        has_work = bool(self._list_ahead(step))
+        ahead = self._list_ahead(step) if has_work and self._make_ready(step, prepare) else []
         page = self.find_page(step, 1)
         while page is not None and page in ahead:
             page = self.find_page(page, 1)
@@ -115,12 +119,22 @@ class StageWork:
         self._start(page or step, [work for work in ahead if self._state.is_due(work.id)])
         return page
 
-    def catch_up(self, page: Step) -> None:
-        """Start the stage work that is due on a page to which the user has browsed."""
-        if not self.needs_preparation(self._get_lesson(page)):
+    def catch_up(self, page: Step, prepare: Prepare | None = None) -> bool:
+        """Start the stage work that is due on a page to which the user has browsed, and return whether there is any."""
+        if not self.list_due(page):
+            return False
+        if self._make_ready(page, prepare):
             self._start(page, self.list_due(page))
+        return True
 
-    def needs_preparation(self, lesson: Lesson) -> bool:
+    def _make_ready(self, step: Step, prepare: Prepare | None) -> bool:
+        """Prepare the lesson of a step if needed, and return whether its stage work can run or wait in the queue."""
+        lesson = self._get_lesson(step)
+        if prepare is not None and self._needs_preparation(lesson):
+            prepare(lesson)
+        return not self._needs_preparation(lesson)
+
+    def _needs_preparation(self, lesson: Lesson) -> bool:
         """Return whether the open lesson cannot begin yet, and nothing is running that could change that."""
         backend = self._state.backend
         unfinished = backend.runner.find_unfinished_lesson() if backend is not None else None

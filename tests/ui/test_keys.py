@@ -170,3 +170,11 @@ def test_bindings_have_unique_ids_and_important_ones_two_keys():
             assert isinstance(binding, Binding) and binding.id and binding.id not in seen, binding
             seen[binding.id] = binding.key
     assert [name for name in important if "," not in seen[name]] == []
+
+
+def test_every_key_of_a_lesson_has_a_handler():
+    """Textual ignores a key whose action has no method."""
+    screen = LessonScreen("second-start")
+    calls = [action.action for place in ("lesson", "panes") for action in PLACES[place].actions]
+    names = {call.partition("(")[0] for call in calls if not call.startswith("app.")}
+    assert [name for name in names if not hasattr(screen, f"action_{name}")] == []

@@ -1,0 +1,103 @@
+"""Open the details of a step: its output, its checks, its reasons and its notes."""
+
+from __future__ import annotations
+
+from pghalab.course.models import Step
+from pghalab.screens.lesson_controller import LessonController
+from pghalab.screens.text_viewer import LogScreen, Page, WideScreen
+from pghalab.session.session import Session
+from pghalab.text import clean
+from pghalab.widgets.output import format_comparison
+from pghalab.widgets.step import StepView
+from pghalab.widgets.why import find_reasons
+
+
+class DetailController(LessonController):
+    """Shows and hides the details of the open step, or explains why there are none."""
+
+    def action_expected(self) -> None:
+        """Open or close the expected output."""
+        if not self._screen.step_view.toggle_expected():
+            self._screen.show_notice("This step has no expected output.")
+
+    def action_checks(self) -> None:
+        """Show all checks of the step, or only its goals again."""
+        self._screen.focus_manager.reveal_step()
+        if self._screen.step_view.toggle_checks():
+            self._screen.show_notice("Steps now show their checks. Press {lesson.checks} to see the goals again.")
+        self._screen.show_state()
+
+    def action_why(self) -> None:
+        """Open or fold the answers to common questions about the step."""
+        self._screen.focus_manager.reveal_step()
+        if self._screen.step_view.toggle_why():
+            return
+        if not find_reasons(self._step.notes):
+            self._screen.show_notice("This step has no “Why?”.")
+        elif self._session.state.in_exercise:
+            self._screen.show_notice("“Why?” appears when the exercise is solved.")
+        else:
+            self._screen.show_notice("“Why?” appears when the step is done.")
+
+    def action_notes(self) -> None:
+        """Show or hide the presenter's notes."""
+        visible = self._screen.step_view.toggle_notes()
+        if visible and not self._step.notes:
+            self._screen.show_notice("Presenter's notes are on; this step has none. {lesson.notes} hides them.")
+        elif not visible:
+            self._screen.notify("Presenter's notes are hidden.", markup=False, timeout=2)
+
+    def action_source_text(self) -> None:
+        """Show or hide where the tutorial is wrong, in every lesson."""
+        layout = self._screen.console.pane_layout
+        layout.show_source_text(not layout.source_text)
+        self._screen.step_view.show_corrections(layout.source_text)
+        state = "shown" if layout.source_text else "hidden"
+        self._screen.show_notice(f"Errors in the tutorial are {state}. Press {{lesson.source-text}} to change this.")
+
+    def action_sideways(self, by: int) -> None:
+        """Scroll wide output sideways."""
+        self._screen.step_view.scroll_sideways(by)
+
+    def action_wide(self) -> None:
+        """Show the actual and the expected output on the whole screen."""
+        session, step = self._session, self._step
+        pages = _build_pages(session, step, self._screen.step_view)
+        if pages:
+            self._screen.console.push_screen(WideScreen(session.state.text(step.title), pages))
+        else:
+            self._screen.show_notice("This step has no output.")
+
+    def action_full_log(self) -> None:
+        """Open the full log of the step's last run."""
+        run = self._session.task_runner.runs.get(self._step.id)
+        if run is None or run.log is None:
+            self._screen.show_notice("This step has no output yet.")
+            return
+        self._screen.console.push_screen(LogScreen(run.log))
+
+    def action_copy_output(self) -> None:
+        """Copy the output of the command."""
+        run = self._session.task_runner.runs.get(self._step.id)
+        self._screen.console.copy("\n".join(run.buffer.lines) if run else "", "the output")
+
+
+def _build_pages(session: Session, step: Step, view: StepView) -> list[Page]:
+    """Return the pages that a step has: output, expected output, comparison and command.
+
+    The comparison comes first if there is an unexpected difference.
+    """
+    run = session.task_runner.runs.get(step.id)
+    command = session.state.get_target(step).command if step.kind.stage_work else session.get_command(step).text
+    pages = [Page("What it printed", lambda _: run.buffer.lines)] if run is not None and run.buffer.total else []
+    if step.expect and not step.kind.exercise:
+        expected = Page("What a healthy lab prints", lambda _: view.get_expected_lines(step))
+        # If the user has opened the expected output, it comes first.
+        pages.insert(0 if view.expected_opened else len(pages), expected)
+    comparison = run.comparison if run is not None else None
+    if comparison is not None:
+        comparison_page = Page("Expected and printed", lambda width: format_comparison(comparison, width))
+        pages.insert(len(pages) if comparison.fits else 0, comparison_page)
+    if command and not view.concealed:
+        pages.append(Page("The command", lambda _: clean(command).rstrip("\n").split("\n")))
+    return pages

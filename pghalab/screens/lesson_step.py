@@ -1,0 +1,215 @@
+"""Run, edit, copy and insert the command of the open step."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from functools import partial
+
+from pghalab.course.models import Lesson
+from pghalab.course.steps import is_page
+from pghalab.lab.types import LabError
+from pghalab.screens.lesson_controller import LessonController
+from pghalab.screens.lesson_shells import ShellArea
+from pghalab.screens.own_cluster import offer_own_cluster
+from pghalab.session.repair import find_obstacle
+
+
+class StepController(LessonController):
+    """Decides what Enter and the other keys that act on the step do, and asks the user where needed."""
+
+    def check_action(self, action: str) -> bool | None:
+        """Return whether an action can be used on the step now, as `Screen.check_action` does."""
+        session, step = self._session, self._step
+        busy, card, run = session.task_runner.busy, step.kind.card, session.task_runner.runs.get(step.id)
+        match action:
+            case "stop":
+                return busy
+            case "run_elsewhere":
+                return card is not None and card.free_subnet
+            case "type_here" | "copy_command" | "edit_step" if self._screen.step_view.concealed:
+                return False
+            case "type_here":
+                return card is not None and card.copyable
+            case "run_step" if not step.kind.acts:
+                return False
+            case "run_step" if run is not None and run.waits_for_confirmation:
+                return True
+            case "edit_step" if card is None or not card.editable:
+                return False
+            case "run_step" | "edit_step":
+                return None if busy or session.state.read_only else True
+        return True
+
+    def action_run_step(self) -> None:
+        """Run the step, or open the pending question of its last run."""
+        screen, state, step = self._screen, self._session.state, self._step
+        console, lesson = screen.console, screen.lesson
+        if screen.focus_manager.reveal_step() or self._catch_up():
+            return
+        if state.statuses[step.id].prepared and offer_own_cluster(console, step, again=True):
+            return
+        if self._session.describe_ending(lesson):
+            # The step would be refused while another lesson is unfinished.
+            console.prepare_lesson(lesson)
+        elif self._open_question():
+            screen.show_state()
+        elif step.kind.acts and find_obstacle(state):
+            console.prepare_lesson(lesson)
+        elif step.kind.acts and state.is_done(step.id):
+            self._start_worker(self._offer_repeat, "repeat")
+        elif step.kind.exercise and (cause := state.find_missing_cause(step)):
+            # Its checks would pass, and it would stay done when its fault appears.
+            title = state.text(cause.title)
+            screen.notify(f"There is nothing to solve yet. Do the step “{title}” first.", markup=False)
+        elif screen.step_view.concealed:
+            console.confirm("Show and run the solution? It repairs the lab.", "Run the solution", self._run)
+        else:
+            self._run()
+
+    async def _offer_repeat(self) -> None:
+        """Offer to run a finished step again, or to restart its lesson if that has put everything back."""
+        from pghalab.screens.dialogs import Confirm
+
+        session, press, lesson = self._session, self._screen.console.last_press, self._screen.lesson
+        if session.has_ended(lesson):
+            question = "This lesson has ended, and its changes are undone. To run a step again, restart the lesson."
+            self._screen.console.confirm(question, "Restart lesson", partial(self._restart, lesson))
+            return
+        question = await session.describe_finished_step(self._step)
+        if await self._screen.console.open_dialog(press, Confirm(f"{question} Run it again?", "Run again")):
+            self._run(again=True)
+
+    def _restart(self, lesson: Lesson) -> None:
+        if self._session.restart_lesson(lesson):
+            self._screen.go_to(lesson.steps[0].id)
+
+    def _open_question(self) -> bool:
+        """Open the question that the last run of the step left. Return whether there was one.
+
+        A run ends seconds after the key that started it, when the user may be typing elsewhere. So its question waits
+        in the lesson, and the step's card names the key that opens it.
+        """
+        work, status = self._session.task_runner, self._session.state.statuses[self._step.id]
+        run = work.runs.get(self._step.id)
+        question = run.question(status) if run is not None else ""
+        if run is None or not question:
+            return False
+        if question == "change":
+            from pghalab.screens.dialogs import ConfirmChange
+
+            self._screen.console.push_screen(ConfirmChange(run.diff), lambda yes: work.confirm(bool(yes)))
+        elif question == "again":
+            self._start_worker(self._offer_repeat, "repeat")
+        else:
+            nodes, names = run.without, " and ".join(run.without)
+            # Ask only once: the next run tries all nodes again.
+            run.without = ()
+            self._screen.console.confirm(
+                f"pghalab cannot check {names}, which may have rows that no other node has.\n\n"
+                f"If you start without {names}, those rows are lost, even if {names} comes back.",
+                f"Start without {names}",
+                lambda: self._run(without=nodes),
+                danger=True,
+            )
+        return True
+
+    def action_run_elsewhere(self) -> None:
+        """Create the nodes on the next free subnet."""
+        if not self._screen.focus_manager.reveal_step():
+            self._run(free_subnet=True)
+
+    def _run(self, *, free_subnet: bool = False, without: tuple[str, ...] = (), again: bool = False) -> None:
+        work = self._session.task_runner
+        if work.run_step(self._step.id, free_subnet=free_subnet, without=without, again=again):
+            self._screen.show_state()
+            self._screen.step_view.show_results()
+
+    def action_onward(self) -> None:
+        """Run the page's command, once it is visible. If none is left, show the rest of the page, then the next."""
+        if self._screen.focus_manager.is_shell_focused or self._screen.focus_manager.reveal_step():
+            return
+        session, step, view = self._session, self._step, self._screen.step_view
+        if offer_own_cluster(self._screen.console, step):
+            return
+        progress = session.stage_work.get_progress(step)
+        has_more = self._screen.has_unseen_rows()
+        if progress is not None and progress.state in ("failed", "stopped"):
+            self._screen.go_to(progress.step.id)
+        elif is_page(step) and step.kind.acts and not session.state.is_done(step.id):
+            self._run_on_enter()
+        elif has_more:
+            view.scroll_page_down(animate=False)
+        else:
+            self._screen.navigator.go_on()
+
+    def _run_on_enter(self) -> None:
+        is_held = self._session.stage_work.hold_enter(self._step)
+        self._screen.show_stage_work()
+        if is_held or self._catch_up():
+            return
+        if not self._screen.step_view.is_command_visible:
+            self._screen.step_view.scroll_to_command()
+        elif self._screen.find_command().asked:
+            self._screen.reveal_command()
+            self._screen.call_after_refresh(self._screen.step_view.scroll_to_command)
+        else:
+            self.action_run_step()
+
+    def action_edit_step(self) -> None:
+        """Edit the command, then run it."""
+        self._start_worker(self._edit_command, "edit")
+
+    async def _edit_command(self) -> None:
+        from pghalab.screens.dialogs import EditCommand
+
+        card = self._step.kind.card
+        if card is None or not card.editable:
+            self._screen.show_notice("Only commands can be edited.")
+            return
+        if self._catch_up():
+            return
+        self._screen.reveal_command()
+        target = self._session.state.get_target(self._step)
+        edited = await self._screen.console.push_screen_wait(EditCommand(target.who, target.command))
+        if edited is not None and self._session.task_runner.run_step(self._step.id, command=edited):
+            self._screen.show_state()
+
+    def action_copy_command(self) -> None:
+        """Copy the command with the current leader; copy nothing if the leader is unknown."""
+        self._start_worker(self._copy_command, "copy")
+
+    async def _copy_command(self) -> None:
+        session, step = self._session, self._step
+        self._screen.reveal_command()
+        try:
+            target = await session.fetch_target(step)
+        except LabError as error:
+            self._screen.notify(f"Cannot copy the command: {error}", severity="warning", markup=False)
+        else:
+            self._screen.console.copy(step.kind.to_shell_command(target.command), "the command")
+
+    def action_look(self) -> None:
+        """Refresh the cluster's state and run the step's checks now."""
+        if self._session.state.backend is not None:
+            self._session.cluster_watcher.refresh()
+            self._session.step_watcher.check_soon()
+            busy = self._session.task_runner.busy
+            words = "The checks run after the current command." if busy else "Running the checks…"
+            self._screen.notify(words, markup=False, timeout=2)
+
+    def action_shell(self) -> None:
+        """Focus a shell on the node of the step."""
+        self._catch_up()
+        self._screen.query_one(ShellArea).enter()
+
+    def action_type_here(self) -> None:
+        """Insert the step's command at the prompt of a shell."""
+        self._catch_up()
+        self._screen.reveal_command()
+        self._screen.query_one(ShellArea).insert_command()
+
+    def _catch_up(self) -> bool:
+        return self._session.stage_work.catch_up(self._step, self._screen.console.prepare_lesson)
+
+    def _start_worker(self, work: Callable[[], Awaitable[None]], name: str) -> None:
+        self._screen.run_worker(work, name, group=name, exclusive=True, exit_on_error=False)
