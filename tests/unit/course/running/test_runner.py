@@ -430,7 +430,7 @@ async def test_evaluation_overtaken_by_a_run_is_repeated(tmp_path, monkeypatch):
     lab = FakeLab()
     made = runner(tmp_path, lab, FAILS)
     prints(lab, 2)
-    real, checked, gate = made._evaluator.check_steps, asyncio.Event(), asyncio.Event()
+    real, checked, gate = made.evaluator.check_steps, asyncio.Event(), asyncio.Event()
     times = 0
 
     async def slow(steps):
@@ -442,7 +442,7 @@ async def test_evaluation_overtaken_by_a_run_is_repeated(tmp_path, monkeypatch):
             await gate.wait()
         return results
 
-    monkeypatch.setattr(made._evaluator, "check_steps", slow)
+    monkeypatch.setattr(made.evaluator, "check_steps", slow)
     evaluation = asyncio.create_task(made.evaluate("refused"))
     await checked.wait()
     assert (await ended(made, "refused", again=True)).outcome == "done"
