@@ -81,7 +81,7 @@ async def _play(course: Course, night: Night, arguments: argparse.Namespace) -> 
             await printer.print_proofs(prove_night(runner, night, partial(_prepare, lab, runner, night)))
             return printer.finish()
         await _prepare(lab, runner, night)
-        attempt = await play(runner, Attempt(night), partial(run_standard_input, runner, quiet=arguments.json))
+        attempt = await play(runner, Attempt(night), partial(run_standard_input, runner, to_stderr=arguments.json))
         save_if_best(attempt)
         if arguments.json:
             _print_json(runner.names, attempt)

@@ -5,26 +5,27 @@ from __future__ import annotations
 import asyncio
 import sys
 from concurrent.futures import Future
-from contextlib import aclosing
+from contextlib import aclosing, closing
 from threading import Thread
 
 from pghalab.course.nights.attempt import Attempt
 from pghalab.course.running.runner import Runner
 from pghalab.lab.types import Output
-from pghalab.out import say
+from pghalab.out import OutputPrinter
 
 
-async def run_standard_input(runner: Runner, attempt: Attempt, *, quiet: bool) -> None:
-    """Run the commands on standard input, and print their output unless `quiet` is set; raises LabError."""
+async def run_standard_input(runner: Runner, attempt: Attempt, *, to_stderr: bool) -> None:
+    """Run the commands on standard input, and print their output; raises LabError."""
     commands = "" if attempt.rang_again else await _read_standard_input()
     if not commands.strip():
         return
     adapt = runner.names.adapt_text
     node = runner.lab.nodes[adapt(attempt.night.begin.kind.target.node)]
-    async with aclosing(node.stream(adapt(commands), user="postgres")) as pieces:
-        async for piece in pieces:
-            if isinstance(piece, Output) and not quiet:
-                say(piece.text, end="")
+    with closing(OutputPrinter()) as printer:
+        async with aclosing(node.stream(adapt(commands), user="postgres")) as pieces:
+            async for piece in pieces:
+                if isinstance(piece, Output):
+                    printer.add(piece.text, "stderr" if to_stderr else "stdout")
 
 
 async def _read_standard_input() -> str:

@@ -135,6 +135,7 @@ async def test_program_plays_through_standard_input(engine, image):
     try:
         played = subprocess.run([*PGHALAB, "night", night.name, "--json"], input=plan, capture_output=True, text=True)
         assert played.returncode == 0, played.stdout + played.stderr
+        assert "ALTER ROLE" in played.stderr
         assert json.loads(played.stdout)["summary"].startswith("0 orders lost")
         assert {container.state for container in await engine.lab_containers(NIGHT_LAB)} == {"exited"}
     finally:

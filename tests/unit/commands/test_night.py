@@ -18,7 +18,7 @@ from pghalab.course.nights.attempt import Attempt
 from pghalab.course.reading.selection import NIGHTS_FOLDER
 from pghalab.course.templating import LabNames
 from pghalab.lab.lab_lock import NIGHT, LabLock
-from pghalab.lab.types import LabError
+from pghalab.lab.types import CommandResult, LabError, Output
 from tests.fake_lab.lab import FakeLab
 
 
@@ -62,6 +62,23 @@ def lab(monkeypatch):
 def test_random_draws_from_a_course_without_a_short_night(folder, lab, capsys):
     assert cli.main(["--course", str(folder), "night", "random", "--json"]) == 1
     assert '"night": "gitlab"' in capsys.readouterr().out and lab.acted == ["stop"]
+
+
+@pytest.mark.parametrize("options", [[], ["--json"]])
+def test_program_sees_the_output_of_its_commands(folder, lab, tmp_path, monkeypatch, capsys, options):
+    async def play(runner, attempt, act):
+        lab.nodes["pgha4"].script = lambda *_: [Output("stdout", "3 members\n"), CommandResult("exited", 0, 0.1)]
+        await act(attempt)
+        return attempt
+
+    monkeypatch.setattr(night_command, "play", play)
+    (tmp_path / "plan").write_text("patronictl list\n")
+    with (tmp_path / "plan").open() as plan:
+        monkeypatch.setattr("sys.stdin", plan)
+        cli.main(["--course", str(folder), "night", "gitlab", *options])
+    printed = capsys.readouterr()
+    assert "3 members" in (printed.err if options else printed.out)
+    assert not options or json.loads(printed.out)["night"] == "gitlab"
 
 
 def test_problem_of_a_night_is_printed(folder, capsys):
