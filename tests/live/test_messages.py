@@ -79,7 +79,7 @@ def check_messages(reader):
 
 
 async def misconfigure_programs(reader):
-    await reader.keep("pgha1", "env -u PATRONICTL_CONFIG_FILE patronictl list")
+    await reader.keep("pgha1", "env -u PATRONICTL_CONFIG_FILE /opt/patroni/bin/patronictl list")
     await reader.keep("pgha1", f"sed 's/^etcd3:/other:/' {PATRONI_FILE} > /tmp/p.yaml; patronictl -c /tmp/p.yaml list")
     await reader.keep("pgha1", "PGPASSWORD=wrong psql -h pgha1 -U bubba postgres")
     await reader.keep("pgha4", f"postgres -D {DATA} -c shared_preload_libraries=missing")
