@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 from pghalab.course.run import Run
 from pghalab.lab.types import LabError, Listener, Node, Terminal
+from pghalab.session.member_table import MemberTableFilter
 from pghalab.session.shell_commands import ShellCommand, ShellCommandParser
 from pghalab.session.shells import LEFT_BEHIND, MAX_UNSENT
 from pghalab.text import one_line
@@ -39,6 +40,7 @@ class NightShell:
         self._size = (80, 24)
         self._terminal: Terminal | None = None
         self._unsent = b""
+        self._tables = MemberTableFilter()
         self._wanted = asyncio.Event()
         """Set while the display expects a shell."""
 
@@ -106,12 +108,12 @@ class NightShell:
                 return await terminal.wait()
         finally:
             self._terminal = None
-            self._display.draw(LEFT_BEHIND + b"\r\n")
+            self._display.draw(self._tables.flush() + LEFT_BEHIND + b"\r\n")
             await terminal.close()
 
     def _forward(self, data: bytes) -> Awaitable[object] | None:
         self.parser.feed(data)
-        return self._display.draw(data)
+        return self._display.draw(self._tables.feed(data, self._size[0]))
 
     def _command_began(self, command: ShellCommand) -> None:
         if command.command not in ("", "exit", HINT_COMMAND):

@@ -22,6 +22,7 @@ from pghalab.terminal.engine import NoEngineError
 from pghalab.widgets import terminal
 from tests import waiting
 from tests.fake_lab.shell import FakeTerminal
+from tests.member_tables import HEALTHY
 from tests.ui.console import Console, notified, opened, until
 from tests.ui.night import MINUTES, Player, read_screen, see
 from tests.ui.test_home import select
@@ -33,6 +34,14 @@ CLOSED = replace(SELLING, silent=12.0, error="password authentication failed", p
 @pytest.fixture
 def player(tmp_path, monkeypatch):
     return Player(tmp_path, monkeypatch)
+
+
+async def test_member_table_fits_the_narrow_shell(player):
+    async with player.app.run_test(size=(80, 24)):
+        await player.wake()
+        await waiting.until(lambda: player.node.shells[0].sizes[-1][0] == 80)
+        player.node.shells[0].ran("patronictl list", f"\n{HEALTHY}")
+        await see(player.app, "| pgon2  | Replica | streaming |  1 |   0/5000000 |   0 |  0/5000000 |   0 |")
 
 
 async def test_player_wins_with_hints_and_tries_the_solution(player):
