@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Literal
 
 from pghalab.codec import wire_name
+from pghalab.course.figures import Figures
 from pghalab.lab.types import CommandResult, Output
 
 StepState = Literal["todo", "done"]
@@ -129,6 +130,15 @@ class CommandEnded:
     ended: CommandResult
 
 
+@wire_name("Measured")
+@dataclass(frozen=True, slots=True)
+class Measured:
+    """The step's command has measured an outage or a loss."""
+
+    step: str
+    figures: Figures
+
+
 @wire_name("ConfirmNeeded")
 @dataclass(frozen=True, slots=True)
 class ConfirmNeeded:
@@ -187,4 +197,4 @@ class StepSeen:
     results: tuple[CheckResult, ...] = ()
 
 
-RunEvent = StepStarted | CommandStarted | Printed | CommandEnded | ConfirmNeeded | ChecksSeen | StepEnded
+RunEvent = StepStarted | CommandStarted | Printed | CommandEnded | Measured | ConfirmNeeded | ChecksSeen | StepEnded

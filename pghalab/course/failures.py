@@ -9,6 +9,7 @@ from typing import Final
 
 from pghalab.course.definition import Failure
 from pghalab.course.estimates import format_value
+from pghalab.course.figures import Figures
 from pghalab.course.models import Course, Lesson
 from pghalab.course.places import find_measuring_steps
 
@@ -17,7 +18,7 @@ LIMITS: Final = (
     "Each figure is from one run in a lab, with a small database and a client that reconnects at once. "
     "Where a person has to act, it includes the time that you took."
 )
-# Lines of `writer report`.
+# Recordings, and the journals and progress of earlier releases, have only these lines of `writer report`.
 _OUTAGE: Final = re.compile(r"longest gap +(\d{1,9}\.\d) s")
 _LOST: Final = re.compile(r"lost rows +(\d{1,9})\b")
 
@@ -45,12 +46,13 @@ class MeasuredFailure:
         return (self.failure.name, str(self.lesson.number), *texts, self.failure.setting)
 
 
-def list_failures(course: Course, get_output: Callable[[str], str | None]) -> list[MeasuredFailure]:
-    """Return the failures of a course with their figures. `get_output` returns the output of a step."""
+def list_failures(course: Course, get_result: Callable[[str], tuple[Figures, str]]) -> list[MeasuredFailure]:
+    """Return the failures of a course with their figures. `get_result` returns the figures and output of a step."""
     failures = []
     for failure, step in find_measuring_steps(course).items():
-        output = get_output(step.id) or ""
-        outage, lost = (_take_last(pattern.findall(output)) for pattern in (_OUTAGE, _LOST))
+        figures, output = get_result(step.id)
+        outage = _take_last(_OUTAGE.findall(output)) if figures.outage is None else figures.outage
+        lost = _take_last(_LOST.findall(output)) if figures.lost is None else figures.lost
         failures.append(MeasuredFailure(failure, course.lesson_of(step.id), outage, lost))
     return failures
 

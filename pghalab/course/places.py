@@ -75,6 +75,12 @@ def find_measuring_steps(course: Course) -> dict[Failure, Step]:
     return steps
 
 
+def is_measuring_step(course: Course, step: Step) -> bool:
+    """Return whether a step measures a failure of the course, or counts the result of a night."""
+    lesson = course.lesson_of(step.id)
+    return step is lesson.steps[-1] if lesson.moments else step in find_measuring_steps(course).values()
+
+
 def _unknown(course: Course, name: str) -> LabError:
     lessons = {lesson.id: f"{lesson.number} {lesson.id}" for lesson in course.lessons}
     ids = [*lessons, *(step.id for step in course.steps)]

@@ -16,12 +16,14 @@ from pghalab.course.events import (
     CommandEnded,
     CommandStarted,
     Compared,
+    Measured,
     Outcome,
     RunEvent,
     StepEnded,
     StepSeen,
     StepStarted,
 )
+from pghalab.course.figures import Figures
 from pghalab.course.steps import CommandTarget
 from pghalab.lab.types import CommandResult, HowEnded, User
 
@@ -87,6 +89,8 @@ class Run:
     """The seconds from the start of the step to its result."""
     title: str = ""
     """The title that the step had at that time; empty if it is unknown, as for a typed command."""
+    figures: Figures | None = None
+    """The outage and the loss that its command has measured. Earlier releases did not save them."""
 
     def apply(self, event: RunEvent | Compared | StepSeen, at: float | None = None) -> None:
         """Add what an event reports. It happened at the time `at`, by default now."""
@@ -103,6 +107,8 @@ class Run:
                 if self.typed:
                     # A typed command is reported when it has ended.
                     self.at = at - self.seconds
+            case Measured():
+                self.figures = event.figures
             case ChecksSeen():
                 self.results = event.results
             case Compared():

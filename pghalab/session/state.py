@@ -12,6 +12,7 @@ from pghalab.cluster.tables import Line
 from pghalab.course.estimates import Prediction, find_repeated_estimate, list_predictions
 from pghalab.course.events import StepState
 from pghalab.course.failures import MeasuredFailure, list_failures
+from pghalab.course.figures import Figures
 from pghalab.course.kept_values import describe_unknown_value, name_unknown_values
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.course_progress import find_own_states, next_step
@@ -289,7 +290,14 @@ class SessionState:
         if self.backend is None or self.course is None:
             return []
         runner = self.backend.runner
-        return list_failures(self.course, lambda step: runner.get_output(step) if self.is_done(step) else None)
+
+        def get_result(step: str) -> tuple[Figures, str]:
+            if not self.is_done(step):
+                return Figures(), ""
+            record = runner.progress.record(step)
+            return Figures(record.outage, record.lost), runner.get_output(step) or ""
+
+        return list_failures(self.course, get_result)
 
     def find_earlier_guess(self, step: Step) -> Prediction | None:
         """Return the user's estimate that makes a question needless; None if the question is to be asked."""

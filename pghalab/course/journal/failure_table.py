@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pghalab.course.failures import HEADINGS, LIMITS, MeasuredFailure, list_failures
+from pghalab.course.figures import Figures
 from pghalab.course.journal.attempts import choose_attempts
 from pghalab.course.journal.export import JournalExport
 
@@ -12,7 +13,12 @@ from pghalab.course.journal.export import JournalExport
 def measure_failures(export: JournalExport) -> list[MeasuredFailure]:
     """Return the failures of the course, each with the figures of the attempt that counts, if it was done."""
     done = {step: attempt.runs for step, attempt in choose_attempts(export.attempts).items() if attempt.done}
-    return list_failures(export.course, lambda step: export.join_outputs(done[step]) if step in done else None)
+
+    def get_result(step: str) -> tuple[Figures, str]:
+        runs = done.get(step, ())
+        return next((run.figures for run in reversed(runs) if run.figures), Figures()), export.join_outputs(runs)
+
+    return list_failures(export.course, get_result)
 
 
 def to_failure_table(export: JournalExport) -> Iterator[str]:

@@ -21,10 +21,12 @@ from pghalab.course.events import (
     CommandEnded,
     CommandStarted,
     Compared,
+    Measured,
     Outcome,
     StepEnded,
     StepSeen,
 )
+from pghalab.course.figures import Figures
 from pghalab.course.journal.cluster_history import ClusterStateReader, ClusterTimeline
 from pghalab.course.journal.journal import Journal, Versions
 from pghalab.course.journal.storage import Gap, get_time, parse_entry
@@ -240,6 +242,8 @@ def _add_entry(
                 target.apply(CommandEnded(step, read(CommandResult, "ended")), at)
         case "ChecksSeen" if run is not None:
             run.apply(ChecksSeen(step, read(tuple[CheckResult, ...], "results"), final=True), at)
+        case "Measured" if target := run or last.get(step):
+            target.apply(Measured(step, read(Figures, "figures")), at)
         case "Compared":
             target = run or last.get(step)
             # A comparison after the end of the step may cover only a part of the output.

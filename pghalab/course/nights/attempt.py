@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from pghalab.cluster.models import WriterStatus
+from pghalab.course.figures import Figures
 from pghalab.course.nights.night import Night
 from pghalab.course.run import Run
 
@@ -51,6 +52,8 @@ class Attempt:
     safe: bool = False
     report: str = ""
     """The output of the last step."""
+    figures: Figures = field(default_factory=Figures)
+    """The lost orders and the seconds of that output, if they are from `shop count`."""
     error: str = ""
     """Why the night could not be judged; empty if it was."""
     still_broken: list[str] = field(default_factory=list)

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Iterator
 from contextlib import asynccontextmanager, suppress
 
 from pghalab.cluster.models import WriterStatus, Writes
 from pghalab.cluster.writers import WriterWatch, find_writer_node
+from pghalab.course.figures import Figures, Outage
 from pghalab.course.nights.attempt import Attempt, Mark
 from pghalab.course.running.runner import Runner
 from pghalab.lab.background import run_beside
@@ -19,6 +20,7 @@ CLOSED_AFTER = 2.0
 """Seconds without an order after which the shop counts as closed."""
 LATE_STATUS = 5.0
 """Seconds to wait for a status that shows the orders after the ending."""
+_STOPS, _SELLS = "The orders stop.", "The shop sells, on {}."
 
 
 class NightObserver:
@@ -29,6 +31,8 @@ class NightObserver:
         self._pending = list(attempt.night.lesson.marks)
         self._seller: str | None = None
         """The server that stores the orders; empty while the shop is closed, None before its first status."""
+        self._shop_marks: list[Mark] = []
+        """The marks from its status, which is seconds late. They stay only if the night is not counted by `shop`."""
         self._shows_orders = asyncio.Event()
         """Set unless the last whole second of a running shop is known to have had no order."""
         self._shows_orders.set()
@@ -97,7 +101,24 @@ class NightObserver:
         before, self._seller = self._seller, shop.server if shop.silent < CLOSED_AFTER else ""
         if before is None or before == self._seller:
             return
-        if self._seller:
-            self._attempt.mark(f"The shop sells, on {self._seller}.")
-        else:
-            self._attempt.marks.append(Mark(time.time() - shop.silent, "The orders stop."))
+        now = time.time()
+        mark = Mark(now, _SELLS.format(self._seller)) if self._seller else Mark(now - shop.silent, _STOPS)
+        self._shop_marks.append(mark)
+        self._attempt.marks.append(mark)
+
+    def note_figures(self, figures: Figures | None) -> None:
+        """Take the figures of the count, and put its outages on the timeline in place of the observed ones."""
+        attempt = self._attempt
+        attempt.figures = figures or Figures()
+        if attempt.figures.outages is not None:
+            counted = [mark for outage in attempt.figures.outages for mark in _mark_outage(outage, attempt.began)]
+            attempt.marks = [mark for mark in attempt.marks if mark not in self._shop_marks] + counted
+
+
+def _mark_outage(outage: Outage, alert: float) -> Iterator[Mark]:
+    """Yield the marks of an outage after the alert, as many whole seconds apart as the result counts."""
+    begin = alert + max(0.0, outage.begin)
+    if outage.begin > 0 and outage.seconds:
+        yield Mark(begin, _STOPS)
+    if outage.end > 0 and outage.server:
+        yield Mark(begin + outage.seconds, _SELLS.format(outage.server))

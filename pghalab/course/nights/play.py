@@ -47,7 +47,9 @@ async def play(runner: Runner, attempt: Attempt, act: Act) -> Attempt:
     # First, because the last step may clean up.
     await observer.check_still_broken()
     if not attempt.error:
-        _judge(attempt, await run_night_step(runner, night.debrief))
+        count = await run_night_step(runner, night.debrief)
+        observer.note_figures(count.run.figures)
+        _judge(attempt, count)
     attempt.phase = "over"
     return attempt
 

@@ -72,6 +72,10 @@ class Record:
     """The values that the step has kept from its output, by name."""
     by_heart: list[str] = field(default_factory=list)
     """The commands of the course's `by_heart` that the user has typed at this step."""
+    outage: float | None = None
+    """The seconds of the outage that the step has measured. Earlier releases saved only the output."""
+    lost: int | None = None
+    """The lost rows that it has counted."""
 
     @property
     def first_answer(self) -> int | None:

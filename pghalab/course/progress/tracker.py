@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import cast
 
 from pghalab.course.events import CheckResult, CommandStarted
+from pghalab.course.figures import Figures
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.exercises import note_solution
 from pghalab.course.progress.lesson_progress import find_exercise, has_ended, keep_finished_lessons, restore_progress
@@ -110,10 +111,12 @@ class ProgressTracker:
             self.mark_done(run.step, self.statuses[run.step].results)
         elif run.outcome == "done":
             self.mark_done(run.step, run.results)
+            record, figures = self.progress.record(run.step), run.figures or Figures()
+            record.outage, record.lost = figures.outage, figures.lost
             exercise = find_exercise(self.course, self.course.step(run.step))
             if exercise is not None and not self.progress.record(exercise.id).done:
                 # The time of the exercise starts now, also if the step was done before.
-                self.progress.record(run.step).at = time.time()
+                record.at = time.time()
             self.progress.save()
         elif run.code == "checks":
             self.statuses.update({run.step: replace(self.statuses[run.step], results=run.results)})

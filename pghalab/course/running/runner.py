@@ -337,6 +337,8 @@ class Runner:
         if command is not None:
             execution.report(CommandEnded(step_id, command))
         try:
+            if measured := await execution.measure(self.fill_target(step, {}), output):
+                self.journal.append(measured)
             async with aclosing(execution.run_checks(waited=waited)) as events:
                 async for event in events:
                     if isinstance(event, StepEnded):

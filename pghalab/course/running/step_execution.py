@@ -19,6 +19,7 @@ from pghalab.course.events import (
     CommandEnded,
     CommandStarted,
     ConfirmNeeded,
+    Measured,
     Outcome,
     Printed,
     RunEvent,
@@ -26,9 +27,11 @@ from pghalab.course.events import (
     StepStarted,
     explain,
 )
+from pghalab.course.figures import Figures, fetch_figures
 from pghalab.course.journal import Journal
 from pghalab.course.kept_values import describe_unknown_value, quote_values
 from pghalab.course.models import Course, Step
+from pghalab.course.places import is_measuring_step
 from pghalab.course.progress.lesson_progress import describe_unfinished_lesson, find_unfinished_lesson
 from pghalab.course.progress.progress import Record
 from pghalab.course.run import Run
@@ -321,6 +324,16 @@ class StepExecution:
         yield self.report(CommandEnded(step, result))
         if result.how == "stopped":
             yield self.end("stopped", "it was stopped", code="stopped")
+        elif measured := await self.measure(target, self._output.text()):
+            yield measured
+
+    async def measure(self, target: CommandTarget, output: str) -> RunEvent | None:
+        """Return the event with the figures of the finished command; None if it has none."""
+        node = self.lab.nodes.get(target.node)
+        if node is None or not is_measuring_step(self._course, self.step):
+            return None
+        figures = await fetch_figures(node, target.user, output)
+        return None if figures == Figures() else self.report(Measured(self.step.id, figures))
 
     # Its checks
 

@@ -43,9 +43,11 @@ def shown(value, width=0):
 
 
 def test_report_lists_changes_of_leader_and_long_gaps():
-    describe_gaps = runpy.run_path(str(IMAGE_FOLDER / "rootfs/usr/local/bin/writer"))["describe_gaps"]
-    rows = [(1, 10.0, "pgha1"), (2, 10.1, "pgha1"), (3, 11.6, "pgha2"), (4, 14.7, "pgha2"), (5, 45.0, "pgha3")]
-    assert [re.sub(r", \S+ to \S+,", "", line) for line in describe_gaps(rows)] == [
+    program = runpy.run_path(str(IMAGE_FOLDER / "rootfs/usr/local/bin/writer"))
+    describe_gaps = program["describe_gaps"]
+    notes = [(1, 10.0, "pgha1"), (2, 10.1, "pgha1"), (3, 11.6, "pgha2"), (4, 14.7, "pgha2"), (5, 45.0, "pgha3")]
+    rows = [program["Row"](*note) for note in notes]
+    assert [re.sub(r", \S+ to \S+,", "", line) for line, _ in describe_gaps(rows)] == [
         "change of leader 1.5 s pgha1 to pgha2",
         "gap             3.1 s pgha2 to pgha2",
         "longest gap     30.3 s pgha2 to pgha3",

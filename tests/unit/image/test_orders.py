@@ -33,7 +33,7 @@ def simulate(orders, *, stores_at, clients, power_off_status=0):
         time=clock,
         subprocess=SimpleNamespace(run=run, DEVNULL=None),
         find_clients=lambda: clients,
-        query=lambda statement: 31.5 if statement == orders["OUTAGE"] else 50 + (clock.now >= stores_at),
+        query=lambda statement: [1.0, 1.5, 33.0] if statement == orders["TIMES"] else 50 + (clock.now >= stores_at),
     )
     return programs
 

@@ -8,6 +8,8 @@ from unittest.mock import MagicMock
 
 import pytest
 
+from pghalab.codec import from_json
+from pghalab.course.figures import Figures
 from pghalab.lab.image.build import IMAGE_FOLDER
 
 PROGRAMS = IMAGE_FOLDER / "rootfs/usr/local/bin"
@@ -19,7 +21,7 @@ ORDERS = [(1, 90.0, "db1"), (2, 105.0, "db1"), (3, 105.1, "db1"), (4, 108.1, "db
 def shop(tmp_path):
     """The names of the program, for an open shop whose servers have the rows in `stored`."""
     names = runpy.run_path(str(PROGRAMS / "shop"))["count"].__globals__
-    names["writer"].read_rows.__globals__["SHOP"] = tmp_path
+    names["writer"].read_rows.__globals__.update(SHOP=tmp_path, FIGURES=tmp_path / "figures")
     (tmp_path / "alert").write_text("100\n")
     (tmp_path / "shop.rows").write_text("".join(f"{n} {at} {server} print{n}\n" for n, at, server in ORDERS))
     stored = {"db2": [(n, f"print{n}") for n, _, _ in ORDERS]}
@@ -28,7 +30,8 @@ def shop(tmp_path):
         if server not in stored:
             raise names["psycopg"].OperationalError("no answer")
         connection = MagicMock()
-        connection.__enter__.return_value.execute = lambda query: stored[server if isinstance(query, str) else "table"]
+        orders = MagicMock(fetchall=lambda: stored[server])
+        connection.__enter__().execute = lambda query, *_: orders if isinstance(query, str) else stored["table"]
         return connection
 
     names["writer"].read_pid, names["writer"].data_nodes = lambda name: 1, lambda: "db1,db2,db3"
@@ -52,6 +55,38 @@ def test_only_the_players_seconds_count(shop, ended, own, failover):
         f"0 orders lost, {own} s without the shop",
         f"Not counted against you: 10 s before the alert, and {failover} s that any failover needs.",
     ]
+
+
+@pytest.mark.parametrize(("stop", "seconds"), [(109.5, 33.4), (109.4, 33.4), (108.7, 33.6), (107.9, 0.4)])
+def test_screen_timeline_and_result_give_an_outage_one_length(shop, capsys, stop, seconds):
+    """The power cut begins at 107.6, and is verified at 113."""
+    end = stop + seconds
+    rows = [(1, stop - 0.1, "db1"), (2, stop, "db1"), (3, end, "db2")]
+    notes = [f"{n} {at:.3f} {server} print{n}\n" for n, at, server in rows]
+    power_off = runpy.run_path(str(PROGRAMS / "power-off"))["main"].__globals__
+    shop["writer"].node_names, shop["writer"].SHOP = dict, shop["FOLDER"]
+    power_off.update(writer=shop["writer"], time=SimpleNamespace(time=lambda: stop + 0.01))
+    cut = power_off["PowerCut"](107.6, 113.0, "")
+    (shop["FOLDER"] / "shop.rows").write_text("".join(notes[:2]))
+    power_off["announce"](cut, ["db1"])
+    (shop["FOLDER"] / "shop.rows").write_text("".join(notes))
+    power_off["follow_failover"](cut, ["db1"], leader_died=True)
+    cut.save()
+    shop["time"].time = lambda: end
+    result = count(shop)
+
+    _, stops, sells = (int(line.split()[0]) for line in capsys.readouterr().out.splitlines())
+    figures = from_json(Figures, json.loads((shop["FOLDER"] / "figures").read_text())[result[0]])
+    assert [sells - stops] == [outage.seconds for outage in figures.outages] == [round(seconds)]
+    assert result[1:] == [f"Not counted against you: {round(seconds)} s that any failover needs."] * (seconds > 1)
+    assert (figures.outage, figures.lost) == (0, 0)
+
+
+def test_result_is_the_sum_of_the_outages_on_the_timeline(shop):
+    rows = "".join(f"{n} {100 + 2.4 * n} db2 print{n}\n" for n in range(1, 5))
+    (shop["FOLDER"] / "shop.rows").write_text(rows)
+    shop["time"].time = lambda: 110.0
+    assert count(shop) == ["0 orders lost, 6 s without the shop"]
 
 
 def test_invented_row_is_no_order(shop):

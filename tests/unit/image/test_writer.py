@@ -1,8 +1,11 @@
 """The program `writer` of the image."""
 
+import json
 import runpy
+import socket
 import subprocess
 import sys
+from argparse import Namespace
 from unittest.mock import MagicMock
 
 from pghalab.lab.image.build import IMAGE_FOLDER
@@ -39,11 +42,47 @@ def test_resumed_writer_keeps_its_confirmed_rows(tmp_path, monkeypatch):
     def execute(query, values=()):
         writer.ended = query.startswith("insert")
         # The server has only one of the two rows.
-        return MagicMock(fetchone=lambda: (1,) if "count" in query else ("pgha2",))
+        return MagicMock(fetchone=lambda: ("pgha2",), fetchall=lambda: [(1, "")])
 
     monkeypatch.setattr(program["psycopg"], "connect", lambda *_, **__: MagicMock(execute=execute))
     writer.run()
     rows = program["read_rows"]("writer", 0.0)
-    assert [number for number, _, _ in rows] == [1, 3, 4] and writer.status.lost == 1
-    longest, restore = program["describe_gaps"](rows, [20.0])
+    assert [row.number for row in rows] == [1, 3, 4] and writer.status.lost == 1
+    (longest, _), (restore, _) = program["describe_gaps"](rows, [20.0])
     assert "0.1 s" in longest and restore == "not measured    the gap around a restore, pgha1 to pgha2"
+
+
+RUN_AGAINST = """
+import pathlib, runpy, sys
+program = runpy.run_path(sys.argv[1])
+program["Writer"].run.__globals__.update(FOLDER=pathlib.Path(sys.argv[2]), node_names=dict)
+program["Writer"]("writer", f"host=127.0.0.1 port={sys.argv[3]} connect_timeout=600", 20).run()
+"""
+
+
+def test_stop_ends_a_writer_whose_server_does_not_answer(tmp_path):
+    program = IMAGE_FOLDER / "rootfs/usr/local/bin/writer"
+    stop = runpy.run_path(str(program))["stop"]
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        server.settimeout(60)
+        writer = subprocess.Popen([sys.executable, "-c", RUN_AGAINST, program, tmp_path, str(server.getsockname()[1])])
+        try:
+            with server.accept()[0]:
+                stop.__globals__["read_pid"] = lambda name: writer.pid if writer.poll() is None else 0
+                assert stop("writer") and writer.poll() is not None
+        finally:
+            writer.kill()
+            writer.wait()
+
+
+def test_report_saves_the_figures_of_its_lines(tmp_path, monkeypatch):
+    report = runpy.run_path(str(IMAGE_FOLDER / "rootfs/usr/local/bin/writer"))["report"]
+    report.__globals__.update(FOLDER=tmp_path, FIGURES=tmp_path / "figures", clock=lambda at: "T")
+    (tmp_path / "writer.rows").write_text("1 10.0 pgha1\n2 10.1 pgha1\n4 35.54 pgha2\n")
+    connection = MagicMock()
+    connection.__enter__().execute().fetchall.return_value = [(1, ""), (3, ""), (4, "")]
+    monkeypatch.setattr("psycopg.connect", lambda *_, **__: connection)
+    lines = report(Namespace(name="writer", wait=False, since=0.0, host="pgha2")).splitlines()
+    assert lines == ["confirmed rows  3", "lost rows       1 (2)", "longest gap     25.4 s, T to T, pgha1 to pgha2"]
+    saved = json.loads((tmp_path / "figures").read_text())
+    assert [saved[line] for line in lines] == [{}, {"lost": 1}, {"outage": 25.4}]

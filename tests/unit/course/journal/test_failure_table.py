@@ -1,9 +1,12 @@
 """The table of the outages and losses that a learner has measured."""
 
+from pghalab.course.events import CommandEnded, CommandStarted, Measured, StepSeen
 from pghalab.course.failures import list_failures
+from pghalab.course.figures import Figures
 from pghalab.course.journal.failure_table import to_failure_table
 from pghalab.course.journal.handout import to_handout
 from pghalab.course.recording import SHIPPED, read_recording
+from pghalab.lab.types import CommandResult
 from pghalab.session.session import Session
 from tests.fake_lab.backend import Bench
 from tests.unit.journal_entries import COURSE, ran, select
@@ -34,6 +37,19 @@ def test_only_a_run_that_completed_its_step_counts(journal):
     assert table["The leader crashes"][1] == "not measured"
 
 
+def test_figures_do_not_depend_on_the_words_of_the_report(journal):
+    with journal.log("typed") as log:
+        log.write("Ausfall 30,1 s\n")
+    for event in (
+        CommandStarted("failover-measure", "pgha4", "postgres", "writer report --wait", log.path, typed=True),
+        CommandEnded("failover-measure", CommandResult("exited", 0, 0.0)),
+        Measured("failover-measure", Figures(30.1, 2)),
+        StepSeen("failover-measure", "done"),
+    ):
+        journal.append(event)
+    assert read_table(journal)["The leader crashes"][1:3] == ["30.1 s", "2 rows"]
+
+
 def test_preparation_does_not_replace_own_figures(journal):
     ran(journal, "lost-count", "writer report", REPORT)
     ran(journal, "lost-count", "writer report", REPORT.replace("25.4", "0.1"), prepares=True)
@@ -49,7 +65,7 @@ def test_handout_has_the_measured_failures_in_front(journal):
 
 def test_recorded_course_measures_every_failure():
     steps = read_recording(SHIPPED).steps
-    failures = list_failures(COURSE, lambda step: steps[step].output)
+    failures = list_failures(COURSE, lambda step: (Figures(), steps[step].output))
     assert len(failures) == len(COURSE.definition.failures)
     assert [failure.failure.name for failure in failures if not failure.is_measured] == []
 
@@ -64,5 +80,7 @@ async def test_console_counts_only_steps_that_are_done(tmp_path, lab, sources):
         assert not any(failure.is_measured for failure in session.state.failures)
         bench.runner.tracker.mark_done("lost-count")
         assert [failure.outage for failure in session.state.failures if failure.is_measured] == [25.4]
+        bench.runner.progress.record("lost-count").outage = 30.1
+        assert [failure.outage for failure in session.state.failures if failure.is_measured] == [30.1]
     finally:
         await session.close()

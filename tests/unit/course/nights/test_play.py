@@ -1,11 +1,14 @@
 """The course of a night on a lab in memory, its debrief, its proof and its best result."""
 
 import asyncio
+import json
 from dataclasses import replace
 
 import pytest
 
 from pghalab.cluster.models import Reading, WriterStatus
+from pghalab.codec import to_json
+from pghalab.course.figures import READ, Figures, Outage
 from pghalab.course.nights import observation, proof
 from pghalab.course.nights.attempt import Attempt, Mark
 from pghalab.course.nights.debrief import build_timeline, describe_result, format_report
@@ -185,6 +188,31 @@ def test_shop_marks_its_changes(game):
     assert attempt.shop is shop and texts(attempt) == ["The orders stop.", "The shop sells, on pgha2."]
     observer.note_writers(Reading((shop,), "no connection to pgha4", 0.0))
     assert attempt.shop is None
+
+
+async def test_timeline_has_the_outages_of_the_count(game, monkeypatch):
+    async def follow(watch):
+        for server, silent in (("pgha1", 0), ("pgha1", 3), ("pgha2", 0)):
+            watch._publish(Reading((WriterStatus("shop", True, 1.0, 20, server=server, silent=silent),), None, 0.0))
+
+    monkeypatch.setattr(observation.WriterWatch, "run", follow)
+    outages = [
+        Outage(-30.0, -20.0, 0, "pgha3"), Outage(-9.0, 7.6, 8, "pgha1"), Outage(69.9, 103.3, 33, "pgha2"),
+        Outage(110.2, 110.5, 0, "pgha3"), Outage(120.5, 130.0, 10, ""),
+    ]  # fmt: skip
+    game.node.answers[READ] = json.dumps({"0 orders lost": to_json(Figures(8, 0, tuple(outages)))})
+    attempt = await game.play()
+    assert (attempt.figures.outage, attempt.figures.lost) == (8, 0)
+    timeline = build_timeline(attempt, str)
+    assert [
+        f"{entry.clock} {entry.text}" for entry in timeline if entry.text.startswith(("The orders", "The shop"))
+    ] == [
+        "0:08 The shop sells, on pgha1.",
+        "1:09 The orders stop.",
+        "1:42 The shop sells, on pgha2.",
+        "1:50 The shop sells, on pgha3.",
+        "2:00 The orders stop.",
+    ]
 
 
 def test_comment_follows_the_first_command_that_succeeded(game):
