@@ -13,6 +13,7 @@ import pytest
 from pghalab import codec
 from pghalab.course import events as run
 from pghalab.course.events import CheckResult
+from pghalab.course.figures import Figures, Outage
 from pghalab.lab.types import CommandResult, Output
 
 RESULTS = (CheckResult("etcd runs", False, "stopped", "running", "pgha1"),)
@@ -21,6 +22,7 @@ RUN = [
     run.CommandStarted("start", "pgha1", "postgres", "etcd", Path("/logs/1.log"), typed=True),
     run.Printed("start", Output("stderr", "line\n")),
     run.CommandEnded("start", CommandResult("timeout", None, 1.5)),
+    run.Measured("start", Figures(8.0, 0, (Outage(-1.5, 7.6, 8, "pgha2"),))),
     run.ConfirmNeeded("start", "-a\n+b"),
     run.ChecksSeen("start", RESULTS, True),
     run.StepEnded("start", "failed", 2.0, "nothing runs"),
