@@ -52,6 +52,7 @@ check:
 	@.venv/bin/ruff check .
 	@.venv/bin/mypy
 	@.venv/bin/lint-imports
+	@sh scripts/shellcheck.sh
 	@$(PY) -m pghalab lint
 
 soak:

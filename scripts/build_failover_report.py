@@ -1,12 +1,13 @@
-"""Join the modules in failover_report/ into the one file that users copy. Run it after each change to them."""
+"""Join the modules of failover_report into the one file that users copy. Run it after each change to them."""
 
 import ast
 import sys
 from collections import defaultdict
 from pathlib import Path
 
-SOURCE = Path(__file__).with_name("failover_report")
-PROGRAM = Path(__file__).parent.parent / "pghalab/image/rootfs/usr/local/bin/failover-report"
+IMAGE = Path(__file__).parent.parent / "pghalab/image"
+SOURCE = IMAGE / "failover_report"
+PROGRAM = IMAGE / "rootfs/usr/local/bin/failover-report"
 MODULES = (
     "times",
     "files",

@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # Functions shared by the set-up scripts.
 
 say() { printf '%s\n' "$*" >&2; }

@@ -7,7 +7,7 @@ import re
 
 from pghalab.lab.deploy.own_machines.files import make_files
 from pghalab.lab.deploy.own_machines.machines import parse_machines
-from pghalab.lab.image.build import IMAGE_FOLDER
+from pghalab.lab.image.sources import IMAGE_FOLDER
 
 FOLDER = IMAGE_FOLDER / "rootfs/usr/share/pghalab/inherited"
 SERVERS = "pgha4=192.168.50.13,pgha5=192.168.50.14"

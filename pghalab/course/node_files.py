@@ -12,13 +12,13 @@ from typing import Final
 
 from pghalab.course.models import Course
 from pghalab.course.templating import LabNames
+from pghalab.lab.image.sources import IMAGE_FOLDER, PACKAGE, ROOT, list_sources
 from pghalab.lab.types import Container, Lab, LabError, LinkChanged, Node
 
 FOLDER: Final = "files"
 LARGEST: Final = 5_000_000
 """The most bytes of all files."""
-_IMAGE_ROOT: Final = Path(__file__).resolve().parents[1] / "image" / "rootfs"
-_PROGRAMS: Final = ("usr/local/bin/*", "usr/local/lib/pghalab/common.sh", "usr/share/pghalab/**/*")
+_PROGRAMS: Final = ("usr/local/bin/", PACKAGE, "usr/local/lib/pghalab/common.sh", "usr/share/pghalab/")
 """The programs of the lab, such as `writer`, with the files that they read."""
 _EXTRACT: Final = "base64 -d | tar -xzf - -C / --no-same-owner --keep-directory-symlink"
 _log = logging.getLogger(__name__)
@@ -43,8 +43,8 @@ def list_course_files(course: Course) -> dict[str, Path]:
 
 def list_programs() -> dict[str, Path]:
     """Return the programs that the built-in lessons run. Nodes of an earlier release lack some, or have older ones."""
-    paths = sorted(path for pattern in _PROGRAMS for path in _IMAGE_ROOT.glob(pattern))
-    return {path.relative_to(_IMAGE_ROOT).as_posix(): path for path in paths if path.is_file() and not _is_litter(path)}
+    files = {name.removeprefix(ROOT): path for name, path in list_sources().items()}
+    return {name: path for name, path in files.items() if name.startswith(_PROGRAMS) and not _is_litter(path)}
 
 
 def _is_litter(path: Path) -> bool:
@@ -59,7 +59,7 @@ def pack_files(files: dict[str, Path], names: LabNames) -> str:
     size = 0
     with tarfile.open(fileobj=packed, mode="w:gz") as archive:
         for name, path in files.items():
-            if path.is_relative_to(_IMAGE_ROOT):
+            if path.is_relative_to(IMAGE_FOLDER):
                 content = path.read_bytes()
             else:
                 size += path.stat().st_size

@@ -7,7 +7,7 @@ import tempfile
 from datetime import date, timedelta
 from pathlib import Path
 
-from pghalab.lab.image.build import IMAGE_FOLDER
+from pghalab.lab.image.sources import IMAGE_FOLDER
 
 PROGRAM = IMAGE_FOLDER / "rootfs/usr/local/bin/failover-report"
 NODES = ("db1", "db2", "db3")

@@ -25,13 +25,13 @@ from pghalab.lab.docker.tasks import Cancellation, open_client, run_in_thread
 from pghalab.lab.host.environment import proxies
 from pghalab.lab.host.process import ProcessIdentity, this_process
 from pghalab.lab.image.base_image import LABEL, ensure_base, find_image, is_own, labels_of, relabel, require_own
+from pghalab.lab.image.sources import list_sources
 from pghalab.lab.lab_lock import HOLDER_LABEL
 from pghalab.lab.types import LabError, ProgressReporter, Report
 from pghalab.text import truncate
 
 log = logging.getLogger(__name__)
 
-IMAGE_FOLDER = Path(__file__).resolve().parent.parent.parent / "image"
 CA_PLACE = "early/usr/local/share/ca-certificates/pghalab-extra.crt"
 NO_LOGIN = '{"auths": {"registry.invalid": {}}}'
 """Client settings without credentials; with no registry at all, the SDK would load the user's settings."""
@@ -72,10 +72,9 @@ def ca_bundle(environment: Mapping[str, str] | None = None) -> Path | None:
     return Path(usual) if usual and Path(usual).is_file() else None
 
 
-def image_files(folder: Path = IMAGE_FOLDER) -> dict[str, bytes]:
+def image_files() -> dict[str, bytes]:
     """Return the files of the build context by path."""
-    paths = sorted(path for path in folder.rglob("*") if path.is_file() and path.suffix not in (".py", ".pyc"))
-    return {path.relative_to(folder).as_posix(): path.read_bytes() for path in paths}
+    return {name: path.read_bytes() for name, path in list_sources().items()}
 
 
 def pack(files: Mapping[str, bytes]) -> io.BytesIO:

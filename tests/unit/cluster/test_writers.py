@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import json
 import re
-import runpy
 from contextlib import asynccontextmanager
 from dataclasses import replace
 
@@ -25,7 +24,8 @@ from pghalab.course.journal.cluster_history import (
     ClusterStateRecorder,
     ClusterTimeline,
 )
-from pghalab.lab.image.build import IMAGE_FOLDER
+from pghalab.image.node_programs.ledger import Row
+from pghalab.image.node_programs.writer import describe_gaps
 from pghalab.lab.types import CommandResult, LabError, Output
 from pghalab.text import to_ascii
 from tests.fake_lab.lab import FakeLab
@@ -43,10 +43,8 @@ def shown(value, width=0):
 
 
 def test_report_lists_changes_of_leader_and_long_gaps():
-    program = runpy.run_path(str(IMAGE_FOLDER / "rootfs/usr/local/bin/writer"))
-    describe_gaps = program["describe_gaps"]
     notes = [(1, 10.0, "pgha1"), (2, 10.1, "pgha1"), (3, 11.6, "pgha2"), (4, 14.7, "pgha2"), (5, 45.0, "pgha3")]
-    rows = [program["Row"](*note) for note in notes]
+    rows = [Row(*note) for note in notes]
     assert [re.sub(r", \S+ to \S+,", "", line) for line, _ in describe_gaps(rows)] == [
         "change of leader 1.5 s pgha1 to pgha2",
         "gap             3.1 s pgha2 to pgha2",

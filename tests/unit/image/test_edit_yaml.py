@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from pghalab.lab.image.build import IMAGE_FOLDER
+from pghalab.lab.image.sources import IMAGE_FOLDER
 from tests.substitution import substitute
 
 PROGRAM = IMAGE_FOLDER / "rootfs/usr/local/bin/edit-yaml"

@@ -18,7 +18,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from pghalab.lab.image.build import IMAGE_FOLDER
+from pghalab.lab.image.sources import IMAGE_FOLDER
 from tests.paths import DATA
 
 PROGRAM = IMAGE_FOLDER / "rootfs/usr/local/bin/failover-report"

@@ -3,7 +3,7 @@
 import os
 import subprocess
 
-from pghalab.lab.image.build import IMAGE_FOLDER
+from pghalab.lab.image.sources import IMAGE_FOLDER
 from tests.substitution import substitute
 
 HEALTHY = """case "$*" in *2379*) echo '{"health":"true","reason":""}' ;; esac"""

@@ -1,15 +1,10 @@
 """The program that gives a copied cluster a new system identifier."""
 
-import runpy
 import struct
 
 import pytest
 
-from pghalab.lab.image.build import IMAGE_FOLDER
-
-# Not imported: its byte code would lie in the image's folder.
-PROGRAM = runpy.run_path(str(IMAGE_FOLDER / "rootfs/usr/local/lib/pghalab/new-identity"))
-checksum, renewed = PROGRAM["checksum"], PROGRAM["renewed"]
+from pghalab.image.node_programs.new_identity import checksum, renewed
 
 
 def test_checksum_is_that_of_postgresql():

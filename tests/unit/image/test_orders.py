@@ -1,26 +1,25 @@
 """The program `orders` of the image passes only a client that recovers from the power cut by itself."""
 
-import runpy
 from types import SimpleNamespace
 
 import pytest
 
-from pghalab.lab.image.build import IMAGE_FOLDER
+from pghalab.image.node_programs import orders
 
 CLIENT, OTHER_COPY = 100, 200
 
 
-@pytest.fixture
-def orders(tmp_path):
-    """The program's names. Its client has started, and an earlier test has passed."""
-    names = runpy.run_path(str(IMAGE_FOLDER / "rootfs/usr/local/bin/orders"))["main"].__globals__
-    names.update(VERDICT=tmp_path / "verdict", LOG=tmp_path / "log", start=lambda: CLIENT)
-    names["VERDICT"].write_text("passed\n")
-    names["LOG"].write_text("Traceback\n")
-    return names
+@pytest.fixture(autouse=True)
+def started(tmp_path, monkeypatch):
+    """The client has started, and an earlier test has passed."""
+    monkeypatch.setattr(orders, "VERDICT", tmp_path / "verdict")
+    monkeypatch.setattr(orders, "LOG", tmp_path / "log")
+    monkeypatch.setattr(orders, "start", lambda: CLIENT)
+    orders.VERDICT.write_text("passed\n")
+    orders.LOG.write_text("Traceback\n")
 
 
-def simulate(orders, *, stores_at, clients, power_off_status=0):
+def simulate(monkeypatch, *, stores_at, clients, power_off_status=0):
     """Simulate the seconds after the failover, and return the list that gets the name of each program that runs."""
     clock = SimpleNamespace(now=0.0, monotonic=lambda: clock.now, sleep=lambda s: setattr(clock, "now", clock.now + s))
     programs = []
@@ -29,12 +28,13 @@ def simulate(orders, *, stores_at, clients, power_off_status=0):
         programs.append(command[0])
         return SimpleNamespace(returncode=power_off_status if command[0] == "power-off" else 0)
 
-    orders.update(
-        time=clock,
-        subprocess=SimpleNamespace(run=run, DEVNULL=None),
-        find_clients=lambda: clients,
-        query=lambda statement: [1.0, 1.5, 33.0] if statement == orders["TIMES"] else 50 + (clock.now >= stores_at),
-    )
+    def query(statement):
+        return [1.0, 1.5, 33.0] if statement == orders.TIMES else 51 if clock.now >= stores_at else 50
+
+    monkeypatch.setattr(orders, "time", clock)
+    monkeypatch.setattr(orders, "subprocess", SimpleNamespace(run=run, DEVNULL=None))
+    monkeypatch.setattr(orders, "find_clients", lambda: clients)
+    monkeypatch.setattr(orders, "query", query)
     return programs
 
 
@@ -46,10 +46,10 @@ def simulate(orders, *, stores_at, clients, power_off_status=0):
         (19, [], "failed", "Failed: orders.py has ended. Its log ends with:\nTraceback"),
     ],
 )
-def test_verdict_follows_the_stored_orders(orders, capsys, stores_at, clients, verdict, line):
-    programs = simulate(orders, stores_at=stores_at, clients=clients)
-    assert orders["test"]() == (verdict == "passed")
-    assert orders["VERDICT"].read_text() == f"{verdict}\n"
+def test_verdict_follows_the_stored_orders(monkeypatch, capsys, stores_at, clients, verdict, line):
+    programs = simulate(monkeypatch, stores_at=stores_at, clients=clients)
+    assert orders.test() == (verdict == "passed")
+    assert orders.VERDICT.read_text() == f"{verdict}\n"
     assert line in capsys.readouterr().out
     assert programs == ["heal", "power-off", "pkill", "heal"]
 
@@ -62,9 +62,9 @@ def test_verdict_follows_the_stored_orders(orders, capsys, stores_at, clients, v
         ([CLIENT], 2, "the failover did not work"),
     ],
 )
-def test_orders_after_a_restart_or_without_a_failover_do_not_count(orders, clients, power_off_status, reason):
-    programs = simulate(orders, stores_at=0.5, clients=clients, power_off_status=power_off_status)
-    with pytest.raises(orders["NoVerdict"], match=reason):
-        orders["test"]()
-    assert not orders["VERDICT"].exists()
+def test_orders_after_a_restart_or_without_a_failover_do_not_count(monkeypatch, clients, power_off_status, reason):
+    programs = simulate(monkeypatch, stores_at=0.5, clients=clients, power_off_status=power_off_status)
+    with pytest.raises(orders.NoVerdict, match=reason):
+        orders.test()
+    assert not orders.VERDICT.exists()
     assert programs[-1] == "heal"

@@ -1,27 +1,29 @@
 """The program `power-off` of the image follows a failover, and decides when no server takes over."""
 
-import runpy
 from types import SimpleNamespace
+from unittest.mock import patch
 
 import pytest
 
-from pghalab.lab.image.build import IMAGE_FOLDER
+from pghalab.image.node_programs import power_off
 
 KEY_RUNS_OUT = 25
 
 
 def follow(capsys, *, key, sells_at=float("inf"), sees_vacancy_at=0):
     """Follow the death of db1 on a simulated clock; `key` is its owner at the end. Return the result and the lines."""
-    names = runpy.run_path(str(IMAGE_FOLDER / "rootfs/usr/local/bin/power-off"))["main"].__globals__
     clock = SimpleNamespace(now=0.0, time=lambda: clock.now, sleep=lambda s: setattr(clock, "now", clock.now + s))
-    names.update(
+    with patch.multiple(
+        power_off,
         time=clock,
-        writer=SimpleNamespace(data_nodes=lambda: "db1,db2,db3", node_names=dict, is_shop=lambda name: False),
+        list_servers=lambda: ["db1", "db2", "db3"],
+        read_nodes=dict,
+        is_shop=lambda name: False,
         read_leader_key=lambda nodes: "db1" if clock.now < KEY_RUNS_OUT else key,
         has_missed_vacancy=lambda server: clock.now < sees_vacancy_at,
         find_leaders=lambda servers: ["db2"] if clock.now >= sells_at else [],
-    )
-    result = names["follow_failover"](names["PowerCut"](0.0, 0.0), ["db1"], leader_died=True)
+    ):
+        result = power_off.follow_failover(power_off.PowerCut(0.0, 0.0), ["db1"], leader_died=True)
     return result, [line.strip() for line in capsys.readouterr().out.splitlines()]
 
 

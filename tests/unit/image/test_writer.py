@@ -1,20 +1,20 @@
 """The program `writer` of the image."""
 
 import json
-import runpy
 import socket
 import subprocess
 import sys
 from argparse import Namespace
 from unittest.mock import MagicMock
 
-from pghalab.lab.image.build import IMAGE_FOLDER
+from pghalab.image.node_programs import ledger
+from pghalab.image.node_programs import writer as program
 
 STOP_IN_PAUSE = """
-import pathlib, runpy, signal, sys
-program = runpy.run_path(sys.argv[1])
-program["Writer"].run.__globals__.update(FOLDER=pathlib.Path(sys.argv[2]), node_names=dict)
-writer = program["Writer"]("writer", "no connection string", 20)
+import pathlib, signal, sys
+from pghalab.image.node_programs import ledger, writer as program
+ledger.FOLDER, program.read_nodes = pathlib.Path(sys.argv[1]), dict
+writer = program.Writer("writer", "no connection string", 20)
 
 def stop(frame, event, function):
     # The pause between two rows: a sleep, or a wait for a condition, which holds a lock at its start.
@@ -28,61 +28,59 @@ writer.run()
 
 
 def test_writer_ends_if_it_is_stopped_as_its_pause_begins(tmp_path):
-    program = IMAGE_FOLDER / "rootfs/usr/local/bin/writer"
-    assert subprocess.run([sys.executable, "-c", STOP_IN_PAUSE, program, tmp_path], timeout=60).returncode == 0
+    assert subprocess.run([sys.executable, "-c", STOP_IN_PAUSE, tmp_path], timeout=60).returncode == 0
 
 
 def test_resumed_writer_keeps_its_confirmed_rows(tmp_path, monkeypatch):
-    monkeypatch.setenv("WRITER_RESUMES", "1")
-    program = runpy.run_path(str(IMAGE_FOLDER / "rootfs/usr/local/bin/writer"))
-    program["Writer"].run.__globals__.update(FOLDER=tmp_path, node_names=dict, Thread=MagicMock(), signal=MagicMock())
+    monkeypatch.setattr(ledger, "FOLDER", tmp_path)
+    for name, value in {"RESUMES": True, "read_nodes": dict, "Thread": MagicMock(), "signal": MagicMock()}.items():
+        monkeypatch.setattr(program, name, value)
     (tmp_path / "writer.rows").write_text("1 10.0 pgha1\n3 10.1 pgha1\n")
-    writer = program["Writer"]("writer", "", 1000)
+    writer = program.Writer("writer", "", 1000)
 
     def execute(query, values=()):
         writer.ended = query.startswith("insert")
         # The server has only one of the two rows.
-        return MagicMock(fetchone=lambda: ("pgha2",), fetchall=lambda: [(1, "")])
+        return MagicMock(fetchall=lambda: [("pgha2",)] if "inet_server_addr" in query else [(1, "")])
 
-    monkeypatch.setattr(program["psycopg"], "connect", lambda *_, **__: MagicMock(execute=execute))
+    monkeypatch.setattr(program.psycopg, "connect", lambda *_, **__: MagicMock(execute=execute))
     writer.run()
-    rows = program["read_rows"]("writer", 0.0)
+    rows = program.read_rows("writer", 0.0)
     assert [row.number for row in rows] == [1, 3, 4] and writer.status.lost == 1
-    (longest, _), (restore, _) = program["describe_gaps"](rows, [20.0])
+    (longest, _), (restore, _) = program.describe_gaps(rows, [20.0])
     assert "0.1 s" in longest and restore == "not measured    the gap around a restore, pgha1 to pgha2"
 
 
 RUN_AGAINST = """
-import pathlib, runpy, sys
-program = runpy.run_path(sys.argv[1])
-program["Writer"].run.__globals__.update(FOLDER=pathlib.Path(sys.argv[2]), node_names=dict)
-program["Writer"]("writer", f"host=127.0.0.1 port={sys.argv[3]} connect_timeout=600", 20).run()
+import pathlib, sys
+from pghalab.image.node_programs import ledger, writer as program
+ledger.FOLDER, program.read_nodes = pathlib.Path(sys.argv[1]), dict
+program.Writer("writer", f"host=127.0.0.1 port={sys.argv[2]} connect_timeout=600", 20).run()
 """
 
 
-def test_stop_ends_a_writer_whose_server_does_not_answer(tmp_path):
-    program = IMAGE_FOLDER / "rootfs/usr/local/bin/writer"
-    stop = runpy.run_path(str(program))["stop"]
+def test_stop_ends_a_writer_whose_server_does_not_answer(tmp_path, monkeypatch):
     with socket.create_server(("127.0.0.1", 0)) as server:
         server.settimeout(60)
-        writer = subprocess.Popen([sys.executable, "-c", RUN_AGAINST, program, tmp_path, str(server.getsockname()[1])])
+        writer = subprocess.Popen([sys.executable, "-c", RUN_AGAINST, tmp_path, str(server.getsockname()[1])])
         try:
             with server.accept()[0]:
-                stop.__globals__["read_pid"] = lambda name: writer.pid if writer.poll() is None else 0
-                assert stop("writer") and writer.poll() is not None
+                monkeypatch.setattr(program, "read_pid", lambda name: writer.pid if writer.poll() is None else 0)
+                assert program.stop("writer") and writer.poll() is not None
         finally:
             writer.kill()
             writer.wait()
 
 
 def test_report_saves_the_figures_of_its_lines(tmp_path, monkeypatch):
-    report = runpy.run_path(str(IMAGE_FOLDER / "rootfs/usr/local/bin/writer"))["report"]
-    report.__globals__.update(FOLDER=tmp_path, FIGURES=tmp_path / "figures", clock=lambda at: "T")
+    monkeypatch.setattr(ledger, "FOLDER", tmp_path)
+    monkeypatch.setattr(ledger, "FIGURES", tmp_path / "figures")
+    monkeypatch.setattr(program, "clock", lambda at: "T")
     (tmp_path / "writer.rows").write_text("1 10.0 pgha1\n2 10.1 pgha1\n4 35.54 pgha2\n")
     connection = MagicMock()
     connection.__enter__().execute().fetchall.return_value = [(1, ""), (3, ""), (4, "")]
     monkeypatch.setattr("psycopg.connect", lambda *_, **__: connection)
-    lines = report(Namespace(name="writer", wait=False, since=0.0, host="pgha2")).splitlines()
+    lines = program.report(Namespace(name="writer", wait=False, since=0.0, host="pgha2")).splitlines()
     assert lines == ["confirmed rows  3", "lost rows       1 (2)", "longest gap     25.4 s, T to T, pgha1 to pgha2"]
     saved = json.loads((tmp_path / "figures").read_text())
     assert [saved[line] for line in lines] == [{}, {"lost": 1}, {"outage": 25.4}]

@@ -10,7 +10,7 @@ from pghalab.lab.deploy.own_machines.machines import Machine, parse_networks
 from pghalab.lab.deploy.own_machines.passwords import make_passwords, quote_passwords
 from pghalab.lab.deploy.own_machines.readme import make_readme
 from pghalab.lab.deploy.own_machines.templates import fill
-from pghalab.lab.image.build import IMAGE_FOLDER
+from pghalab.lab.image.sources import IMAGE_FOLDER
 
 _ALL = ("pgha.sh", "pgha.nft")
 _ETCD = ("etcd.yaml", "etcd.service")

@@ -15,7 +15,7 @@ from pghalab.lab.deploy.own_machines.folder import write_folder
 from pghalab.lab.deploy.own_machines.machines import find_remark, parse_machines, parse_networks
 from pghalab.lab.deploy.own_machines.passwords import read_passwords as stored_passwords
 from pghalab.lab.host.paths import lab_folder
-from pghalab.lab.image.build import IMAGE_FOLDER
+from pghalab.lab.image.sources import IMAGE_FOLDER
 from pghalab.lab.types import LabError
 from tests import inherited_files
 from tests.unit.lessons.test_limit_prices import HARMLESS, LIMIT, PRICES

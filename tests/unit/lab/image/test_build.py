@@ -11,7 +11,6 @@ import pytest
 from pghalab.lab.image.base_image import debootstrap_command, mounts_below
 from pghalab.lab.image.build import (
     CA_PLACE,
-    IMAGE_FOLDER,
     LAST_LINES,
     PHASES,
     BuildLog,
@@ -21,18 +20,13 @@ from pghalab.lab.image.build import (
     parse_versions,
     remove_overwritten_text,
 )
+from pghalab.lab.image.sources import IMAGE_FOLDER, list_sources
 from pghalab.lab.types import LabError
 from tests.paths import DATA
 
 
-def test_build_context_is_reproducible(tmp_path):
-    copy = tmp_path / "image"
-    for name, content in reversed(list(image_files().items())):
-        path = copy / name
-        path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_bytes(content)
-        path.chmod(0o600)
-    assert pack(image_files(copy)).getvalue() == pack(image_files()).getvalue()
+def test_build_context_is_reproducible():
+    assert pack(dict(reversed(image_files().items()))).getvalue() == pack(image_files()).getvalue()
 
 
 def test_scripts_are_executable_and_owned_by_root():
@@ -52,8 +46,8 @@ def test_build_context_has_every_copied_folder():
 
 
 def test_no_secret_and_no_architecture_in_the_image():
-    for path in IMAGE_FOLDER.rglob("*"):
-        if path.is_file() and not path.name.startswith("requirements"):
+    for path in list_sources().values():
+        if not path.name.startswith("requirements"):
             text = path.read_text()
             assert "PRIVATE KEY" not in text, path
             assert not re.search(r"amd64|x86_64|aarch64", text), path

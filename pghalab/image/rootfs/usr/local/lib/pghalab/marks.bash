@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Marks what is typed in an interactive bash, so that a terminal can tell prompt, command and output apart.
 #
 # Read by every interactive bash of the node: /etc/bash.bashrc ends with it, and /etc/profile reads that for a login. It

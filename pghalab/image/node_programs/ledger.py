@@ -1,0 +1,106 @@
+"""The rows that servers have confirmed to a writer, and the outages and losses that follow from them."""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from .servers import Connection
+
+FOLDER = Path("/var/lib/postgresql/writer")
+SHOP = Path("/var/lib/shop")
+"""The folder of the shop. It is not in the home of postgres, who could replace it there."""
+FIGURES = Path.home() / ".figures.json"
+"""pghalab reads the figures of the last report there."""
+LONG_GAP = 2
+"""Seconds without a confirmed row that the report always lists."""
+FINGERPRINT = "md5(extract(epoch from at)::text)"
+"""Identifies an order of the shop, so that an invented row with its number does not count."""
+
+Figures = dict[str, Any]
+
+
+class Row(NamedTuple):
+    """A row that a server has confirmed."""
+
+    number: int
+    at: float
+    server: str
+    fingerprint: str = ""
+    """Only an order of the shop has one."""
+
+
+@dataclass
+class Gap:
+    """A time in which no row was confirmed."""
+
+    seconds: float = 0.0
+    begin: float = 0.0
+    end: float = 0.0
+    old_server: str = ""
+    new_server: str = ""
+    is_measured: bool = True
+    """False if it contains the time between a snapshot and its restore."""
+
+    @property
+    def is_outage(self) -> bool:
+        """Whether it is a long pause or a change of server."""
+        return self.is_measured and (self.seconds >= LONG_GAP or self.old_server != self.new_server)
+
+
+def is_shop(name: str) -> bool:
+    """Return whether this writer is an open shop."""
+    return name == "shop" and (SHOP / "alert").exists()
+
+
+def find_file(name: str, suffix: str) -> Path:
+    return (SHOP if is_shop(name) else FOLDER) / f"{name}.{suffix}"
+
+
+def read_rows(name: str, since: float = 0.0) -> list[Row]:
+    """Return the confirmed rows."""
+    try:
+        lines = find_file(name, "rows").read_text().splitlines()
+    except FileNotFoundError:
+        raise SystemExit("writer: nothing was written yet; run: writer start") from None
+    rows = (Row(int(number), float(at), *rest) for number, at, *rest in map(str.split, lines))
+    return [row for row in rows if row.at >= since]
+
+
+def read_resumes(name: str) -> list[float]:
+    """Return the times at which a snapshot with this writer was restored."""
+    path = find_file(name, "resumed")
+    return [float(line) for line in path.read_text().split()] if path.exists() else []
+
+
+def find_gaps(rows: Sequence[Row], resumes: Sequence[float] = ()) -> list[Gap]:
+    """Return the time from each row to the next. All programs measure an outage with this."""
+    return [
+        Gap(new.at - old.at, old.at, new.at, old.server, new.server, not any(old.at < at <= new.at for at in resumes))
+        for old, new in pairwise(rows)
+    ]
+
+
+def find_longest(gaps: Sequence[Gap]) -> Gap | None:
+    return max((gap for gap in gaps if gap.is_measured), key=lambda gap: gap.seconds, default=None)
+
+
+def find_lost(connection: Connection, name: str, rows: Sequence[Row]) -> list[int]:
+    """Return the numbers of those confirmed rows of a writer that a server does not have."""
+    fingerprint = FINGERPRINT if is_shop(name) else "''"
+    stored = set(connection.execute(f"select id, {fingerprint} from writes where writer = %s", (name,)).fetchall())
+    return [row.number for row in rows if (row.number, row.fingerprint) not in stored]
+
+
+def save_figures(figures: Mapping[str, Figures]) -> None:
+    """Save the figures of each printed line, so that pghalab need not parse it."""
+    try:
+        FIGURES.write_text(json.dumps(figures))
+    except OSError as error:
+        # A full disk must not cost the report itself.
+        print(f"Cannot save the figures in {FIGURES}: {error.strerror}", file=sys.stderr)

@@ -1,0 +1,40 @@
+"""Gives a copied database cluster that is not running a system identifier of its own; pg_resetwal has to follow.
+
+What pg_createsubscriber of PostgreSQL 17 does too: the control file begins with the identifier, and its contents end
+with their CRC-32C.
+"""
+
+import os
+import struct
+import sys
+import time
+from pathlib import Path
+
+
+def checksum(data: bytes) -> int:
+    """CRC-32C."""
+    crc = 0xFFFFFFFF
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
+    return crc ^ 0xFFFFFFFF
+
+
+def renewed(control: bytes, identifier: int) -> bytes:
+    """A control file with another identifier; raises ValueError when it holds no checksum of what is before it."""
+    for end in range(16, 512, 4):
+        if struct.unpack_from("=I", control, end)[0] == checksum(control[:end]):
+            changed = struct.pack("=Q", identifier) + control[8:end]
+            return changed + struct.pack("=I", checksum(changed)) + control[end + 4 :]
+    raise ValueError("this is no control file, or a damaged one")
+
+
+def main() -> None:
+    with Path(sys.argv[1], "global", "pg_control").open("r+b") as file:
+        content = file.read()
+        # As initdb makes them: the time, and the process.
+        seconds, nanoseconds = divmod(time.time_ns(), 10**9)
+        changed = renewed(content, seconds << 32 | nanoseconds // 1000 << 12 | os.getpid() & 0xFFF)
+        file.seek(0)
+        file.write(changed)

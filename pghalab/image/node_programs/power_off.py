@@ -1,0 +1,277 @@
+"""Cuts the power of database servers, and prints the failover while it happens.
+
+A dead node has no process of postgres, and sends no packet except those of ssh to the host.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import select
+import socket
+import subprocess
+import sys
+import time
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import asdict, dataclass
+from pathlib import Path
+from typing import Any
+
+import psycopg
+
+from .ledger import (
+    LONG_GAP,
+    SHOP,
+    is_shop,
+    read_rows,
+)
+from .servers import conninfo, list_servers, read_nodes
+
+NO_TAKEOVER, NOT_OFF = 1, 2
+"""Exit statuses."""
+LEADER_KEY = "/pgha/pgha_patroni_cluster/leader"
+CERTS = Path("/pgha/certs")
+ANSWERS_WITHIN = 15
+"""Seconds for each answer of a node that is to lose its power."""
+RACE = 10
+"""Seconds within which a Patroni that has seen the key missing takes it, if it may."""
+STALLED = 40
+"""Seconds without any change after which no server is going to take over."""
+
+# The node waits for a line before each part, so that all nodes die together, and so that its last answer arrives.
+CUT = """
+sudo -n iptables -S OUTPUT > /dev/null && echo ready && read -r || exit
+{hold}
+sudo iptables -I OUTPUT -p tcp ! --sport 22 ! -o lo -j DROP && sudo iptables -I OUTPUT ! -p tcp ! -o lo -j DROP || exit
+for round in $(seq 50); do
+    for pid in $(pgrep -u postgres); do [ $pid = $$ ] || [ $pid = $PPID ] || kill -9 $pid 2> /dev/null; done
+    pgrep -x 'patroni|postgres|etcd' > /dev/null || {{ echo dead; break; }}
+    sleep 0.1
+done
+"""
+ISOLATE = """
+read -r -t 5
+sudo iptables -I OUTPUT ! -o lo -d {nodes} -j DROP
+"""
+# Without this second, even a healthy replica can miss the last commit.
+HOLD = """
+sudo iptables -I OUTPUT -p tcp --sport 5432 -d {servers} -j ACCEPT || exit
+sudo iptables -I OUTPUT {after} -p tcp --sport 5432 -j DROP || exit
+sleep 1
+"""
+# Otherwise, the server could still commit a request that arrives after its answers were cut off.
+DEAF = "sudo iptables -I INPUT -p tcp --dport 5432 -j DROP || exit"
+
+
+class StillOn(Exception):
+    """A node has not lost its power."""
+
+
+@dataclass
+class PowerCut:
+    """One run, as `shop count` reads it."""
+
+    began: float
+    ended: float
+    """The end of the time that a failover needs."""
+    problem: str = "power-off was interrupted"
+    stopped: float = 0.0
+    """When the nodes died; if that has stopped the shop, the time of its last order."""
+
+    def save(self) -> None:
+        if is_shop("shop"):
+            with (SHOP / "power-off").open("a") as notes:
+                notes.write(json.dumps(asdict(self)) + "\n")
+
+    def say(self, text: str, at: float) -> None:
+        """Print an event. Its seconds are rounded from the stop, so that the outage is as long as in the count."""
+        print(f"{max(0, round(self.stopped - self.began)) + round(at - self.stopped):3} s  {text}", flush=True)
+
+
+def accepts_writes(server: str) -> bool:
+    try:
+        psycopg.connect(conninfo(server), application_name="power-off").close()
+    except psycopg.Error:
+        return False
+    return True
+
+
+def find_leaders(servers: Sequence[str]) -> list[str]:
+    """Return the servers that accept writes, whatever Patroni reports."""
+    with ThreadPoolExecutor() as pool:
+        return [server for server, leads in zip(servers, pool.map(accepts_writes, servers), strict=True) if leads]
+
+
+def find_victims() -> list[str]:
+    """Return the servers that accept writes. If none does, return the one that has stored the shop's last order."""
+    victims = find_leaders(list_servers())
+    if is_shop("shop"):
+        _, at, seller, _ = read_rows("shop")[-1]
+        # A server can refuse new connections, and still serve the shop.
+        if seller not in victims and (not victims or at > time.time() - 1):
+            victims.append(seller)
+    if not victims:
+        raise StillOn("no server accepts writes; name the node: power-off NODE")
+    return victims
+
+
+def answers(node: str, port: int) -> bool:
+    try:
+        socket.create_connection((node, port), timeout=0.5).close()
+    except OSError:
+        return False
+    return True
+
+
+def expect(sessions: dict[str, subprocess.Popen[bytes]], word: str, problem: str) -> None:
+    """Wait until each node has printed a word, and let all continue."""
+    for node, ssh in sessions.items():
+        assert ssh.stdout is not None
+        if not select.select([ssh.stdout], [], [], ANSWERS_WITHIN)[0] or ssh.stdout.readline().decode().strip() != word:
+            raise StillOn(problem.format(node=node))
+    for ssh in sessions.values():
+        assert ssh.stdin is not None
+        ssh.stdin.write(b"\n")
+
+
+def cut_power(victims: Sequence[str], *, at_once: bool, keep_ssh: bool) -> None:
+    """Disconnect the nodes, kill their programs, and check both; raises StillOn."""
+    servers = list_servers()
+    hold = DEAF if at_once else HOLD.format(servers=",".join(servers), after=len(servers) + 1)
+    script = CUT.format(hold=hold) + ("read -r" if keep_ssh else ISOLATE.format(nodes=",".join(read_nodes().values())))
+    # Only postgres has a key for the other nodes.
+    user: dict[str, Any] = {} if os.geteuid() else {"user": "postgres", "group": "postgres", "extra_groups": []}
+    pipes: dict[str, Any] = {
+        "stdin": subprocess.PIPE,
+        "stdout": subprocess.PIPE,
+        "stderr": subprocess.DEVNULL,
+        "bufsize": 0,
+    }
+    ssh = ["ssh", "-F", "/etc/ssh/ssh_config", "-o", "BatchMode=yes"]
+    sessions = {node: subprocess.Popen([*ssh, node, script], cwd="/", **pipes, **user) for node in victims}
+    try:
+        expect(sessions, "ready", "`ssh {node} sudo iptables -S` does not work")
+        expect(sessions, "dead", "the programs on {node} could not be killed")
+        deadline = time.monotonic() + ANSWERS_WITHIN
+        for node in victims:
+            while (not keep_ssh and answers(node, 22)) or answers(node, 5432):
+                if time.monotonic() > deadline:
+                    raise StillOn(f"{node} still answers")
+                time.sleep(0.1)
+    finally:
+        for session in sessions.values():
+            session.kill()
+            session.wait()
+
+
+def read_leader_key(etcd_nodes: Sequence[str]) -> str | None:
+    """Return the owner of the key; empty if it has none, None if etcd does not answer."""
+    command = ["etcdctl", "--command-timeout=2s", "--endpoints", ",".join(f"{node}:2379" for node in etcd_nodes)]
+    if (CERTS / "ca.crt").exists():
+        command += [f"--cacert={CERTS}/ca.crt", f"--cert={CERTS}/node.crt", f"--key={CERTS}/node.key"]
+    result = subprocess.run([*command, "get", "--print-value-only", LEADER_KEY], capture_output=True, text=True)
+    return None if result.returncode else result.stdout.strip()
+
+
+def has_missed_vacancy(server: str) -> bool:
+    """Return whether Patroni runs on a server, and has not yet seen that the key is gone."""
+    scheme = "https" if (CERTS / "ca.crt").exists() else "http"
+    status = subprocess.run(["curl", "-skm", "2", f"{scheme}://{server}:8008/patroni"], capture_output=True, text=True)
+    is_refused = status.returncode == 7
+    return not is_refused and '"cluster_unlocked": true' not in status.stdout
+
+
+def find_successor(survivors: Sequence[str], since: float) -> tuple[str, float] | None:
+    """Return the server that accepts writes, and since when. With a shop, it must have stored an order."""
+    if is_shop("shop"):
+        return next(((row.server, row.at) for row in read_rows("shop", since)), None)
+    return next(((server, time.time()) for server in find_leaders(survivors)), None)
+
+
+def announce(cut: PowerCut, victims: Sequence[str]) -> None:
+    """Print the death of the nodes. For the shop, they die with its last order, seconds before that is verified."""
+    last = read_rows("shop")[-1] if is_shop("shop") else None
+    stops_shop = last is not None and last.server in victims and last.at > cut.began - LONG_GAP
+    cut.stopped = last.at if last and stops_shop else cut.ended
+    cut.say(f"{' and '.join(victims)} {'lose their' if victims[1:] else 'loses its'} power.", cut.stopped)
+    if stops_shop:
+        cut.say("The orders stop.", cut.stopped)
+
+
+def follow_failover(cut: PowerCut, victims: Sequence[str], *, leader_died: bool) -> bool:
+    """Print each stage of the failover, and return whether a server accepts writes at its end."""
+    survivors = [server for server in list_servers() if server not in victims]
+    etcd_nodes = [node for node in read_nodes() if node not in victims]
+    dead_since = changed = undecided = time.time()
+    owner = victims[0] if leader_died else None
+    while not (successor := find_successor(survivors, dead_since)):
+        # The time comes first: etcd can answer after the first order, whose line follows.
+        now, key = time.time(), read_leader_key(etcd_nodes)
+        if key is not None and key != owner:
+            if owner in victims and key not in victims:
+                cut.say("The leader key in etcd runs out.", now)
+            if key and key not in victims and owner is not None:
+                cut.say(f"{key} takes the key.", now)
+            owner, changed = key, now
+        # The key of a dead node runs out in any case, however long its ttl is.
+        if key in victims:
+            changed = now
+        if key != "" or any(map(has_missed_vacancy, survivors)):
+            undecided = now
+        if now > undecided + RACE or now > changed + STALLED:
+            reason = "etcd does not answer. " if key is None else ""
+            text = f"{key} has the key, but no write gets through." if key else f"{reason}No server takes over."
+            cut.ended = time.time()
+            cut.say(text, cut.ended)
+            return False
+        time.sleep(0.5)
+    server, cut.ended = successor
+    result = "The shop sells." if is_shop("shop") else "It accepts writes."
+    cut.say(f"{server} {'takes over' if leader_died else 'still leads'}. {result}", cut.ended)
+    return True
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        prog="power-off",
+        description="Cut the power of nodes, and show the failover.",
+        epilog="Exit status: 0 if a server takes over, 1 if none does, 2 if a node could not be turned off.",
+    )
+    parser.add_argument("nodes", nargs="*", metavar="NODE", help="default: the server that accepts writes")
+    parser.add_argument("--at-once", action="store_true", help="do not hold back the clients for a second first")
+    parser.add_argument("--keep-ssh", action="store_true", help="let `heal` revive the nodes from any other node")
+    parser.add_argument("--no-wait", action="store_true", help="return as soon as the nodes are off")
+    arguments = parser.parse_args()
+    others = [node for node in read_nodes() if node != socket.gethostname()]
+    if unknown := [node for node in arguments.nodes if node not in others]:
+        parser.error(f"{unknown[0]} is not one of the other nodes: {', '.join(others)}")
+    if is_shop("shop") and os.geteuid():
+        parser.error("while the shop is open, only root can cut the power")
+    return arguments
+
+
+def main() -> int:
+    arguments = parse_arguments()
+    cut = PowerCut(time.time(), time.time())
+    cut.save()
+    try:
+        victims = list(dict.fromkeys(arguments.nodes)) or find_victims()
+        if socket.gethostname() in victims:
+            raise StillOn(f"{socket.gethostname()} cannot turn itself off; run power-off on another node")
+        leader_died = not arguments.nodes or bool(find_leaders(victims))
+        cut_power(victims, at_once=arguments.at_once, keep_ssh=arguments.keep_ssh)
+    except StillOn as error:
+        cut.problem = str(error)
+        cut.save()
+        print(f"power-off: {error}", file=sys.stderr)
+        return NOT_OFF
+    cut.problem, cut.ended = "", time.time()
+    announce(cut, victims)
+    cut.save()
+    if arguments.no_wait:
+        return 0
+    has_leader = follow_failover(cut, victims, leader_died=leader_died)
+    cut.save()
+    return 0 if has_leader else NO_TAKEOVER

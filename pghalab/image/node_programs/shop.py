@@ -1,0 +1,289 @@
+"""The shop of a night: a writer that only root controls, and the count of what the night has cost.
+
+Its folder has the writer's files, the time of the alert, the recorded tables, and a line for each `power-off`.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import math
+import os
+import shutil
+import subprocess
+import time
+from collections import Counter
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Any, TypedDict
+
+import psycopg
+from psycopg import sql
+
+from . import writer
+from .ledger import (
+    SHOP,
+    Figures,
+    Gap,
+    Row,
+    find_gaps,
+    find_lost,
+    is_shop,
+    read_resumes,
+    read_rows,
+    save_figures,
+)
+from .servers import Connection, conninfo, list_servers
+
+WRITER = "/usr/local/bin/writer"
+OPENS_WITHIN = 120
+"""Seconds that the opening waits for a server, which is enough for a failover."""
+SELLS_WITHIN = 8
+"""Seconds that the count waits for an order. A new connection needs two for each dead server."""
+SETTINGS = "-c statement_timeout=20s -c timezone=UTC -c datestyle=ISO"
+"""The text of a row must not depend on a server's settings."""
+COPIES = "The copies when the alert came:"
+
+Span = tuple[float, float]
+
+
+@dataclass
+class Copy:
+    """The rows that a server lacks."""
+
+    orders: int
+    tables: dict[str, int]
+    """Of the recorded tables that are no orders."""
+
+
+class Table(TypedDict):
+    """A table as `shop record` found it."""
+
+    columns: list[str]
+    rows: list[str]
+    """The fingerprint of each."""
+    has_orders: bool
+
+
+def connect(hosts: str, role: str) -> Connection:
+    target = conninfo(hosts)
+    return psycopg.connect(target, autocommit=True, target_session_attrs=role, options=SETTINGS)
+
+
+def open_shop() -> str:
+    """Start the shop with an empty record of orders. Recorded tables stay."""
+    writer.stop("shop")
+    SHOP.mkdir(mode=0o755, exist_ok=True)
+    for name in ("copies", "power-off"):
+        (SHOP / name).unlink(missing_ok=True)
+    (SHOP / "alert").write_text(f"{time.time()}\n")
+    deadline = time.monotonic() + OPENS_WITHIN
+    while (start := subprocess.run([WRITER, "start", "--name", "shop"], capture_output=True, text=True)).returncode:
+        if time.monotonic() > deadline:
+            raise SystemExit(f"shop: cannot open: {start.stderr.strip()}")
+        time.sleep(1)
+    return "The shop is open."
+
+
+def close_shop() -> str:
+    writer.stop("shop")
+    if SHOP.exists():
+        shutil.rmtree(SHOP)
+    return "The shop is closed, and its record is deleted."
+
+
+def fetch_fingerprints(connection: Connection, table: str, columns: Sequence[str]) -> list[str]:
+    query = sql.SQL("select md5(row({})::text) from {}").format(
+        sql.SQL(", ").join(map(sql.Identifier, columns)), sql.Identifier(*table.split("."))
+    )
+    return [fingerprint for (fingerprint,) in connection.execute(query)]
+
+
+def read_tables() -> dict[str, Table]:
+    path = SHOP / "tables"
+    tables: dict[str, Table] = json.loads(path.read_text()) if path.exists() else {}
+    return tables
+
+
+def record_table(table: str, *, has_orders: bool) -> str:
+    """Save the fingerprints of a table's rows, as the leader has them now."""
+    try:
+        with connect(",".join(list_servers()), "read-write") as connection:
+            query = sql.SQL("select * from {} limit 0").format(sql.Identifier(*table.split(".")))
+            columns = [column.name for column in connection.execute(query).description or ()]
+            rows = fetch_fingerprints(connection, table, columns)
+    except psycopg.Error as error:
+        raise SystemExit(f"shop: cannot read {table} on the leader: {str(error).strip()}") from None
+    SHOP.mkdir(mode=0o755, exist_ok=True)
+    tables = read_tables() | {table: Table(columns=columns, rows=rows, has_orders=has_orders)}
+    (SHOP / "tables").write_text(json.dumps(tables))
+    return f"Recorded {len(rows)} rows of {table}."
+
+
+def compare(server: str, orders: Sequence[Row], tables: dict[str, Table]) -> Copy | None:
+    """Return the rows that a server lacks, or None if it cannot be asked."""
+    gone = (psycopg.errors.UndefinedTable, psycopg.errors.UndefinedColumn)
+    copy = Copy(len(orders), {})
+    try:
+        with connect(server, "any") as connection:
+            with suppress(*gone):
+                copy.orders = len(find_lost(connection, "shop", orders))
+            for name, table in tables.items():
+                missing = Counter(table["rows"])
+                with suppress(*gone):
+                    missing -= Counter(fetch_fingerprints(connection, name, table["columns"]))
+                if table["has_orders"]:
+                    copy.orders += missing.total()
+                else:
+                    copy.tables[name] = missing.total()
+    except psycopg.Error:
+        return None
+    return copy
+
+
+def compare_all(orders: Sequence[Row]) -> dict[str, Copy | None]:
+    servers, tables = list_servers(), read_tables()
+    with ThreadPoolExecutor() as pool:
+        return dict(zip(servers, pool.map(lambda server: compare(server, orders, tables), servers), strict=True))
+
+
+def describe_copies(copies: dict[str, Copy | None]) -> list[str]:
+    def describe(copy: Copy | None) -> str:
+        if copy is None:
+            return "no answer"
+        return {0: "every order", 1: "lacks 1 order"}.get(copy.orders, f"lacks {copy.orders} orders")
+
+    return [f"  {server}: {describe(copy)}" for server, copy in copies.items()]
+
+
+def raise_alert() -> str:
+    """Save the state of the copies. The seconds without the shop are the player's from now on."""
+    (SHOP / "copies").write_text("\n".join(describe_copies(compare_all(read_rows("shop")))))
+    # They would show the cause.
+    (SHOP / "copies").chmod(0o600)
+    (SHOP / "alert").write_text(f"{time.time()}\n")
+    return "The phone rings."
+
+
+def wait_for_order(seconds: float) -> str:
+    """Return the server that confirms an order within this time; empty if none does."""
+    began, deadline = time.time(), time.monotonic() + seconds
+    while not (rows := read_rows("shop", began)) and time.monotonic() < deadline:
+        time.sleep(0.25)
+    return rows[-1].server if rows else ""
+
+
+def read_power_cuts() -> list[dict[str, Any]]:
+    """Return the last note of each `power-off`."""
+    path = SHOP / "power-off"
+    notes = map(json.loads, path.read_text().splitlines() if path.exists() else [])
+    return list({note["began"]: note for note in notes}.values())
+
+
+def find_outages(orders: Sequence[Row], now: float) -> list[Gap]:
+    """Return the outages of the shop. One that still lasts has no new server."""
+    *ended, current = find_gaps([*orders, orders[-1]._replace(at=now)], read_resumes("shop"))
+    outages = [gap for gap in ended if gap.is_outage]
+    return [*outages, replace(current, new_server="")] if current.is_outage else outages
+
+
+def split_outage(outage: Gap, alert: float, failovers: Sequence[Span]) -> Figures:
+    """Return the figures of an outage. Its seconds are rounded only here, so that timeline and result agree."""
+
+    def overlap(start: float, stop: float) -> int:
+        return round(max(0.0, min(outage.end, stop) - max(outage.begin, start)))
+
+    seconds = overlap(alert, math.inf)
+    return {
+        "begin": outage.begin - alert,
+        "end": outage.end - alert,
+        "before": overlap(0.0, alert),
+        "seconds": seconds,
+        "failover": min(seconds, sum(overlap(max(start, alert), stop) for start, stop in failovers)),
+        "server": outage.new_server,
+    }
+
+
+def describe_seconds(before: int, failover: int) -> list[str]:
+    parts = [(before, "before the alert"), (failover, "that any failover needs")]
+    texts = [f"{seconds} s {cause}" for seconds, cause in parts if seconds]
+    return [f"Not counted against you: {', and '.join(texts)}."] if texts else []
+
+
+def count(*, with_copies: bool) -> str:
+    """Return the result of the night. Only a night that is won begins with `0 orders lost`."""
+    cuts = read_power_cuts()
+    if problem := next((cut["problem"] for cut in cuts if cut["problem"]), ""):
+        raise SystemExit(f"No result, because the power failure did not test the cluster: {problem}.")
+    if not writer.read_pid("shop"):
+        raise SystemExit(f"No result, because the shop's program has ended. See {SHOP}/shop.log.")
+    seller = wait_for_order(SELLS_WITHIN)
+    orders, tables = read_rows("shop"), read_tables()
+    alert, failovers = float((SHOP / "alert").read_text()), [(cut["began"], cut["ended"]) for cut in cuts]
+    outages = [split_outage(outage, alert, failovers) for outage in find_outages(orders, time.time())]
+    before, after, failover = (sum(outage[key] for outage in outages) for key in ("before", "seconds", "failover"))
+    seconds, apart = f"{after - failover} s without the shop", describe_seconds(before, failover)
+    if seller:
+        best = compare(seller, orders, tables)
+        if best is None:
+            raise SystemExit(f"No result, because the orders on {seller} cannot be read.")
+        lost = best.orders
+        lines = [f"{lost} orders lost, {seconds}", *apart]
+    else:
+        copies = compare_all(orders)
+        best = min(filter(None, copies.values()), key=lambda copy: copy.orders, default=None)
+        total = len(orders) + sum(len(table["rows"]) for table in tables.values() if table["has_orders"])
+        lost = best.orders if best else total
+        lines = [f"The shop is closed: {lost} orders missing, {seconds}", *apart]
+        is_complete = best is not None and not best.orders
+        title = "A complete copy is left:" if is_complete else "No server that answers has a complete copy:"
+        lines += ["", title, *describe_copies(copies)]
+    for name, missing in best.tables.items() if best else ():
+        total = len(tables[name]["rows"])
+        lines += ["", f"Table {name}: {f'{missing} of {total} rows are missing' if missing else 'no row is missing'}."]
+    if with_copies and (SHOP / "copies").exists():
+        at_alert = (SHOP / "copies").read_text()
+        is_listed = at_alert in "\n".join(lines)
+        lines += ["", *(["The copies were the same when the alert came."] if is_listed else [COPIES, at_alert])]
+    save_figures({lines[0]: {"lost": lost, "outage": after - failover, "outages": outages}})
+    return "\n".join(lines)
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="shop", description="Run the shop of a night, and count what it loses.")
+    commands = parser.add_subparsers(dest="command", required=True)
+    commands.add_parser("open", help="start to sell 20 orders a second")
+    record = commands.add_parser("record", help="remember the rows of another table")
+    record.add_argument("table")
+    record.add_argument("--orders", action="store_true", help="count its missing rows as lost orders")
+    commands.add_parser("alert", help="count the seconds against the player from now on")
+    wait = commands.add_parser("wait", help="wait for an order, or fail")
+    wait.add_argument("seconds", type=float, nargs="?", default=15.0, help="the longest wait (default: 15)")
+    result = commands.add_parser("count", help="print the lost orders and seconds")
+    result.add_argument("--copies", action="store_true", help="also print each server's orders at `shop alert`")
+    commands.add_parser("close", help="stop the shop and delete its record")
+    return parser.parse_args()
+
+
+def main() -> None:
+    arguments = parse_arguments()
+    if os.geteuid():
+        raise SystemExit("shop: only root controls the shop. To see its orders, run: writer report")
+    if arguments.command in ("alert", "wait", "count") and not is_shop("shop"):
+        raise SystemExit("shop: not open on this node; run: shop open")
+    if arguments.command == "open":
+        print(open_shop())
+    elif arguments.command == "record":
+        print(record_table(arguments.table, has_orders=arguments.orders))
+    elif arguments.command == "alert":
+        print(raise_alert())
+    elif arguments.command == "wait":
+        seller = wait_for_order(arguments.seconds)
+        print(f"The shop sells, on {seller}." if seller else f"No order gets through in {arguments.seconds:g} s.")
+        raise SystemExit(0 if seller else 1)
+    elif arguments.command == "count":
+        print(count(with_copies=arguments.copies))
+    else:
+        print(close_shop())

@@ -1,0 +1,148 @@
+"""Prints the writes of this server while it leads, for `pghalab drill`. Run it as root, which survives a power cut.
+
+    beat TIME TIMELINE LSN            the server has confirmed a commit of this program; five are tried each second
+    commit TIME TIMELINE LSN FILE...  the WAL has a commit that changed rows in the database whose OID is the argument
+    fork TIME TIMELINE LSN            this server's history ends an earlier timeline here
+
+TIME is in seconds since 1970, and LSN is a whole number. FILE is the relfilenode of a table that was changed.
+"""
+
+from __future__ import annotations
+
+import calendar
+import os
+import re
+import subprocess
+import sys
+import time
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from threading import Thread
+
+import psycopg
+
+from .servers import PASSFILE, Connection, fetch_row
+
+WAL = Path("/pgdata/17/data/pg_wal")
+WALDUMP = "/usr/lib/postgresql/17/bin/pg_waldump"
+BEAT_EVERY, READ_EVERY = 0.2, 0.5
+READS_ON = 2.0
+"""Seconds for which the WAL is still read after the server has become a replica."""
+FIRST_USER_OID = 16384
+"""Lower numbers are catalogs, to which autovacuum commits, too."""
+POSITION = "select substr(pg_walfile_name(lsn), 1, 8), lsn::text from pg_current_wal_lsn() lsn"
+# A commit waits for a synchronous replica only if it has written WAL.
+BEAT = "select pg_logical_emit_message(true, 'beat', '')::text"
+RECORD = re.compile(r"rmgr: (\w+) .*? tx: +(\d+), lsn: (\w+/\w+), prev \S+ desc: (\w+)(.*)")
+CHANGES = ("INSERT", "MULTI_INSERT", "UPDATE", "HOT_UPDATE", "DELETE")
+TIME = re.compile(r"(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d)(\.\d+)")
+
+
+def parse_lsn(text: str) -> int:
+    high, low = text.split("/")
+    return int(high, 16) << 32 | int(low, 16)
+
+
+def say(kind: str, at: float, timeline: int, lsn: int, *files: int) -> None:
+    # One call, so that the lines of both threads stay whole.
+    os.write(1, (" ".join(map(str, (kind, f"{at:.3f}", timeline, lsn, *files))) + "\n").encode())
+
+
+class WalReader:
+    """Finds the commits of one database in one timeline."""
+
+    def __init__(self, database: int, timeline: int, start: int) -> None:
+        self.timeline, self.start = timeline, start
+        self.last = -1
+        """Where the last record that was read begins."""
+        self.relation = re.compile(rf" rel \d+/{database}/(\d+) ")
+        self.writing: dict[str, set[int]] = {}
+        """The files in which each open transaction has changed rows. A commit record does not name its database."""
+
+    def read(self) -> None:
+        """Print the commits since the last call."""
+        start = max(self.start, self.last)
+        command = [WALDUMP, "-p", str(WAL), "-t", str(self.timeline), "-s", f"{start >> 32:X}/{start & 0xFFFFFFFF:X}"]
+        # It reports the end of the WAL as an error.
+        with subprocess.Popen(
+            command, env={"TZ": "UTC"}, errors="replace", stdout=subprocess.PIPE, stderr=subprocess.DEVNULL
+        ) as dump:
+            assert dump.stdout is not None
+            for at, lsn, files in self.find_commits(dump.stdout):
+                say("commit", at, self.timeline, lsn, *files)
+
+    def find_commits(self, lines: Iterable[str]) -> Iterator[tuple[float, int, list[int]]]:
+        """Yield the time, position and files of each commit in the output of pg_waldump."""
+        for record in filter(None, map(RECORD.match, lines)):
+            manager, transaction, position, action, details = record.groups()
+            if (lsn := parse_lsn(position)) <= self.last:
+                continue
+            self.last = lsn
+            if manager in ("Heap", "Heap2") and action in CHANGES:
+                if (relation := self.relation.search(details)) and int(relation[1]) >= FIRST_USER_OID:
+                    self.writing.setdefault(transaction, set()).add(int(relation[1]))
+            elif manager == "Transaction" and action.startswith(("COMMIT", "ABORT")):
+                others = re.findall(r"^ (\d+): |; subxacts:([ \d]+)", details)
+                ended = {transaction, *" ".join(map("".join, others)).split()}
+                files = sorted({file for number in ended for file in self.writing.pop(number, ())})
+                if files and action.startswith("COMMIT") and (at := TIME.search(details)):
+                    yield calendar.timegm(time.strptime(at[1], "%Y-%m-%d %H:%M:%S")) + float(at[2]), lsn, files
+
+
+class Watcher:
+    """Writes beats, and reads the WAL in a second thread, because a frozen server never answers a beat."""
+
+    def __init__(self, database: int) -> None:
+        self.database = database
+        self.reader: WalReader | None = None
+        self.replica_since: float | None = None
+        self.was_seen = False
+        """The server has answered before, so a new timeline has begun during this run."""
+
+    def read_wal(self) -> None:
+        while True:
+            if self.reader and (self.replica_since is None or time.monotonic() < self.replica_since + READS_ON):
+                self.reader.read()
+            time.sleep(READ_EVERY)
+
+    def beat(self, connection: Connection) -> None:
+        """Commit once if the server leads."""
+        is_new, self.was_seen = not self.was_seen, True
+        if fetch_row(connection, "select pg_is_in_recovery()")[0]:
+            self.replica_since = self.replica_since or time.monotonic()
+            return
+        name, position = fetch_row(connection, POSITION)
+        timeline, self.replica_since = int(name, 16), None
+        if self.reader is None or self.reader.timeline != timeline:
+            start = parse_lsn(position) if is_new else self.print_forks(name)
+            self.reader = WalReader(self.database, timeline, start)
+        (position,) = fetch_row(connection, BEAT)
+        say("beat", time.time(), timeline, parse_lsn(position))
+
+    def print_forks(self, timeline: str) -> int:
+        """Print where each earlier timeline has ended, and return where this one begins."""
+        forks = re.findall(r"^(\d+)\s+(\w+/\w+)", (WAL / f"{timeline}.history").read_text(), re.MULTILINE)
+        for earlier, position in forks:
+            say("fork", time.time(), int(earlier), parse_lsn(position))
+        return parse_lsn(forks[-1][1])
+
+    def run(self) -> None:
+        """Run until the thread that reads the WAL fails: silence would look like an outage."""
+        reading = Thread(target=self.read_wal, daemon=True)
+        reading.start()
+        target = f"host=127.0.0.1 user=postgres passfile={PASSFILE} application_name=watch-commits"
+        while reading.is_alive():
+            try:
+                with psycopg.connect(target, autocommit=True) as connection:
+                    while reading.is_alive():
+                        self.beat(connection)
+                        time.sleep(BEAT_EVERY)
+            except psycopg.OperationalError:
+                time.sleep(BEAT_EVERY)
+        sys.exit(1)
+
+
+def main() -> None:
+    if len(sys.argv) != 2 or not sys.argv[1].isdecimal():
+        sys.exit("usage: watch-commits DATABASE_OID")
+    Watcher(int(sys.argv[1])).run()

@@ -1,0 +1,360 @@
+"""Writes numbered rows to the cluster, and measures how long no server accepts them and which rows are lost.
+
+The writer notes each row after the server has confirmed it. `writer report` compares these notes with the table.
+The shop of a night is a writer of root, which `shop` starts. Other users can only read its notes.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import asdict, dataclass, field
+from threading import Lock, Thread
+from typing import Any
+
+import psycopg
+
+from .ledger import (
+    FINGERPRINT,
+    Figures,
+    Gap,
+    Row,
+    find_file,
+    find_gaps,
+    find_longest,
+    find_lost,
+    is_shop,
+    read_resumes,
+    read_rows,
+    save_figures,
+)
+from .servers import Connection, conninfo, fetch_row, read_nodes
+
+STRIP = 60
+"""Seconds that the status covers."""
+LONGEST_RUN = 3600
+"""Seconds after which a forgotten writer ends."""
+LONGEST_REST = 0.2
+"""Seconds. After a failed attempt, the writer rests as long as that took, so that a busy machine can recover."""
+STOP_SIGNALS = {signal.SIGTERM: 3, signal.SIGKILL: 15}
+"""The seconds to wait after each. A writer whose server does not answer cannot finish its row, so it is killed."""
+RECOUNT = 2
+"""Seconds between two counts while the shop misses orders, which a user may be copying back."""
+RESUMES = "WRITER_RESUMES" in os.environ
+"""Set by the restore of a snapshot: the writer keeps its confirmed rows, so that those lost before still count."""
+TABLE = """
+create table if not exists writes (
+    writer text, id bigint, at timestamptz default clock_timestamp(), server inet default inet_server_addr(),
+    primary key (writer, id)
+)"""
+
+
+@dataclass
+class Status:
+    """What the console shows; written to a file twice a second."""
+
+    started: float
+    rate: int
+    confirmed: int = 0
+    server: str = ""
+    last: float = 0.0
+    """When the last row was confirmed."""
+    error: str = ""
+    """Why the last row was not confirmed."""
+    longest: Gap = field(default_factory=Gap)
+    lost: int | None = None
+    """Confirmed rows that the server did not have at the last reconnect."""
+    strip: dict[int, int] = field(default_factory=dict)
+    """Confirmed rows by second."""
+
+
+class Writer:
+    """Writes rows until it is stopped."""
+
+    def __init__(self, name: str, target: str, rate: int) -> None:
+        self.name = name
+        self.target = target
+        self.status = Status(time.time(), rate)
+        self.ended = False
+        """Set by a signal handler. An Event would take a lock there, which the interrupted code may hold."""
+        self.lock = Lock()
+        self.servers = {address: node for node, address in read_nodes().items()}
+        self.is_shop = is_shop(name)
+        self.rows = read_rows(name) if RESUMES else []
+        self.counted = 0.0
+        """When the lost rows were counted."""
+
+    def run(self) -> None:
+        """Write rows; a second thread saves the status, since a row may wait for long."""
+        signal.signal(signal.SIGTERM, lambda *_: setattr(self, "ended", True))
+        find_file(self.name, "rows").parent.mkdir(exist_ok=True)
+        saver = Thread(target=self.save_status, daemon=True)
+        saver.start()
+        connection = None
+        number = self.rows[-1].number if self.rows else 0
+        self.status.confirmed = len(self.rows)
+        due = time.time()
+        with find_file(self.name, "rows").open("a" if RESUMES else "w", buffering=1) as notes:
+            while not self.ended and (self.is_shop or time.time() < self.status.started + LONGEST_RUN):
+                began = time.monotonic()
+                try:
+                    if connection is None:
+                        connection = psycopg.connect(self.target, autocommit=True)
+                        (address,) = fetch_row(connection, "select host(inet_server_addr())")
+                        server = self.servers.get(address, address)
+                        self.count_lost(connection)
+                    elif self.is_shop and self.status.lost and time.time() > self.counted + RECOUNT:
+                        self.count_lost(connection)
+                    number += 1
+                    fingerprint = self.insert(connection, number)
+                    row = Row(number, round(time.time(), 3), server, fingerprint)
+                    notes.write(f"{number} {row.at:.3f} {server} {fingerprint}".rstrip() + "\n")
+                    self.confirm(row)
+                except psycopg.Error as error:
+                    with self.lock:
+                        self.status.error = str(error).strip().splitlines()[0][:200] if str(error).strip() else ""
+                    if connection is not None:
+                        connection.close()
+                    connection = None
+                    time.sleep(min(time.monotonic() - began, LONGEST_REST))
+                # Without a pause, a refused connection would be retried thousands of times a second. After an outage,
+                # the writer continues at its rate.
+                due = max(due + 1 / self.status.rate, time.time())
+                time.sleep(max(0.0, due - time.time()))
+
+    def insert(self, connection: Connection, number: int) -> str:
+        """Store a row. For an order of the shop, return its fingerprint."""
+        query = "insert into writes (writer, id) values (%s, %s)"
+        if not self.is_shop:
+            connection.execute(query, (self.name, number))
+            return ""
+        row = connection.execute(f"{query} returning {FINGERPRINT}", (self.name, number)).fetchone()
+        if not row or not row[0]:
+            raise psycopg.DataError("the server did not store the order with its time")
+        return str(row[0])
+
+    def count_lost(self, connection: Connection) -> None:
+        """Count the confirmed rows that this server does not have."""
+        self.counted = time.time()
+        if self.rows:
+            self.status.lost = len(find_lost(connection, self.name, self.rows))
+
+    def confirm(self, row: Row) -> None:
+        """Count a confirmed row."""
+        self.rows.append(row)
+        with self.lock:
+            status = self.status
+            # The row before the first one of this run is from before a restore.
+            if status.last:
+                status.longest = find_longest([status.longest, *find_gaps(self.rows[-2:])]) or status.longest
+            status.confirmed, status.server, status.last, status.error = len(self.rows), row.server, row.at, ""
+            status.strip[int(row.at)] = status.strip.get(int(row.at), 0) + 1
+
+    def save_status(self) -> None:
+        path = find_file(self.name, "json")
+        while True:
+            time.sleep(0.5)
+            with self.lock:
+                oldest = int(time.time()) - STRIP
+                self.status.strip = {at: rows for at, rows in self.status.strip.items() if at >= oldest}
+                text = json.dumps(asdict(self.status))
+            path.with_suffix(".new").write_text(text)
+            path.with_suffix(".new").replace(path)
+
+
+def parse_rate(text: str) -> int:
+    if not text.isdecimal() or not int(text):
+        raise argparse.ArgumentTypeError("must be a whole number above 0")
+    return int(text)
+
+
+def read_pid(name: str) -> int:
+    """Return the process of a running writer, or 0."""
+    result = subprocess.run(["pgrep", "-f", f"writer run --name {name} "], capture_output=True, text=True, check=False)
+    return int(result.stdout.split()[0]) if result.stdout else 0
+
+
+def stop(name: str) -> bool:
+    """End a running writer and wait until it has ended."""
+    pid = read_pid(name)
+    if not pid:
+        return False
+    for number, seconds in STOP_SIGNALS.items():
+        with suppress(ProcessLookupError):
+            os.kill(pid, number)
+        deadline = time.monotonic() + seconds
+        while time.monotonic() < deadline:
+            if read_pid(name) != pid:
+                return True
+            time.sleep(0.05)
+    raise SystemExit(f"writer: process {pid} does not end; to see its state, run: ps -l {pid}")
+
+
+def begin_count(arguments: argparse.Namespace) -> None:
+    """Remove the rows of an earlier writer of this name."""
+    for suffix in ("rows", "resumed"):
+        find_file(arguments.name, suffix).unlink(missing_ok=True)
+    target = conninfo(arguments.host, arguments.port)
+    try:
+        with psycopg.connect(target, autocommit=True) as connection:
+            connection.execute(TABLE)
+            connection.execute("delete from writes where writer = %s", (arguments.name,))
+    except psycopg.Error as error:
+        raise SystemExit(f"writer: no server accepts writes: {str(error).strip()}") from None
+
+
+def start(arguments: argparse.Namespace) -> str:
+    """Start a writer in the background, and wait for its first row."""
+    stop(arguments.name)
+    rows = find_file(arguments.name, "rows")
+    rows.parent.mkdir(exist_ok=True)
+    rows.with_suffix(".json").unlink(missing_ok=True)
+    if RESUMES:
+        with rows.with_suffix(".resumed").open("a") as moments:
+            moments.write(f"{time.time():.3f}\n")
+    else:
+        begin_count(arguments)
+    command = [sys.argv[0], "run", "--name", arguments.name]
+    command += ["--rate", str(arguments.rate), "--port", str(arguments.port)]
+    if arguments.host:
+        command += ["--host", arguments.host]
+    log = find_file(arguments.name, "log")
+    with log.open("w") as output:
+        writer = subprocess.Popen(
+            command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, start_new_session=True
+        )
+    while not read_pid(arguments.name) or not rows.exists() or not rows.stat().st_size:
+        if writer.poll() is not None:
+            raise SystemExit(f"writer: stopped at once; see {log}")
+        time.sleep(0.05)
+    return f"writing {arguments.rate} rows a second"
+
+
+def clock(at: float) -> str:
+    return f"{time.strftime('%H:%M:%S', time.localtime(at))}.{int(at * 10 % 10)}"
+
+
+def find_ranges(numbers: list[int]) -> str:
+    """Describe numbers as ranges: 3, 10 to 12."""
+    ranges: list[list[int]] = []
+    for number in numbers:
+        if ranges and number == ranges[-1][1] + 1:
+            ranges[-1][1] = number
+        else:
+            ranges.append([number, number])
+    shown = [str(first) if first == last else f"{first} to {last}" for first, last in ranges[:5]]
+    return ", ".join([*shown, "…"] if len(ranges) > len(shown) else shown)
+
+
+def wait_for_status(name: str, condition: Callable[[dict[str, Any]], bool]) -> dict[str, Any]:
+    """Wait until the status of a running writer meets a condition, and return it."""
+    path = find_file(name, "json")
+    while read_pid(name):
+        # The first status is saved half a second after the start.
+        status: dict[str, Any] = json.loads(path.read_text()) if path.exists() else {}
+        if status and condition(status):
+            return status
+        time.sleep(0.2)
+    raise SystemExit("writer: not running; run: writer start")
+
+
+def wait_for_rows(name: str) -> None:
+    """Wait until a row is confirmed from now on: the last one may be from the moment before a crash."""
+    began = time.time()
+    wait_for_status(name, lambda status: status["last"] > began)
+
+
+def wait_for_outage(name: str) -> str:
+    """Wait until no server accepts rows, and return for how long one did."""
+    began = time.time()
+    # A writer that only changes its server gets an error, too, but has its next row at once.
+    status = wait_for_status(name, lambda status: status["error"] and time.time() - status["last"] > 1)
+    return f"rows were accepted for {max(0.0, status['last'] - began):.1f} s"
+
+
+def describe_gap(gap: Gap, *, is_longest: bool) -> str:
+    """Return the line of the report for a gap."""
+    servers = f"{gap.old_server} to {gap.new_server}"
+    if not gap.is_measured:
+        return f"not measured    the gap around a restore, {servers}"
+    label = "longest gap" if is_longest else "change of leader" if gap.old_server != gap.new_server else "gap"
+    return f"{label:15} {gap.seconds:.1f} s, {clock(gap.begin)} to {clock(gap.end)}, {servers}"
+
+
+def describe_gaps(rows: Sequence[Row], resumes: Sequence[float] = ()) -> list[tuple[str, Figures]]:
+    """Return a line with its figures for the longest gap, each other outage and each restore."""
+    gaps = find_gaps(rows, resumes)
+    longest = find_longest(gaps)
+    return [
+        (describe_gap(gap, is_longest=gap is longest), {"outage": round(gap.seconds, 1)} if gap is longest else {})
+        for gap in gaps
+        if gap is longest or gap.is_outage or not gap.is_measured
+    ]
+
+
+def report(arguments: argparse.Namespace) -> str:
+    """Return the confirmed rows, the lost ones, each change of leader and the long gaps."""
+    if arguments.wait:
+        wait_for_rows(arguments.name)
+    rows = read_rows(arguments.name, arguments.since)
+    if not rows:
+        raise SystemExit("writer: no row was confirmed since then")
+    try:
+        with psycopg.connect(conninfo(arguments.host), autocommit=True) as connection:
+            lost = find_lost(connection, arguments.name, rows)
+    except psycopg.Error as error:
+        raise SystemExit(f"writer: no server accepts writes, so the rows cannot be compared: {error}") from None
+    lines: list[tuple[str, Figures]] = [
+        (f"confirmed rows  {len(rows)}", {}),
+        (f"lost rows       {len(lost)}" + (f" ({find_ranges(lost)})" if lost else ""), {"lost": len(lost)}),
+        *describe_gaps(rows, read_resumes(arguments.name)),
+    ]
+    save_figures(dict(lines))
+    return "\n".join(line for line, _ in lines)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="writer", description="Write numbered rows and measure what is lost.")
+    commands = parser.add_subparsers(dest="command", required=True)
+    for name, text in (
+        ("start", "write rows in the background"),
+        ("run", "write rows in the foreground"),
+        ("stop", "stop writing"),
+        ("outage", "wait until no server accepts rows"),
+        ("report", "show gaps and lost rows"),
+    ):
+        command = commands.add_parser(name, help=text, description=text)
+        command.add_argument("--name", default="writer", help="several writers need different names")
+        if name in ("start", "run", "report"):
+            command.add_argument("--host", default="", help="servers to try, separated by commas")
+        if name in ("start", "run"):
+            command.add_argument("--rate", type=parse_rate, default=20, help="rows a second (default: 20)")
+            command.add_argument("--port", type=int, default=5432)
+        if name == "report":
+            command.add_argument("--wait", action="store_true", help="wait until rows are confirmed again")
+            command.add_argument("--since", type=float, default=0.0, help="seconds since 1970, as `date +%%s` prints")
+    arguments = parser.parse_args()
+    if arguments.name in ("writer", "shop") and is_shop("shop"):
+        arguments.name = "shop"
+        if arguments.command in ("start", "run", "stop") and os.geteuid():
+            raise SystemExit(
+                "writer: this is the shop, which you cannot start or stop. It sells whenever a server accepts writes.\n"
+                "To see its orders, run: writer report"
+            )
+    if arguments.command == "start":
+        print(start(arguments))
+    elif arguments.command == "run":
+        Writer(arguments.name, conninfo(arguments.host, arguments.port), arguments.rate).run()
+    elif arguments.command == "stop":
+        print("stopped" if stop(arguments.name) else "no writer runs")
+    elif arguments.command == "outage":
+        print(wait_for_outage(arguments.name))
+    else:
+        print(report(arguments))

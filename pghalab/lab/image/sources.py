@@ -1,0 +1,19 @@
+"""The files from which the nodes' image is built."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+IMAGE_FOLDER = Path(__file__).resolve().parents[2] / "image"
+ROOT = "rootfs/"
+"""The folder of the build context that is copied to the root of a node."""
+PACKAGE = "usr/local/lib/pghalab/node_programs/"
+"""Where the nodes have their Python programs."""
+
+
+def list_sources() -> dict[str, Path]:
+    """Return the files of the build context by their path in it."""
+    paths = (path for pattern in ("*", "early/**/*", f"{ROOT}**/*") for path in IMAGE_FOLDER.glob(pattern))
+    files = {path.relative_to(IMAGE_FOLDER).as_posix(): path for path in paths if path.suffix != ".py"}
+    files |= {f"{ROOT}{PACKAGE}{path.name}": path for path in IMAGE_FOLDER.glob("node_programs/*.py")}
+    return {name: path for name, path in sorted(files.items()) if path.is_file()}
