@@ -4,7 +4,17 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from pghalab.course.diagnostics import dynamic_config, etcd, machine, nodes, patroni, patroni_yaml, postgres, settings
+from pghalab.course.diagnostics import (
+    dynamic_config,
+    etcd,
+    machine,
+    nodes,
+    patroni,
+    patroni_yaml,
+    postgres,
+    settings,
+    writes,
+)
 
 PAGE = Path(__file__).parents[1] / "docs/course-reference.md"
 HEADING = "\n## Diagnoses\n"
@@ -16,6 +26,7 @@ MODULES = {
     "patroni.yaml": patroni_yaml,
     "Patroni": patroni,
     "PostgreSQL": postgres,
+    "Writes": writes,
     "Dynamic configuration": dynamic_config,
     "Settings of unfinished lessons": settings,
 }

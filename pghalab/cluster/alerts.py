@@ -19,6 +19,7 @@ from pghalab.cluster.models import (
     PatroniView,
     Severity,
 )
+from pghalab.cluster.write_status import judge_writes
 from pghalab.text import join_words
 
 RANK: Final[dict[Severity, int]] = {"critical": 0, "warning": 1, "notice": 2}
@@ -28,7 +29,7 @@ Health = Literal["healthy", "degraded", "broken", "unknown", "empty"]
 """The state of the whole cluster.
 
 - `healthy`: every node, etcd member and replica works; `degraded`: one is missing, or archiving fails.
-- `broken`: no quorum, no leader or several writers; `unknown`: engine, nodes or etcd do not answer.
+- `broken`: no quorum, no leader, no writes or several writers; `unknown`: engine, nodes or etcd do not answer.
 - `empty`: no running node, or no cluster yet.
 """
 
@@ -60,11 +61,18 @@ def find_alerts(cluster: ClusterState) -> tuple[ClusterAlert, ...]:
     """
     rows = cluster.nodes.value or ()
     nodes = [*_node_alerts(rows), *_firewall_alerts(rows)]
+    writes = judge_writes(cluster)
+    # A lab whose nodes are all stopped is not broken.
+    is_running = any(row.container == "running" for row in rows)
+    outage = writes.text if writes is not None and writes.state == "refused" and is_running else ""
     alerts = _etcd_alerts(cluster, nodes)
     if not any(alert.kind in _WITHOUT_KEYS for alert in alerts):
-        alerts += _patroni_alerts(rows, cluster.patroni, nodes)
+        alerts += _patroni_alerts(rows, cluster.patroni, nodes, is_outage=bool(outage))
         alerts += _unseen_alerts("Patroni", cluster.patroni.error)
     alerts += [*_writer_alerts(rows), *_stray_alerts(rows, alerts), *nodes, *_server_alerts(rows)]
+    if outage and not _explains_outage(alerts, rows):
+        leader = cluster.patroni.value.leader if cluster.patroni.value is not None else None
+        alerts.insert(0, ClusterAlert("no-writer", "critical", outage, (leader,) if leader else ()))
     alerts += [*_unseen_alerts("nodes", cluster.nodes.error), *_unseen_alerts("etcd", cluster.etcd.error)]
     # Only several writers can cost data that was confirmed.
     return tuple(sorted(alerts, key=lambda alert: (RANK[alert.severity], alert.kind != "writers")))
@@ -86,7 +94,23 @@ def judge_health(cluster: ClusterState) -> Health:
         return "empty"
     if cluster.etcd.value is None:
         return "unknown"
-    return "degraded" if any(alert.severity == "warning" for alert in alerts) else "healthy"
+    if any(alert.severity == "warning" for alert in alerts):
+        return "degraded"
+    writes = judge_writes(cluster)
+    return "unknown" if writes is not None and writes.state == "unknown" else "healthy"
+
+
+_OF_CLUSTER: Final = ("quorum", "etcd-alarm", "leader", "leader-silent", "leader-read-only")
+_OF_PRIMARY: Final = ("read-only", "refusal", "sync-wait", "connections")
+"""Kinds of alerts that name the reason why no server accepts writes."""
+
+
+def _explains_outage(alerts: Sequence[ClusterAlert], rows: Sequence[NodeHealth]) -> bool:
+    replicas = {row.name for row in rows if row.writes is False}
+    return any(
+        alert.kind in _OF_CLUSTER or (alert.kind in _OF_PRIMARY and replicas.isdisjoint(alert.nodes))
+        for alert in alerts
+    )
 
 
 def _take_causes(alerts: list[ClusterAlert], nodes: Iterable[str]) -> str:
@@ -101,6 +125,13 @@ def _server_alerts(rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
     """Return the problems of single PostgreSQL servers."""
     alerts = []
     for row in rows:
+        # Beside another primary, this default is a fence, which the alert about both names.
+        if row.read_only_default and find_primaries(rows) == [row.name]:
+            text = f"{row.name} refuses writes: it is read-only by default"
+            alerts.append(ClusterAlert("read-only", "critical", text, (row.name,)))
+        if row.refusal:
+            text = f"clients cannot write to {row.name}: {row.refusal}"
+            alerts.append(ClusterAlert("refusal", "critical", text, (row.name,)))
         if row.sync_wait:
             text = f"writes on {row.name} wait for a synchronous standby: {row.sync_wait}"
             alerts.append(ClusterAlert("sync-wait", "critical", text, (row.name,)))
@@ -262,7 +293,9 @@ def describe_members(view: EtcdView) -> str:
     return f"{view.alive} of {view.members} members alive, {view.majority} needed"
 
 
-def _patroni_alerts(rows: Sequence[NodeHealth], patroni: Patroni, nodes: list[ClusterAlert]) -> list[ClusterAlert]:
+def _patroni_alerts(
+    rows: Sequence[NodeHealth], patroni: Patroni, nodes: list[ClusterAlert], *, is_outage: bool
+) -> list[ClusterAlert]:
     """Return the problems of the Patroni cluster; alerts in `nodes` that explain them are taken from there."""
     view = patroni.value
     if view is None or not view.system_id:
@@ -270,10 +303,7 @@ def _patroni_alerts(rows: Sequence[NodeHealth], patroni: Patroni, nodes: list[Cl
     is_current = patroni.error is None
     members = _member_alerts(rows, view, nodes) if is_current else []
     servers = [row for row in rows if row.postgres != "none" and row.system_id in ("", view.system_id)]
-    is_read_only = _are_read_only(servers) and not view.is_standby
-    leader = _leader_alerts(view, is_read_only, servers, members, nodes) if is_current else []
-    if is_read_only and not leader:
-        leader = [ClusterAlert("no-writer", "critical", "no server accepts writes")]
+    leader = _leader_alerts(view, is_outage, servers, members, nodes) if is_current else []
     alerts = [*leader, *members]
     if is_current and not leader:
         alerts += _replica_alerts(view, nodes)
@@ -285,11 +315,6 @@ def _patroni_alerts(rows: Sequence[NodeHealth], patroni: Patroni, nodes: list[Cl
     if view.paused:
         alerts.append(ClusterAlert("paused", "notice", "Patroni is in maintenance mode: no automatic failover"))
     return alerts
-
-
-def _are_read_only(servers: Sequence[NodeHealth]) -> bool:
-    """Whether none of the servers accepts writes. A server that could not be asked may accept them."""
-    return bool(servers) and all(row.writes is False or row.postgres in ("stopped", "starting") for row in servers)
 
 
 def _writer_alerts(rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
@@ -369,13 +394,13 @@ def _replica_alerts(view: PatroniView, nodes: Sequence[ClusterAlert]) -> list[Cl
 
 def _leader_alerts(
     view: PatroniView,
-    is_read_only: bool,
+    is_outage: bool,
     servers: Sequence[NodeHealth],
     members: list[ClusterAlert],
     nodes: list[ClusterAlert],
 ) -> list[ClusterAlert]:
     """Return what is wrong with the leader; the alerts that explain it are taken from `members` and `nodes`."""
-    severity: Severity = "critical" if is_read_only else "warning"
+    severity: Severity = "critical" if is_outage else "warning"
     if view.leader is None:
         names = [row.name for row in servers]
         text = f"the cluster has no leader{_take_causes(nodes, names)}{_take_causes(members, names)}"

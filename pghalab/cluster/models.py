@@ -96,6 +96,8 @@ class NodeHealth:
     """It is connected to its source, which has newer WAL, but nothing arrives."""
     receivers: tuple[Receiver, ...] = ()
     """The servers that copy from its PostgreSQL."""
+    refusal: str = ""
+    """Another reason why clients cannot write to this primary, such as `the disk /pgdata is full`."""
 
     @property
     def accepts_writes(self) -> bool:

@@ -13,9 +13,11 @@ from typing import Any, Final, Literal
 from pghalab.cluster import etcd, events, postgres
 from pghalab.cluster.alerts import describe_lost_quorum, find_alerts
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, DataDirProbe
+from pghalab.cluster.disks import DiskProbe
 from pghalab.cluster.etcd import CONFIRM_AFTER, EtcdMemberReader, PrefixWatch
 from pghalab.cluster.firewall import FirewallProbe
 from pghalab.cluster.models import (
+    DATA_NODES,
     EVENTS_KEPT,
     ClusterEvent,
     ClusterState,
@@ -84,6 +86,7 @@ class Monitor:
         self._etcd = EtcdMemberReader(self._nodes, self._services)
         self._data_dirs = DataDirProbe(self._nodes, self._services)
         self._firewall = FirewallProbe(self._nodes)
+        self._disks = DiskProbe(self._nodes)
         self._patroni = PatroniDcsReader(self._nodes, self._services, self._roles)
         self._changes = events.ChangeDetector(self._publish_event)
         self._writes: dict[str, bool | None] = {}
@@ -184,12 +187,13 @@ class Monitor:
 
     async def _repeat_failed_polls(self) -> None:
         """Repeat single failures, and ask servers again whose answers are too old to be compared."""
-        for service, poller in zip(SERVICES, self._service_pollers, strict=True):
+        for service, poller in zip(SERVICES[:2], self._service_pollers[:2], strict=True):
             failed = [name for name in self._names if self._services.failures(service, name) == 1]
             unknown = [name for name in failed if self._services.state(service, name) == "unknown"]
             if unknown:
                 await poller.poll_once(*unknown)
-        servers = {*self._roles.answers.find_outdated(), *self._roles.find_unanswered()}
+        servers = {*self._roles.answers.find_outdated(), *self._roles.find_unanswered()} - {*self._stopped_nodes()}
+        # With more patience, because a slow primary must not count as an outage.
         await asyncio.gather(*(self._roles.poll(name, timeout=postgres.TIMEOUT) for name in servers))
 
     async def _read_keys(self) -> None:
@@ -324,7 +328,16 @@ class Monitor:
             source=roles.replication.source(name),
             stalled=name in roles.replication.stalled,
             receivers=roles.replication.receivers(name),
+            refusal=self._describe_refusal(name) if runs and self._is_primary(name) else "",
         )
+
+    def _is_primary(self, name: str) -> bool:
+        """Whether a node has a primary of the lab's cluster. Elsewhere, lessons run servers without clients."""
+        return name in self._names[:DATA_NODES] and bool(self._roles.answers.writes(name))
+
+    def _describe_refusal(self, name: str) -> str:
+        disk = self._disks.full.get(name)
+        return f"the disk {disk} is full" if disk else self._roles.describe_refusal(name)
 
     # PostgreSQL
 
@@ -346,6 +359,9 @@ class Monitor:
         writes = {name: self._roles.answers.writes(name) for name in self._names}
         if writes != self._writes:
             self._writes = writes
+            # The disk of a new primary was not checked yet.
+            if primaries := list(filter(self._is_primary, self._names)):
+                self._data_poller.refresh(*primaries)
             self._patroni_changed()
 
     # etcd
@@ -440,16 +456,17 @@ class Monitor:
         self._etcd_poller.refresh()
         self._publish_reading("patroni", self._patroni_reading())
 
-    # Data and firewall of the nodes
+    # Data, disks and firewall of the nodes
 
     async def _poll_machine(self, name: str) -> bool:
-        has_data = await self._poll_data_dirs(name)
+        has_space = not self._is_primary(name) or await self._disks.poll(name)
+        is_settled = await self._poll_data_dirs(name) and has_space
         cluster = ClusterState(self._nodes_reading(), self._etcd.reading(), self._patroni_reading())
         # A healthy lab is spared the command.
         is_healthy = not self._stalled and all(alert.severity == "notice" for alert in find_alerts(cluster))
         if self._nodes[name].link != "up" or is_healthy:
-            return has_data
-        return await self._firewall.poll(name) and has_data
+            return is_settled
+        return await self._firewall.poll(name) and is_settled
 
     async def _poll_data_dirs(self, name: str) -> bool:
         etcd_view, patroni_view = self._etcd.reading().value, self._patroni_reading().value

@@ -7,15 +7,16 @@ import logging
 import re
 import struct
 import time
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
-from pghalab.cluster import http
+from pghalab.cluster import hba, http
 from pghalab.cluster.http import NoAnswer, NodeUnreachable
-from pghalab.cluster.models import Receiver
+from pghalab.cluster.models import DATA_NODES, Receiver
 from pghalab.cluster.polling import ServiceTracker
 from pghalab.cluster.replication import ReplicationTracker
 from pghalab.lab.host import environment
@@ -43,12 +44,26 @@ _PREAMBLE: Final = re.compile(r"^(?:connection failed: )?(?:connection to server
 FIRST_PAUSE: Final = 1.0
 LONGEST_PAUSE: Final = 15.0
 """Seconds before the next login after a refused one, as each writes a line into the server's log."""
+PROBE_TIMEOUT: Final = 2.0
+PROBE_EVERY: Final = 10.0
+"""Seconds between two new connections to a primary. An open one still works while the postmaster hangs."""
+FRESH_SECONDS: Final = 10.0
+"""Seconds for which Patroni's answer about its server stays valid if pghalab cannot log in."""
+APPLICATION_ROLE: Final = "bubba"
+IS_CLIENT_ROLE: Final = f"rolname in (current_user, '{APPLICATION_ROLE}')"
+"""Selects the roles of `pg_roles` as which the lab's clients write."""
+READ_ONLY_SETTINGS: Final = """
+    select setrole, setdatabase, split_part(setting, '=', 2)::boolean as is_on
+      from pg_db_role_setting, unnest(setconfig) setting
+     where starts_with(setting, 'default_transaction_read_only=')
+       and setdatabase in (0, (select oid from pg_database where datname = current_database()))"""
+"""Returns the defaults of roles and of the database. Only new sessions get them, so `current_setting` is outdated."""
 ARCHIVING: Final = """
     current_setting('archive_mode') in ('always', case when pg_is_in_recovery() then 'always' else 'on' end),
     current_setting('archive_command') || current_setting('archive_library') <> '',
     extract(epoch from last_archived_time)::float8, extract(epoch from last_failed_time)::float8"""
 """Columns from `pg_stat_archiver`: whether the server archives, and the arguments of `find_archive_problem`."""
-_ROLE_QUERY: Final = f"""
+ROLE_QUERY: Final = f"""
 select pg_is_in_recovery(),
        system_identifier::text,
        current_setting('synchronous_standby_names'),
@@ -60,7 +75,10 @@ select pg_is_in_recovery(),
            - current_setting('reserved_connections')::int
            <= (select count(*) from pg_stat_activity where backend_type = 'client backend'),
        exists (select from pg_stat_activity where application_name = 'writer'),
-       current_setting('default_transaction_read_only')::boolean,
+       (select bool_or(coalesce((select is_on from ({READ_ONLY_SETTINGS}) settings where setrole in (0, pg_roles.oid)
+                                  order by setrole desc, setdatabase desc limit 1),
+                                current_setting('default_transaction_read_only')::boolean))
+          from pg_roles where {IS_CLIENT_ROLE}),
        coalesce((select sender_host from pg_stat_wal_receiver where status = 'streaming'), ''),
        (select coalesce(json_agg(json_build_array(
                    host(client_addr), state = 'backup', sync_state in ('sync', 'quorum'))), '[]')
@@ -68,7 +86,8 @@ select pg_is_in_recovery(),
          where client_addr is not null and pid not in (select pid from pg_stat_activity where datid is not null)),
        (case when pg_is_in_recovery() then greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
              else pg_current_wal_flush_lsn() end - '0/0')::int8,
-       {ARCHIVING}
+       {ARCHIVING},
+       case when not pg_is_in_recovery() then {hba.RULES} end
 from pg_control_system(), pg_stat_archiver
 """
 """Returns the server's role, the reasons why clients have to wait, and its replication, in one row.
@@ -78,6 +97,9 @@ beginning of its WAL segment as received, until new WAL arrives.
 """
 _SYNC_STANDBYS: Final = re.compile(r"\s*(?:(?:any|first)\s+)?(\d+)\s*\(", re.IGNORECASE)
 """The number of standbys in `synchronous_standby_names` (PostgreSQL docs: ANY 2 (…), FIRST 2 (…), 2 (…))."""
+_NOT_READY: Final = "the database system is"
+_BY_RULES: Final = "pg_hba.conf"
+"""Parts of the refusals by a server that starts or stops, and by its rules."""
 _OUT_OF_CONNECTIONS: Final = ("too many clients already", "remaining connection slots are reserved")
 
 
@@ -109,6 +131,13 @@ class ServerRole:
     """The servers that copy from it, by their addresses."""
     position: int | None = None
     """The end of the WAL that it has written or received, in bytes."""
+    rules: tuple[hba.HbaRule, ...] = ()
+    """The pg_hba.conf of a primary; empty if unknown."""
+
+    def rejects_clients(self, lab: Lab, server: Node) -> bool:
+        """Return whether its rules admit no client from the other nodes."""
+        clients = [node.address for node in lab.nodes.values() if node is not server]
+        return bool(self.rules and clients) and not hba.admits_clients(self.rules, clients)
 
 
 _connections: WeakKeyDictionary[Node, psycopg.AsyncConnection[tuple[Any, ...]]] = WeakKeyDictionary()
@@ -127,7 +156,10 @@ async def fetch_role(lab: Lab, node: str, *, timeout: float = ROLE_TIMEOUT) -> S
     if existing is not None:
         try:
             async with asyncio.timeout(timeout):
-                return await _read_role(existing)
+                answer = await _read_role(existing)
+            # A session keeps the default that it got at its login, also after that was reset.
+            if not answer.read_only_default:
+                return answer
         except TimeoutError:
             await close_connection(lab_node)
             raise _timeout_error(lab_node, timeout) from None
@@ -157,14 +189,20 @@ async def close_connection(node: Node) -> None:
 
 
 async def _read_role(connection: psycopg.AsyncConnection[tuple[Any, ...]]) -> ServerRole:
-    cursor = await connection.execute(_ROLE_QUERY.encode())
+    cursor = await connection.execute(ROLE_QUERY.encode())
     row = await cursor.fetchone()
     assert row is not None
+    return parse_role(row)
+
+
+def parse_role(row: Sequence[Any]) -> ServerRole:
+    """Return the role in the row of `ROLE_QUERY`."""
     in_recovery, system_id, names, waits, file, streaming, full, writer, read_only, *rest = row
-    source, receivers, position, archives, has_command, archived, failed = rest
+    source, receivers, position, archives, has_command, archived, failed, rules = rest
     sync_wait = find_sync_wait(names, file, streaming) if waits and not in_recovery else ""
     archive_problem = find_archive_problem(has_command, archived, failed) if archives else ""
     role = ServerRole(not in_recovery, system_id, sync_wait, full, writer, archive_problem, read_only)
+    role = replace(role, rules=tuple(hba.HbaRule(*rule) for rule in rules or ()))
     return replace(role, source=source, receivers=tuple(Receiver(*row) for row in receivers), position=position)
 
 
@@ -263,7 +301,7 @@ async def try_login(lab: Lab, *, via: str, to: str, user: str, database: str, pa
     return True, ""
 
 
-async def probe(node: Node, *, timeout: float = 2.0) -> None:
+async def probe(node: Node, *, timeout: float = PROBE_TIMEOUT) -> None:
     """Check that PostgreSQL answers on a node, without a login and without an entry in its log.
 
     Raises NodeUnreachable, ServiceNotRunning or NoAnswer.
@@ -426,6 +464,10 @@ class RoleAnswers:
         """Drop a server's answer."""
         self._answers.pop(node, None)
 
+    def is_fresh(self, node: str) -> bool:
+        """Whether a server's answer is only seconds old."""
+        return node in self._answers and time.monotonic() - self._answers[node].asked < FRESH_SECONDS
+
     def find_outdated(self) -> list[str]:
         """Return the servers that reported to accept writes before another server began to.
 
@@ -462,39 +504,63 @@ class WriteRoleTracker:
         """The last role of each server that answers."""
         self._full: set[str] = set()
         """Servers that refused the last login because all connections are in use."""
+        self._closed: set[str] = set()
+        """Servers whose rules have refused both pghalab and the application."""
+        self._next_probe: dict[str, float] = {}
+        self._silences: dict[str, tuple[float, float]] = {}
+        """The start and the end of the latest timeouts in a row. Patroni's answers do not end them."""
 
     async def poll(self, name: str, *, timeout: float = ROLE_TIMEOUT) -> bool:
         """Ask one server; return whether to ask it again soon."""
         node = self._lab.nodes[name]
         asked = time.monotonic()
         try:
-            if self._services.state("postgres", name) != "running" or asked < self._next_login.get(name, 0.0):
-                await probe(node)  # cheaper than a login, and not logged by the server
+            is_due = self.answers.writes(name) and asked >= self._next_probe.get(name, 0.0)
+            if is_due or self._services.state("postgres", name) != "running" or asked < self._next_login.get(name, 0.0):
+                # Cheaper than a login, and not logged by the server.
+                await probe(node, timeout=max(timeout, PROBE_TIMEOUT))
+                self._next_probe[name] = asked + PROBE_EVERY
             if asked < self._next_login.get(name, 0.0):
                 self._services.mark_answered("postgres", name)
                 return True
             role = await fetch_role(self._lab, name, timeout=timeout)
         except LoginRefused as error:
+            is_closed = _BY_RULES in error.what and await self._rejects_application(name)
             self._delay_login(name, error)
+            if is_closed:
+                self._closed.add(name)
             return True
         except LabError as error:
-            self._record_failure(name, error)
+            self._record_failure(name, error, asked)
             return self._services.is_data_node(name) and not isinstance(error, (NoAnswer, NodeUnreachable))
         self._pauses.pop(name, None)
         self._services.mark_answered("postgres", name)
         self.system_ids[name] = role.system_id
         self._roles[name] = role
         self.replication.record(name, role.source, role.receivers, role.position, asked)
-        self._full.discard(name)
+        self._forget_refusals(name)
         self.answers.record(name, role.writes, asked, time.monotonic())
         return True
 
+    async def _rejects_application(self, name: str) -> bool:
+        """Return whether the rules of a server refuse the application, which runs on the first node without one."""
+        via = list(self._lab.nodes)[: DATA_NODES + 1][-1]
+        try:
+            _, message = await try_login(
+                self._lab, via=via, to=name, user=APPLICATION_ROLE, database="postgres", password=self._lab.password
+            )
+        except LabError as error:
+            log.debug("%s: the application's login is unknown: %s", name, error.what)
+            return False
+        return _BY_RULES in message
+
     def find_unanswered(self) -> list[str]:
-        """Return the servers that run according to Patroni but have not answered themselves."""
+        """Return the servers that have not answered themselves, but run according to Patroni, or may be slow."""
         return [
             name
             for name in self._lab.nodes
-            if self.answers.writes(name) is not None and name not in {*self._roles, *self._next_login}
+            if (self.answers.writes(name) is not None or name in self._silences)
+            and name not in {*self._roles, *self._next_login}
         ]
 
     def sync_wait(self, name: str) -> str:
@@ -506,6 +572,15 @@ class WriteRoleTracker:
         """Whether this server is a primary whose transactions are read-only by default."""
         answer = self._roles.get(name)
         return answer is not None and answer.read_only_default and bool(self.answers.writes(name))
+
+    def describe_refusal(self, name: str) -> str:
+        """Return why new clients do not reach this server; empty if unknown or if they do."""
+        since, until = self._silences.get(name, (0.0, 0.0))
+        if until - since >= TIMEOUT:
+            return "new connections get no answer"
+        role = self._roles.get(name)
+        is_closed = name in self._closed or (role and role.rejects_clients(self._lab, self._lab.nodes[name]))
+        return "pg_hba.conf rejects the clients" if is_closed else ""
 
     def archive_problem(self, name: str) -> str:
         """Return why this server cannot archive its WAL; empty if unknown or if it can."""
@@ -530,9 +605,17 @@ class WriteRoleTracker:
     def forget(self, name: str) -> None:
         """Drop the state of a server whose node has stopped."""
         self.answers.forget(name)
+        self._forget_role(name)
+        self._forget_refusals(name)
+
+    def _forget_role(self, name: str) -> None:
         self.replication.forget(name)
         self._roles.pop(name, None)
+
+    def _forget_refusals(self, name: str) -> None:
         self._full.discard(name)
+        self._closed.discard(name)
+        self._silences.pop(name, None)
 
     def _delay_login(self, name: str, error: LabError) -> None:
         """Delay the next login: the server is starting, or its pg_hba.conf or the password is wrong."""
@@ -540,12 +623,20 @@ class WriteRoleTracker:
         log.debug("%s: %s; the next login in %g s", name, error.what, pause)
         self._next_login[name] = time.monotonic() + pause
         self._services.mark_answered("postgres", name)
-        self.forget(name)
+        self._forget_role(name)
+        self._forget_refusals(name)
+        # A server that refuses pghalab may accept the writes of others.
+        if _NOT_READY in error.what or not self.answers.is_fresh(name):
+            self.answers.forget(name)
         if is_out_of_connections(error.what):
             self._full.add(name)
 
-    def _record_failure(self, name: str, error: LabError) -> None:
+    def _record_failure(self, name: str, error: LabError, asked: float) -> None:
         self._next_login.pop(name, None)
         self._pauses.pop(name, None)
+        self._next_probe.pop(name, None)
+        since, _ = self._silences.pop(name, (asked, asked))
         if self._services.mark_failed("postgres", name, error):
             self.forget(name)
+        if isinstance(error, NoAnswer):
+            self._silences[name] = since, time.monotonic()

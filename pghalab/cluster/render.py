@@ -129,6 +129,7 @@ def build_headline(
         Cell(f"writes on {row.name} wait for a standby", "bad", "bad", bold=True) for row in rows if row.sync_wait
     ]
     parts += [Cell(f"{row.name} refuses connections", "bad", "bad", bold=True) for row in rows if row.full]
+    parts += [Cell(f"{row.name} refuses writes", "bad", "bad", bold=True) for row in rows if row.refusal]
     parts += [Cell(f"{row.name} gets no WAL", "warn", "warn") for row in rows if row.stalled]
     parts.append(_nodes_cell(rows))
     etcd, patroni = cluster.etcd.value, cluster.patroni.value
@@ -359,6 +360,8 @@ def _postgres_cell(node: NodeHealth, writing: int) -> Cell:
         return Cell("read-write", "bad", "bad", bold=True)
     if node.sync_wait:
         return state_cell("writes wait")
+    if node.refusal:
+        return Cell("no writes", "bad", "bad")
     return state_cell("read-write" if node.writes else "read-only")
 
 

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final
+from dataclasses import dataclass, replace
+from typing import Final, Literal
 
 from pghalab.cluster.models import ClusterState, NodeHealth, WriterStatus
 from pghalab.cluster.tables import Cell
@@ -13,6 +14,22 @@ SILENT: Final = 2.0
 """Seconds without a confirmed row after which an outage is shown."""
 DEFAULT_WRITER: Final = "writer"
 """The name of a writer that was started without one. The lessons call it the shop."""
+_CELLS: Final = {
+    "accepted": Cell("", "ok", "on"),
+    "exempt": Cell("", "ok", "on"),
+    "unknown": Cell("", "warn", "ask"),
+    "refused": Cell("", "bad", "bad"),
+    "stranded": Cell("", "bad", "bad"),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class WriteStatus:
+    """Whether the cluster accepts writes."""
+
+    state: Literal["accepted", "exempt", "unknown", "refused", "stranded"]
+    """`exempt`: it is a standby cluster; `stranded`: a program cannot write, but the cluster is not the reason."""
+    text: str
 
 
 def is_down(writer: WriterStatus) -> bool:
@@ -25,35 +42,51 @@ def name_writer(writer: WriterStatus) -> str:
     return "shop" if writer.name == DEFAULT_WRITER else writer.name
 
 
-def describe_writes(cluster: ClusterState) -> Cell | None:
+def judge_writes(cluster: ClusterState) -> WriteStatus | None:
     """Return whether the shop can write, or would if it ran; None while there is no cluster to write to.
 
-    The tone `bad` means that it cannot. The roles do not count: a leader that hangs accepts nothing.
+    The top line, the alerts and the exit status of `status` all take this. The roles do not count: a leader that hangs
+    accepts nothing.
     """
     running = [writer for writer in cluster.writes.value or () if writer.runs and not cluster.writes.error]
+    servers = _judge_servers(cluster)
     if down := [writer for writer in running if is_down(writer)]:
         names = "the shop" if len(running) == 1 else join_words([name_writer(writer) for writer in down])
-        seconds = min(writer.silent for writer in down)
-        return Cell(f"{names} cannot write: down {seconds:.0f} s", "bad", "bad", bold=True)
+        text = f"{names} cannot write: down {min(writer.silent for writer in down):.0f} s"
+        ready = {row.name for row in _list_servers(cluster) if _is_ready(row)}
+        # A program that has not found the new leader proves nothing about that server.
+        is_elsewhere = servers is None or servers.state == "exempt" or ready - {writer.server for writer in down}
+        return WriteStatus("stranded" if is_elsewhere or down != running else "refused", text)
     # The shop notices a dead server only after a while.
     alive = {row.name for row in cluster.nodes.value or () if row.postgres == "running"}
-    if servers := sorted({writer.server for writer in running} & alive):
+    if used := sorted({writer.server for writer in running} & alive):
         subject = "the shop writes" if len(running) == 1 else f"{len(running)} programs write"
-        return Cell(f"{subject} to {join_words(servers)}", "ok", "on", bold=True)
-    return _describe_servers(cluster)
+        return WriteStatus("accepted", f"{subject} to {join_words(used)}")
+    return servers
 
 
-def _describe_servers(cluster: ClusterState) -> Cell | None:
+def describe_writes(cluster: ClusterState) -> Cell | None:
+    """Return the result of `judge_writes` for a screen. The tone `bad` means that the shop cannot write."""
+    status = judge_writes(cluster)
+    return None if status is None else replace(_CELLS[status.state], text=status.text, bold=True)
+
+
+def _judge_servers(cluster: ClusterState) -> WriteStatus | None:
     servers = _list_servers(cluster)
     if not servers or cluster.nodes.error:
         return None
-    if names := [row.name for row in servers if row.accepts_writes and not row.sync_wait and not row.full]:
-        return Cell(f"{join_words(names)} {'accepts' if len(names) == 1 else 'accept'} writes", "ok", "on", bold=True)
+    if names := [row.name for row in servers if _is_ready(row)]:
+        return WriteStatus("accepted", f"{join_words(names)} {'accepts' if len(names) == 1 else 'accept'} writes")
     if cluster.patroni.value is not None and cluster.patroni.value.is_standby:
-        return Cell("a standby cluster, which is read-only", "ok", "on", bold=True)
+        return WriteStatus("exempt", "a standby cluster, which is read-only")
     if any(row.container in ("running", "unknown") and row.postgres == "unknown" for row in servers):
-        return Cell("no server is known to accept writes", "warn", "ask", bold=True)
-    return Cell("no server accepts writes", "bad", "bad", bold=True)
+        return WriteStatus("unknown", "no server is known to accept writes")
+    return WriteStatus("refused", "no server accepts writes")
+
+
+def _is_ready(row: NodeHealth) -> bool:
+    """Whether a new client could write to a server."""
+    return row.accepts_writes and not (row.sync_wait or row.full or row.refusal)
 
 
 def _list_servers(cluster: ClusterState) -> Sequence[NodeHealth]:

@@ -305,7 +305,7 @@ def define_status(parser: CommandParser) -> None:
             1: "pghalab could not check the lab",
             2: "unknown or missing argument",
             DEGRADED: "degraded: a node, member or replica is missing, or archiving fails",
-            BROKEN: "broken: no quorum, no leader or several writers",
+            BROKEN: "broken: no quorum, no leader, no writes or several writers",
             UNKNOWN: "unknown: engine, nodes or etcd do not answer",
             EMPTY: "empty: no running node, or no cluster",
             70: "internal error in pghalab",

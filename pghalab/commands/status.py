@@ -44,7 +44,7 @@ async def _show(arguments: argparse.Namespace) -> int:
             await _follow(lab, as_json=arguments.json)
             return 0
         cluster, diagnosis = await asyncio.gather(Monitor(lab).poll_once(), diagnose_lab_once(lab))
-        status = exit_status(cluster)
+        status, diagnosis = exit_status(cluster), diagnosis.rank_by(find_alerts(cluster))
         if arguments.json:
             say_json({**_as_json(lab.name, cluster, status), "why": diagnosis.to_json()})
         else:

@@ -15,7 +15,12 @@ def hide_causes(cluster: ClusterState) -> ClusterState:
     """Return the cluster as an ordinary monitoring shows it: which services work, but not why one does not."""
     if cluster.nodes.value is not None:
         nodes = tuple(
-            replace(row, etcd="running" if row.etcd == "waiting" else row.etcd, firewall="")
+            replace(
+                row,
+                etcd="running" if row.etcd == "waiting" else row.etcd,
+                firewall="",
+                refusal=row.refusal and "they get errors",
+            )
             for row in cluster.nodes.value
         )
         cluster = replace(cluster, nodes=replace(cluster.nodes, value=nodes))

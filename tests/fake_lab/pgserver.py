@@ -69,6 +69,7 @@ class Server:
                 ("has_command", 16, b"t"),
                 ("archived", 701, b"1000"),
                 ("failed", 701, None if self.archive_failed is None else str(self.archive_failed).encode()),
+                ("rules", 114, None),
             ]
         head = b"".join(name.encode() + b"\0" + struct.pack("!ihihih", 0, 0, oid, -1, -1, 0) for name, oid, _ in cells)
         row = b"".join(

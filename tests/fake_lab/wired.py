@@ -90,5 +90,5 @@ class Wired:
             truth["role"] == "primary", str(truth["database_system_identifier"]), source=leader if is_streaming else ""
         )
 
-    async def probe(self, node):
+    async def probe(self, node, *, timeout=0.0):
         self._runs(node, "postgres", "PostgreSQL")

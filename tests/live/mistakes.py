@@ -244,5 +244,7 @@ FIRST_BY_HAND = {
 """Mistakes before the first leader that have functions of their own."""
 ON_CLUSTER = frozenset(mistake.name for mistake in (*FILES, *ETCD, *PATRONI)) | BY_HAND
 BEFORE = frozenset(mistake.name for mistake in FIRST) | FIRST_BY_HAND
+ON_LEADER = frozenset({"read-only-default", "standby-missing", "hba-no-clients", "connections-used", "restore-hangs"})
+"""Mistakes that stop all writes. `test_no_writes.py` makes them."""
 WITHOUT_SERVICES = frozenset({"out-of-memory"})
 """Mistakes that are made on a node where nothing else runs."""

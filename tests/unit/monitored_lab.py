@@ -66,7 +66,7 @@ class MonitoredLab(Wired):
             raise what
         return what
 
-    async def probe(self, node):
+    async def probe(self, node, *, timeout=0.0):
         self.probes += 1
         if node.name not in self.postgres:
             raise ServiceNotRunning(f"PostgreSQL is not running on {node.name}")

@@ -212,6 +212,8 @@ def _describe_primary(row: NodeHealth, writers: Sequence[str]) -> Cell:
         return Cell("read-only", "warn")
     if row.sync_wait:
         return Cell("writes wait", "bad", bold=True)
+    if row.refusal:
+        return Cell("no writes", "bad", bold=True)
     if len(writers) > 1 and row.name in writers:
         return Cell("READ-WRITE", "bad", bold=True)
     return Cell("read-write", "ok")

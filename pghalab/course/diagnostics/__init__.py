@@ -9,7 +9,17 @@ import asyncio
 from collections.abc import Mapping, Sequence
 
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.diagnostics import dynamic_config, etcd, machine, nodes, patroni, patroni_yaml, postgres, settings
+from pghalab.course.diagnostics import (
+    dynamic_config,
+    etcd,
+    machine,
+    nodes,
+    patroni,
+    patroni_yaml,
+    postgres,
+    settings,
+    writes,
+)
 from pghalab.course.diagnostics.base import Detection, Diagnosis, MistakeType, detect_mistake
 from pghalab.course.diagnostics.causes import find_effects, find_possible_causes, select_causes
 from pghalab.course.diagnostics.nodes import OUTDATED
@@ -26,6 +36,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     **etcd.MISTAKES,
     **patroni.MISTAKES,
     **postgres.MISTAKES,
+    **writes.MISTAKES,
     **dynamic_config.MISTAKES,
     **settings.MISTAKES,
 }

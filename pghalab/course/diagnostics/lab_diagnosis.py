@@ -6,7 +6,7 @@ import asyncio
 import json
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import aclosing, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from pghalab.advice import complete_commands
@@ -62,6 +62,19 @@ class LabDiagnosis:
         """Return the alerts that no diagnosis explains."""
         nodes = {alert: () if alert.kind in _OF_CLUSTER else alert.nodes for alert in alerts}
         return [alert for alert in alerts if find_unexplained(alert.kind, nodes[alert], self.all_diagnoses) is not None]
+
+    def rank_by(self, alerts: Sequence[ClusterAlert]) -> LabDiagnosis:
+        """Return the result with the cause of the worst alert first. A cause is as severe as its alerts."""
+
+        def weigh(diagnosis: Diagnosis) -> tuple[int, int, Diagnosis]:
+            alone = replace(self, all_diagnoses=(diagnosis,))
+            explained = [alert for alert in alerts if not alone.select_alerts([alert])]
+            severity = min((diagnosis.severity, *(alert.severity for alert in explained)), key=RANK.__getitem__)
+            place = min(map(alerts.index, explained), default=len(alerts))
+            return RANK[severity], place, replace(diagnosis, severity=severity)
+
+        weighed = sorted(map(weigh, self.diagnoses), key=lambda entry: entry[:2])
+        return replace(self, diagnoses=tuple(diagnosis for *_, diagnosis in weighed))
 
     def to_json(self) -> dict[str, Any]:
         """Return the field `why` of `pghalab status --json`; its keys must not change."""
@@ -194,7 +207,7 @@ def to_findings(lab_diagnosis: LabDiagnosis, alerts: Sequence[ClusterAlert]) -> 
     """
     ranked = []
     by_fix: dict[str, list[Diagnosis]] = {}
-    for diagnosis in lab_diagnosis.diagnoses:
+    for diagnosis in lab_diagnosis.rank_by(alerts).diagnoses:
         by_fix.setdefault(diagnosis.todo, []).append(diagnosis)
     for todo, group in by_fix.items():
         severity = min((diagnosis.severity for diagnosis in group), key=RANK.__getitem__)

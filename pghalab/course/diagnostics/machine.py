@@ -8,6 +8,7 @@ from dataclasses import replace
 from functools import partial
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, PGDATA
+from pghalab.cluster.disks import SERVER_PATHS, build_space_command, find_full_disk
 from pghalab.course.checks.probe import LABELS, ClusterProbe
 from pghalab.course.checks.services import describe_oom_kills
 from pghalab.course.diagnostics.base import (
@@ -28,7 +29,6 @@ from pghalab.text import join_words
 
 FREE_MEGABYTES = 16
 """PostgreSQL needs space for the next WAL file, which has 16 MB."""
-_FREE_SPACE = f"for path in {PGDATA} {PGDATA}/pg_wal/ {ETCD_MEMBER_DIR}; do df -m --output=avail,target $path; done"
 PORTS = {2379: "etcd", 2380: "etcd", 8008: "patroni", 5432: "postgres"}
 """The program that needs each port."""
 _WITHOUT_PORT = {
@@ -44,9 +44,8 @@ _LISTENER = re.compile(r':(\d+) +\S+ +users:\(\("([^"]+)",pid=(\d+)')
 
 async def disk_full(probe: ClusterProbe, node: Node) -> str | None:
     """Detect a full disk below the data of etcd or PostgreSQL; the detail is where it is mounted."""
-    _, out = await probe.command(node, f"{{ {_FREE_SPACE}; }} 2> /dev/null; true")
-    rows = [line.split(maxsplit=1) for line in out.splitlines()]
-    return next((row[1] for row in rows if row[0].isdigit() and int(row[0]) < FREE_MEGABYTES), None)
+    _, out = await probe.command(node, build_space_command(PGDATA, *SERVER_PATHS, ETCD_MEMBER_DIR))
+    return find_full_disk(out, FREE_MEGABYTES)
 
 
 async def out_of_memory(probe: ClusterProbe, node: Node) -> str | None:
@@ -106,7 +105,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "Free space there. Never delete files in pg_wal yourself. The services then continue, or start again.",
         severity="critical",
         scope=once_etcd_started,
-        explains=("server-not-starting", *NO_ETCD, *NO_PATRONI),
+        explains=("server-not-starting", "refusal", *NO_ETCD, *NO_PATRONI),
     ),
     "out-of-memory": MistakeType(
         on_nodes(out_of_memory, all_nodes),

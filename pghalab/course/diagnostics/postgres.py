@@ -290,6 +290,9 @@ MAX_UNUSED_WAL = 32
 async def slot_unused(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect a replication slot without a client that keeps WAL, unless it belongs to a stopped replica."""
     leader = await context.probe.leader()
+    # A standby leader, or one whose promotion has not ended, has no current WAL position.
+    if await context.probe.query(leader, "select pg_is_in_recovery()") == [(True,)]:
+        return []
     name, size = await find_unused_slot(context.probe, leader)
     members = {node.name for node in context.probe.data_nodes()}
     if size <= MAX_UNUSED_WAL or name in members:
@@ -343,7 +346,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         server_hangs,
         "PostgreSQL runs on {nodes}, but does not answer{detail}.",
         "{command}",
-        explains=("member", "replica", "leader-silent"),
+        explains=("member", "replica", "leader-silent", "no-writer", "refusal"),
     ),
     "archiving-failed": MistakeType(
         on_nodes(archiving_fails, data_nodes),
@@ -361,7 +364,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "pg_hba has no rule for 127.0.0.1, so Patroni and pghalab cannot connect.",
         f"Add the rule `host all all 127.0.0.1/32 scram-sha-256`. {EDIT_CONFIG}",
         severity="critical",
-        explains=("application-refused", "hba-old", *NO_PATRONI[1:]),
+        explains=("application-refused", "hba-old", "refusal", *NO_PATRONI[1:]),
     ),
     "hba-error": MistakeType(
         on_nodes(rule_in_error, data_nodes),

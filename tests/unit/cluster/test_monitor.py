@@ -441,3 +441,11 @@ async def test_single_poll(monitored):
     cluster = await monitor.Monitor(monitored.lab).poll_once()
     assert (cluster.etcd.value, cluster.etcd.error) == (None, None)
     assert (cluster.patroni.value, cluster.patroni.error) == (None, None)
+
+
+async def test_full_disk_of_the_primary_is_read(monitored):
+    monitored.postgres = {name: postgres.ServerRole(name == "pgha1", "7") for name in monitored.lab.nodes}
+    for node in monitored.lab.nodes.values():
+        node.answers["df -k"] = "Avail Mounted on\n70539000 /pgdata\n 8 /wal\n"
+    cluster = await monitor.Monitor(monitored.lab).poll_once()
+    assert [row.refusal for row in cluster.nodes.value] == ["the disk /wal is full", "", ""]

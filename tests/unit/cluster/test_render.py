@@ -57,20 +57,24 @@ def test_cluster_without_quorum_has_no_leader():
 
 
 @pytest.mark.parametrize(
-    ("name", "words"),
+    ("name", "severity", "words"),
     [
-        ("silent-leader", "the leader pgha2 accepts writes, but its Patroni is not running; {expiry}"),
-        ("frozen-leader", "pgha3 holds the leader key but does not answer; {expiry}; pgha3 is down (paused)"),
+        ("silent-leader", "warning", "the leader pgha2 accepts writes, but its Patroni is not running; {expiry}"),
+        (
+            "frozen-leader",
+            "critical",
+            "pgha3 holds the leader key but does not answer; {expiry}; pgha3 is down (paused)",
+        ),
     ],
 )
-def test_silent_leader_is_a_warning_with_the_rest_of_its_lease(name, words):
+def test_silent_leader_is_reported_with_the_rest_of_its_lease(name, severity, words):
     seen = moment(name)
     view = seen.patroni.value
     assert view is not None and view.lease_left is not None
     expiry = f"the key expires within {view.lease_left} s"
     assert seen.headline().endswith(f"! the key of {view.leader} expires in {view.lease_left} s")
     (trouble,) = seen.troubles()
-    assert (trouble.text, trouble.severity) == (words.format(expiry=expiry), "warning")
+    assert (trouble.text, trouble.severity) == (words.format(expiry=expiry), severity)
     row = seen.row(str(view.leader), 2)
     assert "! Leader ! no answer" in row and "holds the leader key" in row
     # Above the table, because a narrow pane has no room for the last column.
@@ -92,13 +96,12 @@ def test_writable_server_of_another_cluster_is_no_second_writer():
     assert find_writers(unknown) == ["pgha1", "pgha2"], "one whose identifier is not known counts"
 
 
-def test_no_writer_is_reported_only_if_every_server_answered():
+def test_no_writer_is_reported_only_if_every_server_was_asked():
     view = _reading(PatroniView("s", "7", "pgha1", (PatroniMember("pgha1", "pgha1", "Leader", "running", 1),)))
     heard = (_node("pgha1", writes=False), _node("pgha2", postgres="stopped"), _node("pgha4", postgres="none"))
     assert "no-writer" in [one.kind for one in find_alerts(ClusterState(nodes=_reading(heard), patroni=view))]
-    for silent in ("unknown", "no answer"):
-        rows = (heard[0], _node("pgha2", postgres=silent), heard[2])
-        assert "no-writer" not in [one.kind for one in find_alerts(ClusterState(nodes=_reading(rows), patroni=view))]
+    rows = (heard[0], _node("pgha2", postgres="unknown"), heard[2])
+    assert "no-writer" not in [one.kind for one in find_alerts(ClusterState(nodes=_reading(rows), patroni=view))]
 
 
 def _texts(*rows):

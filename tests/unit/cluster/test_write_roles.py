@@ -1,6 +1,9 @@
 """Which servers accept writes."""
 
 import time
+from unittest.mock import AsyncMock
+
+import pytest
 
 from pghalab.cluster import postgres
 from pghalab.cluster.http import NoAnswer, NodeUnreachable, ServiceNotRunning
@@ -64,7 +67,7 @@ class _Asked:
             raise self.answer
         return self.answer
 
-    async def _probe(self, node):
+    async def _probe(self, node, *, timeout):
         self.probes += 1
         if isinstance(self.answer, (ServiceNotRunning, NoAnswer, NodeUnreachable)):
             raise self.answer
@@ -118,3 +121,30 @@ async def test_role_from_patroni(monkeypatch):
     assert asked.roles.answers.writes("pgha2") is False
     asked.roles.update_from_patroni("pgha2", True, "7", 3.0)
     assert (asked.roles.answers.writes("pgha2"), asked.services.state("postgres", "pgha2")) == (True, "running")
+
+
+async def test_server_that_answers_only_its_patroni_refuses_clients(monkeypatch):
+    asked = _Asked(monkeypatch)
+    asked.answer = NoAnswer("no answer")
+    refusals = []
+    for _ in range(3):
+        await asked.roles.poll("pgha1")
+        asked.roles.update_from_patroni("pgha1", True, "7", asked.now)
+        refusals.append(asked.roles.describe_refusal("pgha1"))
+        asked.now += 3
+    assert refusals == ["", "", "new connections get no answer"]
+    asked.answer = postgres.ServerRole(True, "7")
+    await asked.roles.poll("pgha1")
+    assert asked.roles.describe_refusal("pgha1") == ""
+
+
+@pytest.mark.parametrize(
+    ("login", "refusal"), [((True, ""), ""), ((False, "no pg_hba.conf entry"), "pg_hba.conf rejects the clients")]
+)
+async def test_refusal_of_pghalab_alone_is_no_outage(monkeypatch, login, refusal):
+    asked = _Asked(monkeypatch)
+    monkeypatch.setattr(postgres, "try_login", AsyncMock(return_value=login))
+    asked.answer = postgres.LoginRefused("FATAL:  no pg_hba.conf entry")
+    asked.roles.update_from_patroni("pgha1", True, "7", asked.now)
+    await asked.roles.poll("pgha1")
+    assert (asked.roles.answers.writes("pgha1"), asked.roles.describe_refusal("pgha1")) == (True, refusal)

@@ -15,7 +15,7 @@ from pghalab.course.diagnostics.typed_commands import find_in_output
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandOutput, LabError
 from tests.fake_lab.sources import cluster_of_three
-from tests.live.mistakes import BEFORE, ON_CLUSTER, WITHOUT_SERVICES
+from tests.live.mistakes import BEFORE, ON_CLUSTER, ON_LEADER, WITHOUT_SERVICES
 from tests.shipped import shipped_course
 
 RULES = [
@@ -278,7 +278,7 @@ async def test_file_content_is_not_formatted(lab, sources):
 
 
 def test_every_mistake_has_a_live_test():
-    assert set(MISTAKES) == ON_CLUSTER | BEFORE | WITHOUT_SERVICES
+    assert set(MISTAKES) == ON_CLUSTER | ON_LEADER | BEFORE | WITHOUT_SERVICES
 
 
 def test_step_nodes_come_from_checks(lab, sources):
@@ -542,9 +542,9 @@ async def test_port_in_use_by_another_program(lab, sources):
 
 async def test_full_disk_and_broken_packet_filter(lab, sources):
     node = lab.nodes["pgha2"]
-    node.answers["df -m"] = "Avail Mounted on\n70539 /pgdata\nAvail Mounted on\n    17 /wal disk\n"
+    node.answers["df -k"] = "Avail Mounted on\n70539000 /pgdata\n   17408 /wal disk\n"
     assert await problems(lab, sources, "disk-full", "filter-broken") == []
-    node.answers["df -m"] = "Avail Mounted on\n70539 /pgdata\nAvail Mounted on\n    15 /wal disk\n"
+    node.answers["df -k"] = "Avail Mounted on\n70539000 /pgdata\n   15360 /wal disk\n"
     node.answers["iptables"] = CommandOutput(3, "no table filter\n", "", 0.0)
     disk, broken = await problems(lab, sources, "disk-full", "filter-broken")
     assert disk.startswith("The disk is full on pgha2: /wal disk.")

@@ -12,7 +12,7 @@ from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.models import ClusterAlert
 from pghalab.course.checks.probe import MAX_FILE_SIZE, ClusterProbe
 from pghalab.course.diagnostics import lab_diagnosis as module
-from pghalab.course.diagnostics.base import ETCD_YAML, TRACES, Diagnosis
+from pghalab.course.diagnostics.base import ETCD_YAML, TRACES, Diagnosis, detect_mistake
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab, to_findings
 from pghalab.course.diagnostics.nodes import ETCD_CONF, FOLDERS, PATRONI_VARS
 from pghalab.course.journal import Journal
@@ -360,7 +360,7 @@ async def test_hanging_server_is_a_finding(lab, sources, monkeypatch, state, rea
     [
         ("patroni", LabError("no answer", kind="no-answer"), "Patroni"),
         ("endpoint", LabError("no answer", kind="no-answer"), "etcd"),
-        ("query", LabError("FATAL:  sorry, too many clients already"), "PostgreSQL"),
+        ("query", LabError("FATAL:  the database system is shutting down"), "PostgreSQL"),
     ],
 )
 async def test_service_without_a_result_is_not_checked(lab, sources, monkeypatch, asked, error, label):
@@ -392,3 +392,38 @@ async def test_faulty_detector_is_not_checked(lab, sources, monkeypatch):
 
     monkeypatch.setattr(module, "MISTAKES", {"paused": replace(module.MISTAKES["paused"], detect=faulty)})
     assert await list_problems(lab, sources) == ["not checked: paused, because of an internal error"]
+
+
+def test_cause_of_the_worst_alert_comes_first():
+    unstarted = Diagnosis("etcd-unstarted", "", "a", explains=("etcd-unstarted",))
+    hangs = Diagnosis("restore-hangs", "It hangs.", "b", ("pgha2",), explains=("leader-read-only",))
+    alerts = [
+        ClusterAlert("leader-read-only", "critical", "", ("pgha2",)),
+        ClusterAlert("etcd-unstarted", "warning", ""),
+    ]
+    found = LabDiagnosis((unstarted, hangs), all_diagnoses=(unstarted, hangs))
+    assert found.rank_by(alerts).diagnoses == (replace(hangs, severity="critical"), unstarted)
+    assert to_findings(found, alerts)[0].found == "It hangs."
+
+
+async def test_used_up_connections_name_their_client(lab, sources, monkeypatch):
+    fail_on_pgha2(sources, monkeypatch, "query", LabError("FATAL:  sorry, too many clients already"))
+    assert await list_problems(lab, sources) == [
+        "All connections of PostgreSQL on pgha2 are in use: postgres from 127.0.0.1 has 2."
+    ]
+
+
+@pytest.mark.parametrize(("age", "expected"), [(1, []), (60, ["sleep 600"])])
+async def test_hanging_restore_command_is_quoted(lab, sources, age, expected):
+    node = lab.nodes["pgha2"]
+    node.processes["startup"] = "postgres"
+    node.lines["startup"] = "postgres: pgha_patroni_cluster: startup waiting for 00000002.history"
+    node.answers["ps -ww"] = f"   {age} sh -c -- sleep 600\n"
+    assert [problem.partition("which hangs: ")[2] for problem in await list_problems(lab, sources)] == expected
+
+
+async def test_leader_in_recovery_is_not_asked_for_its_wal_position(lab, sources):
+    sources.rows["pgha1", "select pg_is_in_recovery()"] = [(True,)]
+    async with aclosing(ClusterProbe(lab, sources)) as probe:
+        await detect_mistake("slot-unused", module.MISTAKES["slot-unused"], probe, [])
+    assert sources.asked and not any("pg_current_wal_lsn" in sql for sql in sources.asked)

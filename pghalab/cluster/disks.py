@@ -1,0 +1,41 @@
+"""Find full disks on the nodes. PostgreSQL notices one only when it writes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Final
+
+from pghalab.cluster.data_dirs import COMMAND_TIMEOUT, PGDATA
+from pghalab.lab.types import LabError, Node
+
+SERVER_PATHS: Final = (f"{PGDATA}/base/", f"{PGDATA}/pg_wal/")
+"""The folders in which each write needs space. Either can be a link to another disk."""
+
+
+def build_space_command(*paths: str) -> str:
+    """Return the command that prints the free space of these paths for `find_full_disk`."""
+    return f"df -k --output=avail,target {' '.join(paths)} 2> /dev/null; true"
+
+
+def find_full_disk(output: str, megabytes: int) -> str | None:
+    """Return the mount point of the first disk with less free space than that."""
+    rows = [line.split(maxsplit=1) for line in output.splitlines()]
+    return next((row[1] for row in rows if row[0].isdigit() and int(row[0]) < megabytes * 1024), None)
+
+
+class DiskProbe:
+    """Stores the disk of each server that has no space left."""
+
+    def __init__(self, nodes: Mapping[str, Node]) -> None:
+        self._nodes = nodes
+        self.full: dict[str, str] = {}
+        """The mount point by node; empty if the node has space."""
+
+    async def poll(self, name: str) -> bool:
+        """Check a node; return False if it must be checked again soon, because its disk is full."""
+        try:
+            output = await self._nodes[name].run(build_space_command(*SERVER_PATHS), timeout=COMMAND_TIMEOUT)
+        except LabError:
+            return not self.full.get(name)
+        self.full[name] = find_full_disk(output.stdout, 1) or ""
+        return not self.full[name]

@@ -1,0 +1,50 @@
+"""Decide whether the rules of pg_hba.conf admit any client."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from ipaddress import ip_address
+from itertools import product
+from typing import Final
+
+RULES: Final = """(
+    select json_agg(json_build_array(type, database, user_name, address, netmask, auth_method) order by rule_number)
+      from pg_hba_file_rules having count(error) = 0)"""
+"""A column with the arguments of each `HbaRule`. Null if a rule is invalid: the server then keeps the old ones."""
+
+
+@dataclass(frozen=True, slots=True)
+class HbaRule:
+    """A row of `pg_hba_file_rules`."""
+
+    type: str
+    databases: Sequence[str]
+    users: Sequence[str]
+    address: str | None
+    netmask: str | None
+    method: str
+
+    def covers(self, client: str) -> bool | None:
+        """Return whether the rule applies to a client's IPv4 address; None if it has a host name."""
+        if self.address in (None, "samehost", "localhost") or ":" in str(self.address):
+            return False
+        if self.netmask is None:
+            return True if self.address in ("all", "samenet") else None
+        mask = int(ip_address(self.netmask))
+        return int(ip_address(client)) & mask == int(ip_address(str(self.address))) & mask
+
+
+def admits_clients(rules: Sequence[HbaRule], clients: Sequence[str]) -> bool:
+    """Return whether any user may reach any database from one of these addresses. A doubtful rule admits them."""
+
+    def rejects(rule: HbaRule, kind: str, client: str, database: str, user: str) -> bool:
+        has_names = bool({"all", database} & {*rule.databases}) and bool({"all", user} & {*rule.users})
+        return rule.method == "reject" and rule.type in ("host", kind) and has_names and bool(rule.covers(client))
+
+    return any(
+        not any(rejects(earlier, rule.type, client, database, user) for earlier in rules[:number])
+        for number, rule in enumerate(rules)
+        for client, database, user in product(clients, rule.databases, rule.users)
+        if rule.method != "reject" and database != "replication" and rule.covers(client) is not False
+    )

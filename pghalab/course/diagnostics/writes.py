@@ -1,0 +1,126 @@
+"""Reasons why a leader that runs accepts no writes."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Mapping, Sequence
+
+from pghalab.cluster import postgres
+from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.diagnostics.base import DiagnosisContext, MistakeType, Symptom, data_nodes, on_nodes
+from pghalab.course.diagnostics.postgres import EDIT_CONFIG
+from pghalab.lab.types import LabError, Node
+
+HANGS_AFTER = 10
+"""Seconds after which a `restore_command` counts as hanging."""
+_WAITING_STARTUP = re.compile(r"^postgres: .*\bstartup waiting for \S")
+"""The title of the process that runs `restore_command`."""
+_CLIENT = re.compile(r"^postgres: (?:\S+: )?(?!walsender )(\S+) \S+ (\[local\]|\S+(?=\(\d+\)))")
+"""The title of a client's process, with its user and its host."""
+_READ_ONLY_SOURCES = f"""select 'ALTER '
+    || case when setrole = 0 and setdatabase <> 0 then 'DATABASE postgres'
+            else 'ROLE ' || case when setrole = 0 then 'ALL' else setrole::regrole::text end
+                 || case when setdatabase = 0 then '' else ' IN DATABASE postgres' end end
+  from ({postgres.READ_ONLY_SETTINGS}) settings
+ where is_on and (setrole = 0 or setrole in (select oid from pg_roles where {postgres.IS_CLIENT_ROLE}))
+union all
+select 'ALTER SYSTEM' from pg_file_settings
+ where name = 'default_transaction_read_only' and sourcefile like '%/postgresql.auto.conf'"""
+
+
+async def _read_leader_role(probe: ClusterProbe) -> tuple[Node, postgres.ServerRole | None]:
+    """Return the leader, and its role if it is a primary; raises LabError."""
+    leader = await probe.leader()
+    rows = await probe.query(leader, postgres.ROLE_QUERY)
+    role = postgres.parse_role(rows[0]) if rows else None
+    return leader, role if role is not None and role.writes else None
+
+
+async def read_only_default(context: DiagnosisContext) -> Sequence[Symptom]:
+    """Detect a leader whose transactions are read-only by default, with the statement that has set this."""
+    leader, role = await _read_leader_role(context.probe)
+    if role is None or not role.read_only_default:
+        return []
+    sources = await context.probe.query(leader, _READ_ONLY_SOURCES)
+    if not sources:
+        command = f"{EDIT_CONFIG} --force --pg default_transaction_read_only=null"
+        return [Symptom((leader.name,), "the configuration", command)]
+    reset = f"-c 'set default_transaction_read_only = off' -c '{sources[0][0]} RESET default_transaction_read_only'"
+    command = f"Run this as postgres on {leader.name}: psql {reset} -c 'select pg_reload_conf()'"
+    return [Symptom((leader.name,), sources[0][0], command)]
+
+
+async def standby_missing(context: DiagnosisContext) -> Sequence[Symptom]:
+    """Detect that the leader's commits wait for a synchronous standby."""
+    leader, role = await _read_leader_role(context.probe)
+    return [Symptom((leader.name,), role.sync_wait)] if role is not None and role.sync_wait else []
+
+
+async def clients_rejected(context: DiagnosisContext) -> Sequence[Symptom]:
+    """Detect that the leader's pg_hba.conf admits no client of another node."""
+    leader, role = await _read_leader_role(context.probe)
+    return [Symptom((leader.name,))] if role is not None and role.rejects_clients(context.probe.lab, leader) else []
+
+
+async def connections_used(probe: ClusterProbe, node: Node) -> str | None:
+    """Detect that no connection is left; the detail is the client that has the most."""
+    try:
+        rows = await probe.query(node, postgres.ROLE_QUERY)
+        is_full = bool(rows) and postgres.parse_role(rows[0]).full
+    except LabError as error:
+        is_full = postgres.is_out_of_connections(error.what)
+    if not is_full:
+        return None
+    # The titles of the processes need no connection.
+    titles = [_CLIENT.match(process.line) for process in await probe.processes(node)]
+    clients = Counter(f"{title[1]} from {title[2]}" for title in titles if title)
+    return "".join(f": {client} has {count}" for client, count in clients.most_common(1))
+
+
+async def restore_hangs(probe: ClusterProbe, node: Node) -> str | None:
+    """Detect a `restore_command` that does not return; the detail is the command."""
+    startup = next((process for process in await probe.processes(node) if _WAITING_STARTUP.match(process.line)), None)
+    if startup is None:
+        return None
+    _, out = await probe.command(node, f"ps -ww -o etimes=,args= --ppid {startup.pid}")
+    age, _, command = out.strip().partition(" ")
+    return re.sub(r"^sh -c (-- )?", "", command.strip()) if age.isdigit() and int(age) >= HANGS_AFTER else None
+
+
+MISTAKES: Mapping[str, MistakeType] = {
+    "read-only-default": MistakeType(
+        read_only_default,
+        "The leader {nodes} refuses writes, because {detail} has set default_transaction_read_only.",
+        "{command}",
+        severity="critical",
+        explains=("read-only",),
+    ),
+    "standby-missing": MistakeType(
+        standby_missing,
+        "Commits on {nodes} wait for a synchronous standby that does not stream: {detail}.",
+        "Start that standby, or undo the setting where it was set.",
+        severity="critical",
+        explains=("sync-wait",),
+    ),
+    "hba-no-clients": MistakeType(
+        clients_rejected,
+        "No rule in pg_hba.conf on {nodes} admits a client from another node.",
+        f"Add a rule for your clients, above any `reject` that matches them. {EDIT_CONFIG}",
+        severity="critical",
+        explains=("application-refused", "refusal"),
+    ),
+    "connections-used": MistakeType(
+        on_nodes(connections_used, data_nodes),
+        "All connections of PostgreSQL on {nodes} are in use{detail}.",
+        "Stop that client, or put a connection pool in front of the server.",
+        severity="critical",
+        explains=("connections",),
+    ),
+    "restore-hangs": MistakeType(
+        on_nodes(restore_hangs, data_nodes),
+        "PostgreSQL on {nodes} waits for its restore_command, which hangs: {detail}",
+        f"Correct the command, then end the hanging program on {{nodes}}. {EDIT_CONFIG}",
+        explains=("leader-read-only", "no-writer", "replica"),
+    ),
+}
