@@ -81,7 +81,10 @@ def find_program() -> str:
     script = Path(sys.executable).parent / _NAME
     if shutil.which(_NAME) or not script.exists():
         return _NAME
-    here = Path.cwd()
+    try:
+        here = Path.cwd()
+    except FileNotFoundError:  # The shell is in a deleted folder.
+        return str(script)
     # A server runs in the root directory, but its users do not.
     is_below = here != Path(here.anchor) and script.is_relative_to(here)
     return str(script.relative_to(here)) if is_below else str(script)

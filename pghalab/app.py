@@ -136,7 +136,8 @@ class PghalabApp(PresentingApp):
         from platformdirs import user_downloads_path
 
         if path is None and not user_downloads_path().is_dir():
-            path = str(Path.cwd())
+            # Textual reports a folder that cannot be written, such as a deleted one.
+            path = os.curdir
         return super().deliver_screenshot(filename, path, time_format)
 
     @on_session_event(Noticed)

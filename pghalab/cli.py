@@ -129,15 +129,21 @@ def _use_course(name: str | None) -> contextlib.AbstractContextManager[None]:
 
 
 def _to_lab_error(error: OSError) -> LabError | None:
-    """Return the error for an unusable state file or a full disk, or None if it is neither."""
+    """Return the error for an unusable state file, a deleted current folder or a full disk; else None."""
     from pathlib import Path
 
     from pghalab.lab.host import files, paths
+    from pghalab.lab.types import LabError
 
     # `os.rename` names two files. The second one could not be replaced.
     name = error.filename2 or error.filename
     if isinstance(name, str) and Path(name).is_relative_to(paths.state_root()):
         return files.unusable_file(Path(name), error)
+    if isinstance(error, FileNotFoundError) and not Path(name or "").is_absolute():
+        try:
+            paths.find_current_folder()
+        except LabError as deleted:
+            return deleted
     return files.disk_full_error(error)
 
 

@@ -48,6 +48,8 @@ def _unencodable(error: UnicodeError) -> tuple[str, int]:
     return to_ascii(error.object[error.start : error.end]), error.end
 
 
+PLAIN_TERMINALS = ("dumb", "unknown")
+"""The values of TERM for a terminal without cursor control, such as the shell of an editor."""
 LONGEST_LINE = 100
 """Characters of a line of formatted text, which is hard to read if it is longer."""
 
@@ -58,8 +60,8 @@ def say(text: object = "", *, end: str = "\n", to: TextIO | None = None) -> None
 
 
 def say_markdown(text: str) -> None:
-    """Print Markdown, formatted if standard output is a terminal."""
-    if not is_terminal():
+    """Print Markdown, formatted if the terminal can show that."""
+    if not can_draw():
         say(text)
         return
     from rich.console import Console
@@ -101,8 +103,8 @@ def table(rows: list[tuple[str, ...]]) -> str:
 
 
 def clear() -> None:
-    """Clear the screen if standard output is a terminal."""
-    if is_terminal():
+    """Clear the screen if the terminal can do that."""
+    if can_draw():
         _write(sys.stdout, "\x1b[H\x1b[2J")
 
 
@@ -115,6 +117,16 @@ def say_black_on_white(lines: list[str]) -> None:
 def is_terminal() -> bool:
     """Whether standard output is a terminal."""
     return sys.stdout is not None and sys.stdout.isatty()
+
+
+def is_plain_terminal() -> bool:
+    """Whether the terminal would print control codes as text."""
+    return os.environ.get("TERM") in PLAIN_TERMINALS
+
+
+def can_draw() -> bool:
+    """Whether standard output is a terminal with colours and cursor control."""
+    return is_terminal() and not is_plain_terminal()
 
 
 def has_terminal() -> bool:
@@ -202,7 +214,7 @@ class LiveLines:
 
     def __enter__(self) -> Self:
         """Begin to draw."""
-        if sys.stderr is not None and sys.stderr.isatty():
+        if sys.stderr is not None and sys.stderr.isatty() and not is_plain_terminal():
             self._live.start()
         return self
 
@@ -228,7 +240,7 @@ class ProgressBar:
 
     def __enter__(self) -> Self:
         """Show the bar if the output is a terminal."""
-        if self._to.isatty():
+        if self._to.isatty() and not is_plain_terminal():
             from rich.console import Console
             from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeElapsedColumn
 

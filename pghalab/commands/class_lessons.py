@@ -15,7 +15,7 @@ from pghalab.course.models import Course, Lesson
 from pghalab.course.places import find_lesson
 from pghalab.course.reading.selection import use_course
 from pghalab.lab.types import LabError
-from pghalab.out import ProgressBar, is_terminal, say, say_table
+from pghalab.out import ProgressBar, can_draw, say, say_table
 
 
 async def prepare_lessons(names: Sequence[str]) -> int:
@@ -29,7 +29,7 @@ async def prepare_lessons(names: Sequence[str]) -> int:
 
             def report(line: str) -> None:
                 bar.set_text(line.strip())
-                if not is_terminal():
+                if not can_draw():
                     say(line.strip())
 
             for lesson in lessons:

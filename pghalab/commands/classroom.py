@@ -45,8 +45,10 @@ from pghalab.lab.docker.client import Engine
 from pghalab.lab.types import LabError
 from pghalab.out import (
     ProgressBar,
+    can_draw,
     confirm,
     has_terminal,
+    is_plain_terminal,
     is_terminal,
     say,
     say_black_on_white,
@@ -218,7 +220,7 @@ def _print_addresses(classroom: Classroom) -> None:
         say("The connection is not encrypted. For HTTPS, see `--cert` and `--public-url`.")
     if supports_utf8():
         say()
-        if is_terminal():
+        if can_draw():
             say_black_on_white(draw_qr_code(address))
         else:
             say("\n".join(draw_qr_code(address, light_on_dark=True)))
@@ -234,7 +236,7 @@ async def _follow_start(count: int) -> int:
         with ProgressBar() as bar:
             while (board := await boards.get()) is not None:
                 bar.set_progress(board.ready, count, board.activity or "labs are ready")
-                if not is_terminal() and board.activity not in ("", printed):
+                if not can_draw() and board.activity not in ("", printed):
                     printed = board.activity
                     say(printed)
                 if board.ready >= count or (board.problem and not board.activity):
@@ -274,7 +276,7 @@ def _show(arguments: argparse.Namespace) -> int:
     if arguments.json:
         say_json(to_json(board), indent=2)
         return 0
-    if not has_terminal() or not supports_utf8():
+    if not has_terminal() or is_plain_terminal() or not supports_utf8():
         _print_board(board)
         return 0
     forget_exported_size()

@@ -95,6 +95,12 @@ def require_terminal() -> None:
             todo="To use pghalab without one, see the commands: pghalab --help",
             kind="bad-value",
         )
+    if out.is_plain_terminal():
+        raise LabError(
+            f"The console needs a terminal with cursor control, but this one has TERM={os.environ['TERM']}.",
+            todo="Open another terminal. For the commands that work here, run: pghalab --help",
+            kind="bad-value",
+        )
     if not out.supports_utf8():
         raise LabError(
             "The console needs a terminal with UTF-8.",

@@ -19,7 +19,7 @@ from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.lab_lock import COURSE, LabLock
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings, checked, load_settings
-from pghalab.lab.types import LabError, ProgressText, Report
+from pghalab.lab.types import CauseText, LabError, ProgressText, Report
 from pghalab.out import OutputPrinter, say_error
 
 _SETTINGS = ("nodes", "prefix", "network", "subnet", "image", "password", "auth_method", "open_network")
@@ -161,7 +161,9 @@ def print_output(bar: ActivityBar | None = None, *, bar_only: bool = False) -> I
         def report(text: str) -> None:
             if isinstance(text, ProgressText):
                 shown.set_progress(text.number, text.of, text.words)
-            if text and not bar_only:
+            if text and bar_only and isinstance(text, CauseText):
+                say_error(text, end="")
+            elif text and not bar_only:
                 shown.note_output()
                 printer.add(text)
 

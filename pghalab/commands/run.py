@@ -21,8 +21,9 @@ from pghalab.course.places import find_lesson, find_place
 from pghalab.course.progress.progress import Progress
 from pghalab.course.running import reporting
 from pghalab.course.running.activity import ActivityBar
+from pghalab.course.running.cause_watch import watch_causes
 from pghalab.course.running.junit import collect_reports
-from pghalab.course.running.preparation import find_goal, is_passive
+from pghalab.course.running.preparation import find_building_steps, find_goal, is_passive
 from pghalab.course.running.reporting import StepReport
 from pghalab.course.running.runner import Runner
 from pghalab.course.templating import LabNames
@@ -115,6 +116,7 @@ async def _goto(arguments: argparse.Namespace) -> int:
     course = open_course()
     place = find_place(course, arguments.place).id
     goal = find_goal(course, place)
+    building = {step.id for step in find_building_steps(course, course.lesson_of(goal.id))}
     reports: list[StepReport] = []
     async with _open_with_activity(arguments.lab) as lab:
         started = time.monotonic()
@@ -123,7 +125,13 @@ async def _goto(arguments: argparse.Namespace) -> int:
         for notice in runner.progress.notices:
             say_error(notice)
         with reporting.TextReporter(0, counts=lambda step: not is_passive(step)) as reporter:
-            async with reporter.show_activity(), record_cluster(lab, runner.journal):
+
+            def get_activity() -> str | None:
+                # Apart from those that build the cluster, steps can cause a fault for the user to find.
+                return None if {*reporter.running} - building else ",".join(reporter.running)
+
+            watch = watch_causes(runner, get_activity, reporter.show_cause)
+            async with reporter.show_activity(), watch, record_cluster(lab, runner.journal):
                 ready = await reporting.prepare(
                     runner,
                     place,

@@ -13,7 +13,7 @@ import sys
 from pghalab.lab.host.paths import lab_folder, state_dir
 from pghalab.lab.settings import load_settings
 from pghalab.lab.types import LabError
-from pghalab.out import is_terminal, say, say_black_on_white, supports_utf8
+from pghalab.out import can_draw, say, say_black_on_white, supports_utf8
 from pghalab.presenter.audience.address import (
     Address,
     is_loopback,
@@ -65,7 +65,7 @@ def _print_address(lab: str, address: Address, host: str, *, with_qr_code: bool)
         say(_WARNING)
     if with_qr_code and supports_utf8():
         say()
-        if is_terminal():
+        if can_draw():
             say_black_on_white(draw_qr_code(urls[0]))
         else:
             say("\n".join(draw_qr_code(urls[0], light_on_dark=True)))

@@ -11,7 +11,7 @@ from rich.text import Text
 from pghalab.course.running.activity import LONGEST_SILENCE
 from pghalab.drill.models import Outcome
 from pghalab.drill.trial import Trial
-from pghalab.lab.types import ProgressText
+from pghalab.lab.types import CauseText, ProgressText
 from pghalab.out import LiveLines, say_error, supports_utf8
 from pghalab.text import one_line
 
@@ -64,7 +64,9 @@ class DrillDisplay:
     def report(self, text: str) -> None:
         """Show the progress of a lab command."""
         is_due = self.lines.is_shown or time.monotonic() - self._since > LONGEST_SILENCE
-        if isinstance(text, ProgressText) and is_due:
+        if isinstance(text, CauseText):
+            self.show_activity(f"The cluster is not ready. {one_line(text)}" if text else "Preparing the cluster")
+        elif isinstance(text, ProgressText) and is_due:
             self.show_activity(f"Preparing the cluster, {text.number}/{text.of}: {one_line(text.words)}")
 
     def show_activity(self, text: str) -> None:

@@ -13,7 +13,13 @@ from pghalab.lab.host.files import write_atomic
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError, Report
-from pghalab.session.lesson_start import LessonStart, has_prepared_data, mark_data_as_prepared, return_to_start
+from pghalab.session.lesson_start import (
+    LessonStart,
+    explain_failed_start,
+    has_prepared_data,
+    mark_data_as_prepared,
+    return_to_start,
+)
 
 SUBNET = "192.168.91"
 """The first subnets are for the user's own labs."""
@@ -61,6 +67,7 @@ async def restore_cluster(lab: LocalLab, report: Report) -> None:
     """Restore the snapshot of a new cluster, or build the cluster and save one; raises LabError."""
     start = _find_start()
     runner = Runner.open(lab, state_dir(lab.name), course=start.course)
-    await return_to_start(lab, runner, start, report, wipe=True)
+    with explain_failed_start("the drill", "Start the drill again."):
+        await return_to_start(lab, runner, start, report, wipe=True)
     with closing(NodeFiles(start.course, lab)) as files:
         await files.copy(runner.names)

@@ -17,14 +17,14 @@ from pghalab.lab.deploy.create import RECREATE, find_outdated
 from pghalab.lab.deploy.planning import survey_engine
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host import disk_space, engine_address, install, paths
-from pghalab.lab.host.access import suggest_access
+from pghalab.lab.host.access import suggest_access, suggest_state_folder
 from pghalab.lab.image.build import image_versions
 from pghalab.lab.lab_lock import fetch_controller
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings, settings_file
 from pghalab.lab.ssh import keys
 from pghalab.lab.types import Finding, LabError
-from pghalab.out import is_terminal
+from pghalab.out import PLAIN_TERMINALS, is_terminal
 
 MIN_PYTHON = (3, 11)
 MIN_API = (1, 41)
@@ -252,7 +252,7 @@ def check_state_folder() -> Finding:
         return Finding("state folder", False, f"{existing} is not writable", suggest_access(root, root))
     why = "is not a folder" if not existing.is_dir() else "is not writable"
     todo = "Set PGHALAB_STATE_DIR to a writable folder."
-    return Finding("state folder", False, f"{existing} {why}", todo, 'export PGHALAB_STATE_DIR="$HOME/pghalab-state"')
+    return Finding("state folder", False, f"{existing} {why}", todo, suggest_state_folder(paths.find_home()))
 
 
 def check_python(version: tuple[int, ...]) -> Finding:
@@ -278,7 +278,7 @@ def check_terminal(environ: Mapping[str, str], size: os.terminal_size, is_termin
             f"Enlarge the terminal to at least {SMALL_SCREEN[0]}x{SMALL_SCREEN[1]}." if small else "",
         )
     )
-    plain = name in ("", "dumb", "unknown")
+    plain = name in ("", *PLAIN_TERMINALS)
     rich = environ.get("COLORTERM", "") in ("truecolor", "24bit")
     colours = "no colours" if plain or "NO_COLOR" in environ else "24-bit colour" if rich else "256 colours or fewer"
     findings.append(
@@ -286,7 +286,7 @@ def check_terminal(environ: Mapping[str, str], size: os.terminal_size, is_termin
             "terminal type",
             not plain,
             f"TERM={name or '(unset)'}, {colours}",
-            "The console needs a terminal with cursor control." if plain else "",
+            "The console needs a terminal with cursor control. Open another one, or if yours has it:" if plain else "",
             "export TERM=xterm-256color" if plain else "",
         )
     )

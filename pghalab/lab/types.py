@@ -109,6 +109,10 @@ class ProgressText(str):
         return part
 
 
+class CauseText(str):
+    """A line of output with the reason why a task makes no progress; empty once that has ended."""
+
+
 class ProgressReporter:
     """Report the progress of a task with a known number of parts."""
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from pathlib import Path
 from typing import Any, Literal
 
 from pghalab.lab.settings import LabSettings, save_settings
@@ -31,9 +30,10 @@ class MenuEntry:
 
 async def _export(lab: SessionLab, report: Report) -> None:
     # Imported here because the first screen does not need it.
+    from pghalab.lab.host.paths import find_current_folder
     from pghalab.session.lab_tasks import export
 
-    await export(lab.settings, Path.cwd(), report)
+    await export(lab.settings, find_current_folder(), report)
 
 
 MENU_ENTRIES = (

@@ -38,6 +38,8 @@ class StepLines:
     def __init__(self, runner: Runner, write: Report) -> None:
         self._runner, self._write = runner, write
         self._total = self._number = 0
+        self.failure = ""
+        """Why the last step that failed did so."""
 
     def add(self, steps: int) -> None:
         """Expect so many more steps that change something."""
@@ -59,6 +61,7 @@ class StepLines:
                 if isinstance(event, StepEnded):
                     ended = event
         if ended.outcome not in SUCCESSFUL:
+            self.failure = ended.reason
             self._write(f"    {title}: {ended.outcome}: {ended.reason}\n")
         return ended.outcome in SUCCESSFUL
 
@@ -77,19 +80,22 @@ async def prepare_lab(runner: Runner, place: str, report: Report, *, ends_lesson
 
     With `ends_lesson`, the user has agreed to the last step of the unfinished lesson, also in another course.
     """
-    last = ""
+    problems: list[str] = []
 
-    def write(text: str) -> None:
-        nonlocal last
-        last = text.strip() or last
-        report(text)
+    def write(line: str) -> None:
+        report(f"{line}\n")
 
-    lines = StepLines(runner, write)
+    def write_problem(problem: str) -> None:
+        problems.append(problem)
+        write(problem)
+
+    lines = StepLines(runner, report)
     preparation = Preparation(
-        runner, place, lines.run, lambda line: write(f"{line}\n"), report_total=lines.add, ends_any=ends_lesson
+        runner, place, lines.run, write, report_total=lines.add, report_problem=write_problem, ends_any=ends_lesson
     )
     if not await preparation.prepare():
-        raise LabError(last, kind="reported")
+        # Steps run at the same time, so the last line can be the title of one that succeeded.
+        raise LabError("\n".join(problems) or lines.failure, kind="reported")
 
 
 async def restart_lesson(runner: Runner, lesson: Lesson, report: Report = report_nothing) -> None:

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import re
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager, contextmanager
 from dataclasses import dataclass, replace
 from functools import cached_property
 from hashlib import sha256
 
 from pghalab.course.definition import to_local_id
+from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.node_files import list_course_files
+from pghalab.course.running.cause_watch import STOPS_CLUSTER, STOPS_LEADER, find_obstacle, watch_causes
 from pghalab.course.running.preparation import find_building_steps, find_condition
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.course.running.runner import Runner
@@ -20,7 +24,7 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.snapshots import scripts
 from pghalab.lab.snapshots.restore import wait_on_nodes
 from pghalab.lab.snapshots.store import SnapshotInfo
-from pghalab.lab.types import LabError, ProgressText, Report, report_nothing
+from pghalab.lab.types import CauseText, LabError, ProgressText, Report, report_nothing
 from pghalab.session.lab_tasks import run_prerequisites
 from pghalab.session.snapshots import read_position, restore_without_console
 
@@ -93,13 +97,15 @@ async def return_to_start(
     snapshots = {snapshot.name: snapshot for snapshot in await lab.snapshots()}
     created, is_ours = await lab.data_created(), await has_prepared_data(lab)
     if start.snapshot in snapshots:
-        await _restore(lab, runner, snapshots[start.snapshot], report)
+        # The fault of `then` is for the user to find. It has left the cluster a leader.
+        async with _report_causes(runner, report, STOPS_LEADER if start.then else STOPS_CLUSTER) as watched:
+            await _restore(lab, runner, snapshots[start.snapshot], watched)
         if is_ours:
             # With Docker, a restore changes the date.
             await mark_data_as_prepared(lab)
         # The step of `then` may have broken the cluster on purpose.
         if start.then is None:
-            await run_prerequisites(runner, start.lesson.id, report)
+            await _prepare(runner, start.lesson, report)
         return
     is_disposable = wipe or not created or is_ours
     for name in filter(start.is_outdated, snapshots):
@@ -116,7 +122,7 @@ async def return_to_start(
         if is_disposable:
             await _create_nodes(lab, runner, report, has_data=bool(created))
             await mark_data_as_prepared(lab)
-        await run_prerequisites(runner, start.lesson.id, report)
+        await _prepare(runner, start.lesson, report)
     else:
         # The cluster takes longer than the step, so all starts with such a step build it only once.
         await return_to_start(lab, runner, replace(start, then=None, shared=True), report, wipe=wipe)
@@ -126,6 +132,51 @@ async def return_to_start(
             raise LabError(f"The step {start.then.id} failed: {result.run.reason}\n{result.run.output}".strip())
     before = "" if start.then or start.shared else start.lesson.id
     await lab.snapshot(start.snapshot, report, place=read_position(lab, before))
+
+
+@contextmanager
+def explain_failed_start(subject: str, again: str) -> Iterator[None]:
+    """Add the next command to an error of `return_to_start` that has none. `again` says how to try once more."""
+    try:
+        yield
+    except LabError as error:
+        if error.todo:
+            raise
+        reason = error.what.split(" (expected")[0].rstrip(".")
+        todo = f"{again} A busy machine can be too slow. If it fails again, run: pghalab doctor"
+        raise LabError(f"The lab for {subject} could not be prepared: {reason}.", node=error.node, todo=todo) from error
+
+
+async def _prepare(runner: Runner, lesson: Lesson, report: Report) -> None:
+    """Prepare the lab for a lesson; raises LabError, with the cause if one is found."""
+    try:
+        async with _report_causes(runner, report, STOPS_CLUSTER) as watched:
+            await run_prerequisites(runner, lesson.id, watched)
+    except LabError as error:
+        if error.kind != "reported" or (cause := await find_obstacle(runner)) is None or cause.problem in error.what:
+            raise
+        report(CauseText(f"{cause.problem}\n"))
+        raise LabError(cause.problem, kind="reported") from error
+
+
+@asynccontextmanager
+async def _report_causes(runner: Runner, report: Report, effects: frozenset[str]) -> AsyncIterator[Report]:
+    """Yield the `report` for a task. While the task reports nothing, the reason is reported if it is known."""
+    last = shown = ""
+
+    def note(text: str) -> None:
+        nonlocal last
+        last = text.words if isinstance(text, ProgressText) else text
+        report(text)
+
+    def show(cause: Diagnosis | None) -> None:
+        nonlocal shown
+        if cause is not None or shown:
+            shown = CauseText("" if cause is None else f"{cause.problem}\n")
+            report(shown)
+
+    async with watch_causes(runner, lambda: last, show, effects):
+        yield note
 
 
 async def _restore(lab: LocalLab, runner: Runner, snapshot: SnapshotInfo, report: Report) -> None:

@@ -13,7 +13,7 @@ from pghalab.course.nights.results import save_if_best
 from pghalab.course.running.runner import Runner
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, LabNames, fill_placeholders
 from pghalab.lab.local_lab import LocalLab
-from pghalab.lab.types import LabError, Node, ProgressText
+from pghalab.lab.types import CauseText, LabError, Node, ProgressText
 from pghalab.session.night_lab import has_evening, return_to_evening
 from pghalab.session.night_shell import NightShell
 from pghalab.session.step_command import StepCommand
@@ -41,6 +41,8 @@ class NightSession:
         """The evening has to be built; None until that is known."""
         self.progress: ProgressText | None = None
         """The current part of the preparation. Its other output could show the cause."""
+        self.obstacle = ""
+        """Why the preparation makes no progress, if that is known."""
         self.shell: NightShell | None = None
         """None until the player is woken."""
         self.files: dict[str, str] = {}
@@ -80,13 +82,15 @@ class NightSession:
         self.is_first = not await has_evening(lab, runner, night)
         # A shell on this lab leaves no trace in the progress.
         await return_to_evening(lab, runner, night, self._note_progress, wipe=True)
-        self.names, self.progress = runner.names, ProgressText("", 0, 0, "waiting for the alert")
+        self.names, self.progress = runner.names, ProgressText("", 1, 1, "waiting for the alert")
         await play(runner, self.attempt, lambda _: self._stay_awake(runner))
         self.is_best = save_if_best(self.attempt)
 
     def _note_progress(self, text: str) -> None:
         if isinstance(text, ProgressText) and text.words:
             self.progress = text
+        elif isinstance(text, CauseText):
+            self.obstacle = text.strip()
 
     async def _stay_awake(self, runner: Runner) -> None:
         """Keep the shell open until the player goes to bed."""

@@ -78,7 +78,7 @@ def test_warns_when_open_to_the_network(capsys):
 
 
 def test_qr_code_is_black_on_white_in_every_terminal(capsys, monkeypatch):
-    monkeypatch.setattr(verb, "is_terminal", lambda: True)
+    monkeypatch.setattr(verb, "can_draw", lambda: True)
     verb._print_address("pgha", Address(8080, "abcd2345"), "127.0.0.1", with_qr_code=True)
     rows = re.findall(r"\x1b\[38;5;16;48;5;231m([ █▀▄]+)\x1b\[0m\n", capsys.readouterr().out)
     # A character has two modules, one above the other. Readers need four light modules on each side.

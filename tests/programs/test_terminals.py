@@ -104,3 +104,17 @@ def test_notes_need_a_terminal(capsys):
     assert cli.main(["notes"]) == 1
     assert "needs a terminal" in capsys.readouterr().err
     assert not lab_folder("pgha").exists()
+
+
+def test_dumb_terminal_gets_a_refusal_or_plain_text():
+    env = {"PYTHONPATH": str(ROOT), "TERM": "dumb"}
+    with Terminal([sys.executable, "-m", "pghalab", "replay"], env=env) as terminal:
+        terminal.wait_for("needs a terminal with cursor control")
+        assert b"\x1b" not in terminal.seen
+    code = (
+        "from pghalab import out\nout.clear()\nout.say_markdown('# A')\n"
+        "with out.ProgressBar(1), out.LiveLines(lambda _: '') as lines: print('drawn:', lines.is_shown)"
+    )
+    with Terminal([sys.executable, "-c", code], env=env) as terminal:
+        terminal.wait_for("drawn: False")
+        assert b"\x1b" not in terminal.seen

@@ -14,7 +14,7 @@ from pghalab.classroom.screens.participant import ParticipantApp
 from pghalab.cluster.models import WriterStatus
 from pghalab.course.nights.results import read_results, save_results
 from pghalab.course.reading.selection import LESSONS_FOLDER
-from pghalab.lab.types import LabError
+from pghalab.lab.types import CauseText, LabError
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.night import desk
 from pghalab.session import night_session
@@ -49,6 +49,8 @@ async def test_player_wins_with_hints_and_tries_the_solution(player):
     async with app.run_test(size=(80, 24)) as pilot:
         await see(app, "starting the nodes", f"{MINUTES} minutes", "first start")
         assert "behind" not in read_screen(app), "the preparation shows no cause"
+        app.session._note_progress(CauseText("The lock file is empty.\n"))
+        await see(app, "The lab is not ready. The lock file is empty.")
         await player.wake()
         await see(app, "23:00. No replica", "The phone wakes you", "No figures from the shop", "Phone colleague")
         assert player.node.shells[0].sizes[-1][1] >= 12 and "Insert solution" not in read_screen(app)

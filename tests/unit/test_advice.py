@@ -56,3 +56,13 @@ def test_program_outside_the_path_is_named_by_its_path(monkeypatch, tmp_path):
         assert advice.add_lab_option("pghalab up") == "pghalab --lab show up", "lessons keep the short name"
     monkeypatch.setenv("PATH", str(folder))
     assert advice.find_program() == "pghalab"
+
+
+def test_program_is_found_from_a_deleted_folder(monkeypatch, tmp_path):
+    (tmp_path / "pghalab").touch()
+    monkeypatch.setattr(sys, "executable", str(tmp_path / "python"))
+    monkeypatch.setenv("PATH", "/nonexistent")
+    (tmp_path / "gone").mkdir()
+    monkeypatch.chdir(tmp_path / "gone")
+    (tmp_path / "gone").rmdir()
+    assert advice.find_program() == str(tmp_path / "pghalab")

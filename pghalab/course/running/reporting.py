@@ -117,14 +117,28 @@ class TextReporter(ActivityBar, Reporter):
         self._numbers: dict[str, int] = {}
         self._titles: dict[str, str] = {}
         """The titles of the running steps, or the current part of those that report their progress."""
+        self._cause: Diagnosis | None = None
 
     def expect_more(self, steps: int) -> None:
         """Expect so many steps after those that have ended."""
         self.set_total(len(self._numbers) + steps)
 
+    @property
+    def running(self) -> Collection[str]:
+        """The ids of the running steps."""
+        return self._titles.keys()
+
     def describe_activity(self) -> str:
-        """Return the titles of the running steps."""
+        """Return why the lab is not ready if that is known, else the titles of the running steps."""
+        if self._cause is not None:
+            return self._cause.problem
         return ", ".join(self._titles.values()) or "Waiting for the lab"
+
+    def show_cause(self, cause: Diagnosis | None) -> None:
+        """Print why the lab is not ready, and how to fix that. None means that the cause has ended."""
+        self._cause = cause
+        if cause is not None:
+            self.print_line(f"why: {one_line(cause.problem)}\n    {one_line(cause.todo)}")
 
     def on_event(self, event: RunEvent) -> None:
         """Show the running step next to the bar."""

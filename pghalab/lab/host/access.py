@@ -12,11 +12,31 @@ def suggest_access(path: Path, root: Path) -> str:
     barred = _find_barred(path, root)
     if barred in root.parents:
         return f"{barred} bars the way. Set PGHALAB_STATE_DIR to another folder."
+    if _is_on_read_only_disk(barred):
+        return f"{barred} is on a read-only file system. Copy the state folder, and set PGHALAB_STATE_DIR to the copy."
     user, name, is_folder = os.geteuid(), shlex.quote(str(barred)), barred.is_dir()
     if barred.stat().st_uid == user:
         return f"Allow yourself access: chmod u+{'rwx' if is_folder else 'rw'} {name}"
     what = "folder" if is_folder else "file"
     return f"Another user owns the {what}, perhaps after a start with sudo. Take ownership: sudo chown -R {user} {name}"
+
+
+def _is_on_read_only_disk(path: Path) -> bool:
+    """Whether an existing path is on a file system that no change of owner or mode makes writable."""
+    return bool(os.statvfs(path).f_flag & os.ST_RDONLY)
+
+
+def suggest_state_folder(home: Path) -> str:
+    """Return the command that chooses a state folder which can be written; empty if none is known."""
+    # /var/tmp survives a restart of the machine.
+    shared = [Path(parent, f"pghalab-state-{os.geteuid()}") for parent in ("/var/tmp", "/tmp")]
+    for folder in (home / "pghalab-state", *shared):
+        name, mode = shlex.quote(str(folder)), os.W_OK | os.X_OK
+        if os.access(folder.parent, mode) and folder.parent.is_dir() and not os.path.lexists(folder):
+            return f"mkdir -m 700 {name} && export PGHALAB_STATE_DIR={name}"
+        if os.access(folder, mode) and folder.is_dir() and folder.lstat().st_uid == os.geteuid():
+            return f"export PGHALAB_STATE_DIR={name}"
+    return ""
 
 
 def _find_barred(path: Path, root: Path) -> Path:

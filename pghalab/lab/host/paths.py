@@ -23,6 +23,15 @@ def find_home() -> Path:
         return Path("/nonexistent")
 
 
+def find_current_folder() -> Path:
+    """Return the current folder; raises LabError if it was deleted."""
+    try:
+        return Path.cwd()
+    except FileNotFoundError as error:
+        todo = "Change to another folder with `cd`, then start pghalab again."
+        raise LabError("The current folder no longer exists.", todo=todo) from error
+
+
 def state_root() -> Path:
     """Return the state folder: `PGHALAB_STATE_DIR`, or the system's default."""
     folder = os.environ.get(STATE_DIR, "")

@@ -16,7 +16,7 @@ import asyncssh
 from pghalab.lab.ssh.flow_control import FlowControl
 from pghalab.lab.ssh.node import SshNode
 from pghalab.lab.types import LabError, Listener, User
-from pghalab.out import descriptor, say
+from pghalab.out import descriptor, is_plain_terminal, say
 
 LEAVE_KEY = b"\x1d"
 LEAVE_NAME = "Ctrl-]"
@@ -52,7 +52,7 @@ async def run_shell(node: SshNode, user: User = "root", observer: ShellObserver 
             kind="no-terminal",
         )
     size = os.get_terminal_size(sink)
-    shell = await node.shell(user, (size.columns, size.lines), "xterm-256color")
+    shell = await node.shell(user, (size.columns, size.lines), "dumb" if is_plain_terminal() else "xterm-256color")
     loop = asyncio.get_running_loop()
     left = asyncio.Event()
     status_when_left = 0

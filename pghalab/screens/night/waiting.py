@@ -46,13 +46,15 @@ class EveningScreen(NightScreen):
         yield KeyLine()
 
     def show(self) -> None:
-        """Show the current part of the preparation, and the time so far."""
+        """Show the current part of the preparation, the time so far, and what holds it up."""
         part = self.session.progress
         total, number, words = (None, 0, "") if part is None else (part.of or None, part.number, part.words)
         self.query_one(ProgressBar).update(total=total, progress=number)
         activity = f"{format_duration(time.monotonic() - self._began)}  {words}"
         self.query_one("#activity", StableStatic).set_text(plain(activity, QUIET))
-        self.query_one("#first", StableStatic).set_text(plain(FIRST_START if self.session.is_first else ""))
+        usual = FIRST_START if self.session.is_first else ""
+        obstacle = self.session.obstacle and f"The lab is not ready. {self.session.obstacle}"
+        self.query_one("#first", StableStatic).set_text(plain(obstacle or usual))
 
 
 class StoppingScreen(Screen[None]):

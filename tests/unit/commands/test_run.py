@@ -7,12 +7,15 @@ import os
 import signal
 import subprocess
 import sys
+from unittest.mock import AsyncMock
 from xml.etree import ElementTree
 
 import pytest
 
 from pghalab import cli
-from pghalab.course.running import activity, reporting
+from pghalab.course.diagnostics import Diagnosis
+from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
+from pghalab.course.running import activity, cause_watch, reporting
 from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError
@@ -146,3 +149,20 @@ def test_output_for_programs_has_no_activity(monkeypatch, capsys, option, first)
     assert cli.main(["run", "--lesson", "welcome", option]) == 0
     printed = capsys.readouterr().out
     assert printed.startswith(first) and " s: " not in printed
+
+
+def test_goto_shows_why_it_waits(monkeypatch):
+    out = io.StringIO()
+    cause = Diagnosis("server-not-starting", "The lock file is empty.", "Correct the cause.", explains=("leader",))
+
+    async def wait_for_cause(*arguments, **options):
+        await until(lambda: " s: The lock file is empty.\n" in out.getvalue())
+        return True
+
+    monkeypatch.setattr(sys, "stdout", out)
+    monkeypatch.setattr(activity, "LONGEST_SILENCE", 0.01)
+    monkeypatch.setattr(cause_watch, "STALL_SECONDS", 0.0)
+    monkeypatch.setattr(Runner, "diagnose_lab", AsyncMock(return_value=LabDiagnosis((cause,))))
+    monkeypatch.setattr(reporting, "prepare", wait_for_cause)
+    assert cli.main(["goto", "welcome"]) == 0
+    assert out.getvalue().count("why: The lock file is empty.\n    Correct the cause.\n") == 1

@@ -6,12 +6,14 @@ import shutil
 import sys
 from dataclasses import asdict
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from pghalab.lab import doctor
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host import disk_space, install
+from pghalab.lab.host.access import suggest_access
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import default_settings, save_settings
 from pghalab.lab.types import LabError
@@ -245,3 +247,17 @@ async def test_other_checks_run_without_an_engine(monkeypatch):
     assert {"python", "state folder", "ssh key", "disk"} <= {fact.check for fact in facts}
     assert not doctor.all_ok(facts)
     assert json.loads(json.dumps([asdict(fact) for fact in facts]))[0]["ok"] is False
+
+
+def test_suggested_state_folder_is_not_in_an_unusable_home(monkeypatch, tmp_path):
+    (tmp_path / "file").write_text("")
+    monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path / "file"))
+    monkeypatch.setenv("HOME", str(tmp_path))
+    assert doctor.check_state_folder().command.endswith(f"PGHALAB_STATE_DIR={tmp_path}/pghalab-state")
+    monkeypatch.setenv("HOME", str(tmp_path / "file"))
+    assert doctor.check_state_folder().command.endswith(f"/tmp/pghalab-state-{os.geteuid()}")
+
+
+def test_chmod_is_not_advised_on_a_read_only_disk(monkeypatch, tmp_path):
+    monkeypatch.setattr(os, "statvfs", lambda path: SimpleNamespace(f_flag=os.ST_RDONLY))
+    assert "read-only file system" in suggest_access(tmp_path, tmp_path)

@@ -1,19 +1,24 @@
 """A lab is put at the start of a lesson, and changed content is built again."""
 
 from dataclasses import replace
+from unittest.mock import AsyncMock
 
 import pytest
 
+from pghalab.course.diagnostics import Diagnosis
+from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
 from pghalab.course.nights.night import list_nights
 from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import NIGHTS_FOLDER
+from pghalab.course.running import cause_watch
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.snapshots.store import require_name
-from pghalab.lab.types import CommandResult, LabError
+from pghalab.lab.types import CauseText, CommandResult, LabError, ProgressText
 from pghalab.session import lesson_start, night_lab
 from pghalab.session.lesson_start import LessonStart, return_to_start
 from tests.fake_lab.lab import FakeLab
+from tests.waiting import until
 
 LESSON = """---
 id: {0}
@@ -173,3 +178,38 @@ async def test_night_wipes_only_a_lab_that_a_night_has_changed(lab, monkeypatch)
     for night in list_nights(runner.course)[:2]:
         await night_lab.return_to_evening(lab, runner, night)
     assert wiped == [False, True]
+
+
+@pytest.mark.parametrize("cause", ["", "The lock file is empty."])
+async def test_failed_build_names_the_reason_and_the_next_command(folder, lab, monkeypatch, cause):
+    causes = (Diagnosis("server-not-starting", cause, "", explains=("leader",)),) if cause else ()
+    monkeypatch.setattr(Runner, "diagnose_lab", AsyncMock(return_value=LabDiagnosis(causes)))
+    edit(folder / "01-one.md", "make one", "make fail")
+    with pytest.raises(LabError) as raised, lesson_start.explain_failed_start("this night", "Start it again."):
+        await go(lab, load_start(folder))
+    problem, todo = str(raised.value).splitlines()
+    assert problem.startswith(f"The lab for this night could not be prepared: {cause}") and "Step" not in problem
+    assert todo.startswith("Start it again.") and todo.endswith("pghalab doctor")
+
+
+async def test_cause_is_reported_while_a_start_waits(folder, lab, monkeypatch):
+    cause = Diagnosis("server-not-starting", "The lock file is empty.", "", explains=("leader",))
+    lines = []
+
+    async def wait_for_cause(*arguments):
+        await until(lambda: "The lock file is empty.\n" in lines)
+
+    monkeypatch.setattr(cause_watch, "STALL_SECONDS", 0.0)
+    monkeypatch.setattr(Runner, "diagnose_lab", AsyncMock(return_value=LabDiagnosis((cause,))))
+    monkeypatch.setattr(lesson_start, "run_prerequisites", wait_for_cause)
+    await go(lab, load_start(folder), report=lines.append)
+    assert [line for line in lines if isinstance(line, CauseText)] == ["The lock file is empty.\n", ""]
+
+
+def test_bar_of_a_night_never_goes_back():
+    lines = []
+    progress = night_lab.OverallProgress(lines.append, 15)
+    for number, of in [(1, 7), (7, 7), (1, 20), (20, 20), (0, 1), (1, 4), (4, 4), (1, 4), (0, 0)]:
+        progress.report(ProgressText("", number, of, "words"))
+    numbers = [line.number for line in lines]
+    assert numbers == sorted(numbers) and 0 < numbers[0] < numbers[-1] < 100 and {line.of for line in lines} == {100}

@@ -413,13 +413,15 @@ async def test_used_up_connections_name_their_client(lab, sources, monkeypatch):
     ]
 
 
-@pytest.mark.parametrize(("age", "expected"), [(1, []), (60, ["sleep 600"])])
-async def test_hanging_restore_command_is_quoted(lab, sources, age, expected):
+async def test_hanging_restore_command_is_quoted(lab, sources):
     node = lab.nodes["pgha2"]
     node.processes["startup"] = "postgres"
     node.lines["startup"] = "postgres: pgha_patroni_cluster: startup waiting for 00000002.history"
-    node.answers["ps -ww"] = f"   {age} sh -c -- sleep 600\n"
-    assert [problem.partition("which hangs: ")[2] for problem in await list_problems(lab, sources)] == expected
+    node.answers["ps -ww"] = "    1 sh -c -- sleep 600\n"
+    assert await named(lab, sources) == []
+    node.answers["ps -ww"] = "   60 sh -c -- sleep 600\n"
+    (problem,) = await list_problems(lab, sources)
+    assert problem.endswith("restore_command, which hangs: sleep 600")
 
 
 async def test_leader_in_recovery_is_not_asked_for_its_wal_position(lab, sources):

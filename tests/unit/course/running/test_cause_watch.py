@@ -1,0 +1,48 @@
+"""A preparation that makes no progress shows the cause."""
+
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from pghalab.course.diagnostics.base import NO_PATRONI, Diagnosis
+from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
+from pghalab.course.running import cause_watch
+from pghalab.course.running.cause_watch import STOPS_LEADER, find_obstacle, watch_causes
+from tests.waiting import until
+
+LOCK = Diagnosis("server-not-starting", "The lock file is empty.", "Correct the cause.", explains=NO_PATRONI[1:])
+WAITS = Diagnosis("patroni-ended", "Patroni is not running.", "", explains=NO_PATRONI[1:])
+PASSWORD = Diagnosis("replicator-password", "", "", explains=("replica",))
+
+
+@pytest.fixture(autouse=True)
+def quick(monkeypatch):
+    monkeypatch.setattr(cause_watch, "STALL_SECONDS", 0.0)
+
+
+def runner_with(*rounds):
+    """Return a runner whose lab has these diagnoses one after the other, and then none."""
+    remaining = iter(rounds)
+    return Mock(diagnose_lab=AsyncMock(side_effect=lambda: LabDiagnosis(next(remaining, ()))))
+
+
+async def test_stages_of_a_start_are_no_obstacle():
+    assert await find_obstacle(runner_with((WAITS, LOCK))) == LOCK
+    assert await find_obstacle(runner_with((PASSWORD,))) == PASSWORD
+    assert await find_obstacle(runner_with((PASSWORD,)), STOPS_LEADER) is None
+
+
+async def test_cause_is_shown_once_from_its_second_sight_until_its_end():
+    shown = []
+    async with watch_causes(runner_with((PASSWORD,), (), (LOCK,), (LOCK,), (LOCK,)), lambda: "", shown.append):
+        await until(lambda: len(shown) == 2)
+        assert shown == [LOCK, None]
+
+
+@pytest.mark.parametrize("is_on_purpose", [False, True])
+async def test_lab_is_not_checked_during_progress_or_a_fault_on_purpose(is_on_purpose):
+    runner = runner_with()
+    activity = Mock(side_effect=lambda: None if is_on_purpose else str(activity.call_count))
+    async with watch_causes(runner, activity, print):
+        await until(lambda: activity.call_count > 6)
+    runner.diagnose_lab.assert_not_called()
