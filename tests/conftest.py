@@ -22,6 +22,8 @@ def pytest_configure():
     if os.environ.get("MUTANT_UNDER_TEST") == "stats":
         del os.environ["MUTANT_UNDER_TEST"]
     prepare_grpc()
+    # CI may have a dumb terminal, on which the console refuses to start.
+    os.environ["TERM"] = "xterm-256color"
 
 
 def pytest_collection_finish():

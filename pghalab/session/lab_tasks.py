@@ -61,7 +61,7 @@ class StepLines:
                 if isinstance(event, StepEnded):
                     ended = event
         if ended.outcome not in SUCCESSFUL:
-            self.failure = ended.reason
+            self.failure = f"A step failed: {ended.reason.split(' (expected')[0].rstrip('.')}."
             self._write(f"    {title}: {ended.outcome}: {ended.reason}\n")
         return ended.outcome in SUCCESSFUL
 

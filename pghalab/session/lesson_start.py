@@ -142,9 +142,10 @@ def explain_failed_start(subject: str, again: str) -> Iterator[None]:
     except LabError as error:
         if error.todo:
             raise
-        reason = error.what.split(" (expected")[0].rstrip(".")
         todo = f"{again} A busy machine can be too slow. If it fails again, run: pghalab doctor"
-        raise LabError(f"The lab for {subject} could not be prepared: {reason}.", node=error.node, todo=todo) from error
+        raise LabError(
+            f"The lab for {subject} could not be prepared. {error.what}", node=error.node, todo=todo
+        ) from error
 
 
 async def _prepare(runner: Runner, lesson: Lesson, report: Report) -> None:
@@ -155,8 +156,7 @@ async def _prepare(runner: Runner, lesson: Lesson, report: Report) -> None:
     except LabError as error:
         if error.kind != "reported" or (cause := await find_obstacle(runner)) is None or cause.problem in error.what:
             raise
-        report(CauseText(f"{cause.problem}\n"))
-        raise LabError(cause.problem, kind="reported") from error
+        raise LabError(f"{error.what} {cause.problem}", kind="reported") from error
 
 
 @asynccontextmanager

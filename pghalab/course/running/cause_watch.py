@@ -9,6 +9,7 @@ from contextlib import asynccontextmanager
 from typing import Final
 
 from pghalab.course.diagnostics.base import Diagnosis
+from pghalab.course.running.preparation import REBUILT
 from pghalab.course.running.runner import Runner
 
 log = logging.getLogger(__name__)
@@ -16,18 +17,20 @@ log = logging.getLogger(__name__)
 STALL_SECONDS: Final = 8.0
 """Seconds without progress before each diagnosis. A quick preparation needs none."""
 _STAGES: Final = (
-    "node-stopped", "etcd-ended", "etcd-waits", "etcd-yaml-missing", "patroni-ended", "patroni-no-majority",
-    "patroni-yaml-missing", "data-unprepared",
+    *REBUILT, "node-stopped", "folders-owner", "etcd-yaml-owner", "patroni-yaml-owner", "etcd-ended", "etcd-waits",
+    "patroni-ended", "patroni-no-majority", "nobody-writes",
 )  # fmt: skip
-"""The mistakes that every start passes through."""
-STOPS_LEADER: Final = frozenset({"leader", "leader-read-only", "leader-silent", "quorum"})
+"""The mistakes that a normal start or build passes through."""
+STOPS_LEADER: Final = frozenset(
+    {"leader", "leader-read-only", "leader-silent", "patroni-ended", "quorum", "etcd-alarm"}
+)
 STOPS_CLUSTER: Final = STOPS_LEADER | {"member", "replica", "etcd-member"}
-"""The kinds of alerts for whose end a preparation waits."""
+"""The alerts and mistakes for whose end a preparation waits."""
 
 
 async def find_obstacle(runner: Runner, effects: frozenset[str] = STOPS_CLUSTER) -> Diagnosis | None:
     """Return the most severe mistake that has one of these effects, and is no stage of a normal start."""
-    causes = (await runner.diagnose_lab()).diagnoses
+    causes = [cause for cause in (await runner.diagnose_lab()).diagnoses if cause.severity != "notice"]
     return next((cause for cause in causes if cause.name not in _STAGES and effects & {*cause.explains}), None)
 
 

@@ -20,7 +20,7 @@ RECOVERY_SECONDS: Final = 90.0
 """The most seconds until a cluster that was just started is healthy. After a crash, its lease of 30 s ends first."""
 _LASTING: Final[tuple[ClusterCondition, ...]] = ("cluster", "replicas", "leader", "etcd", "nodes")
 """The conditions that later lessons keep, the most complete one first."""
-_REBUILT: Final = (
+REBUILT: Final = (
     "folders-missing", "etcd-plain-only", "etcd-yaml-missing", "patroni-yaml-missing", "patroni-given-up",
     "data-unprepared",
 )  # fmt: skip
@@ -102,7 +102,7 @@ async def is_effect_gone(runner: Runner, step: Step) -> bool:
 
 def _needs_user(lack: Lack) -> bool:
     """Return whether a cause is known that no building step removes."""
-    return any(cause.name not in _REBUILT for cause in lack.causes)
+    return any(cause.name not in REBUILT for cause in lack.causes)
 
 
 class Preparation:
