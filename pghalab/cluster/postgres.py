@@ -98,7 +98,7 @@ beginning of its WAL segment as received, until new WAL arrives.
 _SYNC_STANDBYS: Final = re.compile(r"\s*(?:(?:any|first)\s+)?(\d+)\s*\(", re.IGNORECASE)
 """The number of standbys in `synchronous_standby_names` (PostgreSQL docs: ANY 2 (…), FIRST 2 (…), 2 (…))."""
 _NOT_READY: Final = "the database system is"
-_BY_RULES: Final = "pg_hba.conf"
+BY_RULES: Final = "pg_hba.conf"
 """Parts of the refusals by a server that starts or stops, and by its rules."""
 _OUT_OF_CONNECTIONS: Final = ("too many clients already", "remaining connection slots are reserved")
 
@@ -525,7 +525,7 @@ class WriteRoleTracker:
                 return True
             role = await fetch_role(self._lab, name, timeout=timeout)
         except LoginRefused as error:
-            is_closed = _BY_RULES in error.what and await self._rejects_application(name)
+            is_closed = BY_RULES in error.what and await self._rejects_application(name)
             self._delay_login(name, error)
             if is_closed:
                 self._closed.add(name)
@@ -552,7 +552,7 @@ class WriteRoleTracker:
         except LabError as error:
             log.debug("%s: the application's login is unknown: %s", name, error.what)
             return False
-        return _BY_RULES in message
+        return BY_RULES in message
 
     def find_unanswered(self) -> list[str]:
         """Return the servers that have not answered themselves, but run according to Patroni, or may be slow."""

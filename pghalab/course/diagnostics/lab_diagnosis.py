@@ -166,7 +166,8 @@ def _describe_failures(probe: ClusterProbe, detections: Sequence[Detection]) -> 
     for (node, program), error in sorted(probe.failures.items()):
         # An etcd that refuses the connection counts as a missing member, which has an alert.
         if not (is_conclusive(error) and (node in mistaken or program == "etcd")):
-            reason = error.what.removeprefix(f"{node}: ").replace(f"{node} did not answer", "no answer")
+            reason = error.what.removeprefix(f"{node}: ").removeprefix("PostgreSQL: ")
+            reason = reason.replace(f"{node} did not answer", "no answer")
             if isinstance(error, ServiceNotRunning):
                 reason = "it runs, but does not listen on its port"
             groups.setdefault((LABELS.get(program, "some commands"), reason), []).append(node)

@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 
 from pghalab.cluster import postgres
+from pghalab.cluster.models import DATA_NODES
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics.base import DiagnosisContext, MistakeType, Symptom, data_nodes, on_nodes
 from pghalab.course.diagnostics.postgres import EDIT_CONFIG
@@ -59,8 +60,17 @@ async def standby_missing(context: DiagnosisContext) -> Sequence[Symptom]:
 
 async def clients_rejected(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect that the leader's pg_hba.conf admits no client of another node."""
-    leader, role = await _read_leader_role(context.probe)
-    return [Symptom((leader.name,))] if role is not None and role.rejects_clients(context.probe.lab, leader) else []
+    probe, leader = context.probe, await context.probe.leader()
+    try:
+        _, role = await _read_leader_role(probe)
+        rejects = role is not None and role.rejects_clients(probe.lab, leader)
+    except LabError as error:
+        if postgres.BY_RULES not in error.what:
+            raise
+        # The rules refuse pghalab too, so only a login shows what they do.
+        client = context.all_nodes[: DATA_NODES + 1][-1]
+        rejects = postgres.BY_RULES in (await probe.login(client, leader, postgres.APPLICATION_ROLE, "postgres"))[1]
+    return [Symptom((leader.name,))] if rejects else []
 
 
 async def connections_used(probe: ClusterProbe, node: Node) -> str | None:
@@ -105,7 +115,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "hba-no-clients": MistakeType(
         clients_rejected,
-        "No rule in pg_hba.conf on {nodes} admits a client from another node.",
+        "pg_hba.conf on the leader {nodes} rejects the clients from other nodes.",
         f"Add a rule for your clients, above any `reject` that matches them. {EDIT_CONFIG}",
         severity="critical",
         explains=("application-refused", "refusal"),

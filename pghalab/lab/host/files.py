@@ -111,6 +111,8 @@ def unusable_file(path: Path, error: OSError | UnusableFile) -> LabError:
         cause = error.strerror or str(error)
     if isinstance(error, PermissionError):
         todo = suggest_access(path, state_root())
+    elif isinstance(error, FileNotFoundError):
+        todo = "Its folder was deleted. Set PGHALAB_STATE_DIR to the full path of another one."
     else:
         todo = f"Rename it: mv {shlex.quote(str(path))} {shlex.quote(f'{path}.old')}"
     return LabError(f"Cannot use {path}: {cause}.", todo=todo, kind="state-folder")
