@@ -118,7 +118,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "pg_hba.conf on the leader {nodes} rejects the clients from other nodes.",
         f"Add a rule for your clients, above any `reject` that matches them. {EDIT_CONFIG}",
         severity="critical",
-        explains=("application-refused", "refusal"),
+        explains=("refusal",),
     ),
     "connections-used": MistakeType(
         on_nodes(connections_used, data_nodes),
