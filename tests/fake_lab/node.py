@@ -67,7 +67,7 @@ class FakeNode:
             await asyncio.Event().wait()
         if len(self.ran) <= self.slow:
             raise LabError("it gave no answer", node=self.name, kind="no-answer")
-        if command.startswith("ps ") and "--ppid" not in command:
+        if command.startswith("ps "):
             return CommandOutput(0, self._listing(), "", 0.0)
         for part, answer in self.answers.items():
             if part in command:

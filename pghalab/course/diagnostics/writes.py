@@ -15,8 +15,9 @@ from pghalab.lab.types import LabError, Node
 
 HANGS_AFTER = 10
 """Seconds after which a `restore_command` counts as hanging."""
-_WAITING_STARTUP = re.compile(r"^postgres: .*\bstartup waiting for \S")
-"""The title of the process that runs `restore_command`."""
+_STARTUP = re.compile(r"^postgres: (?:\S+: )?startup\b")
+_SHELL = re.compile(r"^sh -c (?:-- )?")
+"""The process that runs `restore_command`, and the start of its child."""
 _CLIENT = re.compile(r"^postgres: (?:\S+: )?(?!walsender )(\S+) \S+ (\[local\]|\S+(?=\(\d+\)))")
 """The title of a client's process, with its user and its host."""
 _READ_ONLY_SOURCES = f"""select 'ALTER '
@@ -90,12 +91,13 @@ async def connections_used(probe: ClusterProbe, node: Node) -> str | None:
 
 async def restore_hangs(probe: ClusterProbe, node: Node) -> str | None:
     """Detect a `restore_command` that does not return; the detail is the command."""
-    startup = next((process for process in await probe.processes(node) if _WAITING_STARTUP.match(process.line)), None)
-    if startup is None:
+    processes = await probe.processes(node)
+    startup = next((process for process in processes if _STARTUP.match(process.line)), None)
+    shells = [process for process in processes if _SHELL.match(process.line) and process.age >= HANGS_AFTER]
+    if startup is None or not shells:
         return None
-    _, out = await probe.command(node, f"ps -ww -o etimes=,args= --ppid {startup.pid}")
-    age, _, command = out.strip().partition(" ")
-    return re.sub(r"^sh -c (-- )?", "", command.strip()) if age.isdigit() and int(age) >= HANGS_AFTER else None
+    children = (await probe.command(node, f"pgrep -P {startup.pid}"))[1].split()
+    return next((_SHELL.sub("", shell.line) for shell in shells if str(shell.pid) in children), None)
 
 
 MISTAKES: Mapping[str, MistakeType] = {

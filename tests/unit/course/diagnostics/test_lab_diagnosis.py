@@ -415,11 +415,13 @@ async def test_used_up_connections_name_their_client(lab, sources, monkeypatch):
 
 async def test_hanging_restore_command_is_quoted(lab, sources):
     node = lab.nodes["pgha2"]
-    node.processes["startup"] = "postgres"
-    node.lines["startup"] = "postgres: pgha_patroni_cluster: startup waiting for 00000002.history"
-    node.answers["ps -ww"] = "    1 sh -c -- sleep 600\n"
+    node.processes |= {"startup": "postgres", "sh": "postgres"}
+    node.lines["startup"] = "postgres: pgha_patroni_cluster: startup recovering 000000010000000000000006"
+    node.lines["sh"] = "sh -c -- sleep 600"
+    assert await named(lab, sources) == [], "it is the child of another process"
+    node.answers["pgrep -P"], node.ages["sh"] = "\n".join(map(str, range(100))), 1
     assert await named(lab, sources) == []
-    node.answers["ps -ww"] = "   60 sh -c -- sleep 600\n"
+    node.ages["sh"] = 60
     (problem,) = await list_problems(lab, sources)
     assert problem.endswith("restore_command, which hangs: sleep 600")
 
