@@ -13,10 +13,11 @@ from pghalab.course.definition import to_local_id
 from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.node_files import list_course_files
-from pghalab.course.running.cause_watch import STOPS_CLUSTER, STOPS_LEADER, find_obstacle, watch_causes
+from pghalab.course.running.cause_watch import watch_causes
 from pghalab.course.running.preparation import find_building_steps, find_condition
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.course.running.runner import Runner
+from pghalab.course.running.waiting import STOPS_CLUSTER, STOPS_LEADER, select_obstacle
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.host.files import write_atomic
 from pghalab.lab.host.paths import state_dir
@@ -154,7 +155,8 @@ async def _prepare(runner: Runner, lesson: Lesson, report: Report) -> None:
         async with _report_causes(runner, report, STOPS_CLUSTER) as watched:
             await run_prerequisites(runner, lesson.id, watched)
     except LabError as error:
-        if error.kind != "reported" or (cause := await find_obstacle(runner)) is None or cause.problem in error.what:
+        cause = select_obstacle(await runner.diagnose_lab()) if error.kind == "reported" else None
+        if cause is None or cause.problem in error.what:
             raise
         raise LabError(f"{error.what} {cause.problem}", kind="reported") from error
 

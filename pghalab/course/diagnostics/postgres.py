@@ -101,13 +101,16 @@ SERVER_LOGS = f"{PGDATA}/log/postgresql-*.log"
 _LOG_OPENED = "Future log output will appear"
 _STARTED = "starting PostgreSQL"
 _FATAL = re.compile(
-    r"^(?!.*\buser=[^,]).*\b(?:FATAL|PANIC):  (?!terminating |the database system is )(.*)$", re.MULTILINE
+    r"^(?!.*\buser=[^,]).*\b(?:FATAL|PANIC):  "
+    r"(?!terminating |the database system is |could not connect to the primary|could not [^\n:]* WAL stream)(.*)$",
+    re.MULTILINE,
 )
-"""An error that ends the server. Errors of its clients name their user."""
+"""An error that ends the server. Errors of its clients name their user, and those of replication do not end it."""
 _REPAIRS = (
     ("invalid permissions", f"Run this as root on {{members}}: chmod 700 {PGDATA}"),
     ("wrong ownership|Permission denied", f"Run this as root on {{members}}: chown -R postgres:postgres {PGDATA}"),
     ("No space left on device", f"Free space on that disk: df -h {PGDATA} {PGDATA}/pg_wal/"),
+    ('lock file "postmaster.pid" is empty', f"Run this as postgres on {{members}}: rm {PGDATA}/postmaster.pid"),
     ("could not create any TCP/IP sockets", "End the program that uses port 5432 on {members}."),
 )
 """What to do about errors that are not in the settings, by a pattern of the message."""

@@ -9,29 +9,13 @@ from contextlib import asynccontextmanager
 from typing import Final
 
 from pghalab.course.diagnostics.base import Diagnosis
-from pghalab.course.running.preparation import REBUILT
 from pghalab.course.running.runner import Runner
+from pghalab.course.running.waiting import STOPS_CLUSTER, select_obstacle
 
 log = logging.getLogger(__name__)
 
 STALL_SECONDS: Final = 8.0
 """Seconds without progress before each diagnosis. A quick preparation needs none."""
-_STAGES: Final = (
-    *REBUILT, "node-stopped", "folders-owner", "etcd-yaml-owner", "patroni-yaml-owner", "etcd-ended", "etcd-waits",
-    "patroni-ended", "patroni-no-majority", "nobody-writes",
-)  # fmt: skip
-"""The mistakes that a normal start or build passes through."""
-STOPS_LEADER: Final = frozenset(
-    {"leader", "leader-read-only", "leader-silent", "patroni-ended", "quorum", "etcd-alarm"}
-)
-STOPS_CLUSTER: Final = STOPS_LEADER | {"member", "replica", "etcd-member"}
-"""The alerts and mistakes for whose end a preparation waits."""
-
-
-async def find_obstacle(runner: Runner, effects: frozenset[str] = STOPS_CLUSTER) -> Diagnosis | None:
-    """Return the most severe mistake that has one of these effects, and is no stage of a normal start."""
-    causes = [cause for cause in (await runner.diagnose_lab()).diagnoses if cause.severity != "notice"]
-    return next((cause for cause in causes if cause.name not in _STAGES and effects & {*cause.explains}), None)
 
 
 @asynccontextmanager
@@ -41,7 +25,7 @@ async def watch_causes(
     show: Callable[[Diagnosis | None], object],
     effects: frozenset[str] = STOPS_CLUSTER,
 ) -> AsyncIterator[None]:
-    """Call `show` with the result of `find_obstacle` whenever it changes.
+    """Call `show` with the result of `select_obstacle` whenever it changes.
 
     The lab is checked only while the activity stays the same. It is None while a step causes a fault on purpose.
     """
@@ -52,13 +36,17 @@ async def watch_causes(
         while True:
             activity = get_activity()
             await asyncio.sleep(STALL_SECONDS)
-            is_due = activity is not None and (earlier is not None or get_activity() == activity)
-            cause = await find_obstacle(runner, effects) if is_due else None
-            # Only a second sight counts, because Patroni corrects some mistakes, and restarts a failing server.
-            if cause == earlier != shown and get_activity() is not None:
-                shown = cause
-                show(cause)
-            earlier = cause
+            cause = None
+            if activity is not None and get_activity() == activity:
+                lab = await runner.diagnose_lab()
+                cause = select_obstacle(lab, effects)
+                if (cause is None and lab.unchecked) or get_activity() != activity:
+                    continue  # This check proves nothing.
+            # Only a second sight counts, because Patroni corrects some mistakes by itself.
+            confirmed, earlier = cause if cause == earlier else None, cause
+            if confirmed != shown:
+                shown = confirmed
+                show(shown)
 
     task = asyncio.create_task(watch(), name="the search for causes")
     try:

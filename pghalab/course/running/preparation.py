@@ -12,7 +12,14 @@ from pghalab.course.models import ClusterCondition, Course, Lesson, Step
 from pghalab.course.progress.lesson_progress import list_needed_steps
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.service_start import ServiceError, remove_incomplete_cluster
-from pghalab.course.running.waiting import Lack, describe_causes, explains_stop, wait_for_condition
+from pghalab.course.running.waiting import (
+    REBUILT,
+    Lack,
+    describe_causes,
+    explains_stop,
+    select_obstacle,
+    wait_for_condition,
+)
 from pghalab.course.steps import WaitStep
 from pghalab.lab.types import LabError
 
@@ -20,11 +27,6 @@ RECOVERY_SECONDS: Final = 90.0
 """The most seconds until a cluster that was just started is healthy. After a crash, its lease of 30 s ends first."""
 _LASTING: Final[tuple[ClusterCondition, ...]] = ("cluster", "replicas", "leader", "etcd", "nodes")
 """The conditions that later lessons keep, the most complete one first."""
-REBUILT: Final = (
-    "folders-missing", "etcd-plain-only", "etcd-yaml-missing", "patroni-yaml-missing", "patroni-given-up",
-    "data-unprepared",
-)  # fmt: skip
-"""The causes that the building steps remove when they run again."""
 
 RunStep = Callable[[Step, bool], Awaitable[bool]]
 """Runs a step, with True even if it is done, and returns whether it succeeded. Steps can run at the same time."""
@@ -161,7 +163,8 @@ class Preparation:
             ready = continues or (await self._end_lesson(unfinished) and await self._build(started))
             return ready and await self._run_missing(earlier)
         except ServiceError as error:
-            causes = [cause for cause in (await runner.diagnose_lab()).diagnoses if explains_stop(cause)]
+            lab = await runner.diagnose_lab()
+            causes = [cause for cause in lab.diagnoses if explains_stop(cause) or cause == select_obstacle(lab)]
             self._report_problem(f"{error} {describe_causes(causes)}".rstrip())
             return False
         except LabError as error:

@@ -23,6 +23,21 @@ _OF_PATRONI: Final = ("patroni-ended", "patroni-yaml-cluster", "watchdog-missing
 """With `_OF_ETCD`, the mistakes that stay until someone acts. Others can be a stage of a normal start."""
 _WITH_PATRONI: Final = ("leader", "replicas", "cluster", "free")
 _STOPPED_AGAIN: Final = "Starting it has not helped. The end of its log in /var/log/{} shows why."
+REBUILT: Final = (
+    "folders-missing", "etcd-plain-only", "etcd-yaml-missing", "patroni-yaml-missing", "patroni-given-up",
+    "data-unprepared",
+)  # fmt: skip
+"""The causes that the building steps remove when they run again."""
+_STAGES: Final = (
+    *REBUILT, "node-stopped", "folders-owner", "etcd-yaml-owner", "patroni-yaml-owner", "etcd-ended", "etcd-waits",
+    "patroni-ended", "patroni-no-majority", "nobody-writes",
+)  # fmt: skip
+"""The mistakes that a normal start or build passes through."""
+STOPS_LEADER: Final = frozenset(
+    {"leader", "leader-read-only", "leader-silent", "patroni-ended", "quorum", "etcd-alarm"}
+)
+STOPS_CLUSTER: Final = STOPS_LEADER | {"member", "replica", "etcd-member"}
+"""The alerts and mistakes for whose end a preparation waits."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +71,12 @@ def without_restart(diagnosis: Diagnosis) -> Diagnosis:
 def explains_stop(diagnosis: Diagnosis) -> bool:
     """Return whether a diagnosis names the reason why etcd or Patroni is not running."""
     return diagnosis.name not in _STOPPED and not set(_STOPPED).isdisjoint(diagnosis.explains)
+
+
+def select_obstacle(lab: LabDiagnosis, effects: frozenset[str] = STOPS_CLUSTER) -> Diagnosis | None:
+    """Return the most severe mistake that has one of these effects, and is no stage of a normal start."""
+    causes = [cause for cause in lab.diagnoses if cause.severity != "notice" and cause.name not in _STAGES]
+    return next((cause for cause in causes if effects & {*cause.explains}), None)
 
 
 def select_lasting(lab: LabDiagnosis, condition: ClusterCondition, servers: Sequence[str]) -> tuple[Diagnosis, ...]:

@@ -488,6 +488,8 @@ async def test_setting_that_stops_postgresql(lab, sources, value, setting):
     assert advice.endswith(f"edit-config --force --pg {setting}") if setting else "edit-config" not in advice
     node.answers["patroni.out"] = f"{BAD}{LOG_OPENED}"
     assert await problems(lab, sources, "server-not-starting") == [], "the server has started since"
+    node.answers["patroni.out"] = "[1-1] user=,db=,host= FATAL:  could not connect to the primary server: no route\n"
+    assert await problems(lab, sources, "server-not-starting") == [], "this error ends only the replication"
 
 
 @pytest.mark.parametrize(
@@ -496,6 +498,7 @@ async def test_setting_that_stops_postgresql(lab, sources, value, setting):
         ('data directory "/pgdata/17/data" has invalid permissions', "chmod 700 /pgdata/17/data"),
         ('data directory "/pgdata/17/data" has wrong ownership', "chown -R postgres:postgres /pgdata/17/data"),
         ('could not write to file "pg_wal/xlogtemp.446": No space left on device', "df -h /pgdata/17/data"),
+        ('lock file "postmaster.pid" is empty', "rm /pgdata/17/data/postmaster.pid"),
         ("could not create any TCP/IP sockets", "End the program that uses port 5432 on pgha2."),
     ],
 )

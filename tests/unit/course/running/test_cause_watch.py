@@ -7,7 +7,8 @@ import pytest
 from pghalab.course.diagnostics.base import NO_PATRONI, Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
 from pghalab.course.running import cause_watch
-from pghalab.course.running.cause_watch import STOPS_LEADER, find_obstacle, watch_causes
+from pghalab.course.running.cause_watch import watch_causes
+from pghalab.course.running.waiting import STOPS_LEADER, select_obstacle
 from tests.waiting import until
 
 LOCK = Diagnosis("server-not-starting", "The lock file is empty.", "Correct the cause.", explains=NO_PATRONI[1:])
@@ -21,20 +22,20 @@ def quick(monkeypatch):
 
 
 def runner_with(*rounds):
-    """Return a runner whose lab has these diagnoses one after the other, and then none."""
-    remaining = iter(rounds)
-    return Mock(diagnose_lab=AsyncMock(side_effect=lambda: LabDiagnosis(next(remaining, ()))))
+    """Return a runner whose lab has these diagnoses one after the other. In a round None, the check fails."""
+    remaining = (LabDiagnosis((), ("no answer",)) if found is None else LabDiagnosis(found) for found in rounds)
+    return Mock(diagnose_lab=AsyncMock(side_effect=lambda: next(remaining, LabDiagnosis(()))))
 
 
-async def test_stages_of_a_start_are_no_obstacle():
-    assert await find_obstacle(runner_with((WAITS, LOCK))) == LOCK
-    assert await find_obstacle(runner_with((PASSWORD,))) == PASSWORD
-    assert await find_obstacle(runner_with((PASSWORD,)), STOPS_LEADER) is None
+def test_stages_of_a_start_are_no_obstacle():
+    assert select_obstacle(LabDiagnosis((WAITS, LOCK))) == LOCK
+    assert select_obstacle(LabDiagnosis((PASSWORD,))) == PASSWORD
+    assert select_obstacle(LabDiagnosis((PASSWORD,)), STOPS_LEADER) is None
 
 
 async def test_cause_is_shown_once_from_its_second_sight_until_its_end():
     shown = []
-    async with watch_causes(runner_with((PASSWORD,), (), (LOCK,), (LOCK,), (LOCK,)), lambda: "", shown.append):
+    async with watch_causes(runner_with((PASSWORD,), (), (LOCK,), None, (LOCK,), None), lambda: "", shown.append):
         await until(lambda: len(shown) == 2)
         assert shown == [LOCK, None]
 

@@ -125,3 +125,10 @@ def test_total_includes_the_last_step_of_an_unfinished_lesson():
     reporter.expect_more(4)
     reporter.on_step_end(StepReport(COURSE.step("clients-haproxy"), Run("clients-haproxy")))
     assert "\n2/5 " in out.getvalue()
+
+
+async def test_leader_that_does_not_start_is_named_with_its_cause(runner):
+    runner.start_services = AsyncMock(side_effect=ServiceError("pgha1 is not the leader yet."))
+    lock = Diagnosis("server-not-starting", "Its lock file is empty.", "Remove it.", ("pgha1",), explains=("leader",))
+    runner.diagnose_lab = AsyncMock(return_value=found(lock))
+    assert (await prepare(runner, "failover"))[2] == ["pgha1 is not the leader yet. Its lock file is empty. Remove it."]
