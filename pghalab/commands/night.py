@@ -19,7 +19,7 @@ from pghalab.course.nights.debrief import build_timeline, describe_result, forma
 from pghalab.course.nights.night import Night, list_nights
 from pghalab.course.nights.play import play
 from pghalab.course.nights.proof import list_proven_steps, prove_night
-from pghalab.course.nights.results import read_results, save_if_best
+from pghalab.course.nights.results import describe_best, read_results, save_if_best
 from pghalab.course.running.runner import Runner
 from pghalab.course.templating import LabNames
 from pghalab.lab.local_lab import LocalLab
@@ -50,7 +50,7 @@ def _list(nights: list[Night], *, as_json: bool) -> int:
     results = read_results()
     rows = [
         {"night": night.name, "title": night.lesson.title, "minutes": night.lesson.minutes,
-         "best": results.get(night.name, "")}
+         "best": describe_best(results, night.lesson)}
         for night in nights
     ]  # fmt: skip
     if as_json:
@@ -142,7 +142,7 @@ def _print_json(names: LabNames, attempt: Attempt) -> None:
         {
             "night": attempt.night.name, "safe": attempt.safe, "summary": attempt.summary,
             "rang_again": attempt.rang_again, "report": format_report(attempt),
-            "still_broken": attempt.still_broken, "error": attempt.error,
+            "still_broken": attempt.still_broken, "unchecked": attempt.unchecked, "error": attempt.error,
             "timeline": [{"seconds": entry.seconds, "text": entry.text} for entry in timeline],
         },
         indent=2,

@@ -16,7 +16,7 @@ from textual.widgets import Static
 from pghalab.course.definition import Route
 from pghalab.course.failures import MeasuredFailure
 from pghalab.course.models import Course, Lesson
-from pghalab.course.nights.results import read_results
+from pghalab.course.nights.results import SavedResult, read_results
 from pghalab.course.progress.answered_questions import list_answered_questions
 from pghalab.course.progress.course_progress import Summary, count_done, list_lessons, next_step, summary
 from pghalab.course.progress.exercises import LABELS, count_solved, list_solved
@@ -286,7 +286,7 @@ def describe_outages(gaps: Sequence[float]) -> str:
     return f"{len(gaps)} write outages: the shortest lasted {shortest}, the longest {longest}."
 
 
-def _describe_nights(results: Mapping[str, str]) -> Content:
+def _describe_nights(results: Mapping[str, SavedResult]) -> Content:
     lines = [Content.styled("Your nights on call", "bold")]
     lines += [plain(f"  {name}: {summary}") for name, summary in results.items()]
     return Content("\n").join(

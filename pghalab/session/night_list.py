@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from pghalab.course.models import Course
-from pghalab.course.nights.results import read_results
+from pghalab.course.nights.results import describe_best, read_results
 from pghalab.course.reading.loader import load_nights
 
 
@@ -24,6 +24,6 @@ def list_playable_nights(course: Course) -> list[ListedNight]:
     """Return the nights that `pghalab night` lists for this course."""
     results = read_results()
     return [
-        ListedNight(name, lesson.title, lesson.minutes, results.get(name, ""))
+        ListedNight(name, lesson.title, lesson.minutes, describe_best(results, lesson))
         for name, lesson in load_nights(course).items()
     ]

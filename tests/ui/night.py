@@ -7,6 +7,7 @@ from contextlib import asynccontextmanager
 from functools import partial
 
 from pghalab.commands import night_access
+from pghalab.course.checks import probe
 from pghalab.course.nights.night import list_nights
 from pghalab.course.nights.results import save_results
 from pghalab.course.reading.loader import load_course
@@ -16,6 +17,7 @@ from pghalab.session import night_session
 from tests import waiting
 from tests.fake_lab.lab import FakeLab
 from tests.fake_lab.shell import EchoTerminal
+from tests.fake_lab.sources import FakeSources, cluster_of_three
 
 MINUTES = 7
 STEP = """## {1}
@@ -63,6 +65,11 @@ class Player:
         (folder / "01-dark.md").write_text(NIGHT)
         course = load_course(folder)
         self.lab = FakeLab()
+        sources = FakeSources()
+        cluster_of_three(self.lab, sources)
+        # Without a leader key, the solution keeps its placeholder.
+        sources.dcs.clear()
+        monkeypatch.setattr(probe, "ProbeSources", lambda: sources)
         save_results({})
         self.node = self.lab.nodes["pgha4"]
         self.node.script, self.node.opens = self._run, EchoTerminal

@@ -12,7 +12,7 @@ import pytest
 from pghalab.app import PghalabApp
 from pghalab.classroom.screens.participant import ParticipantApp
 from pghalab.cluster.models import WriterStatus
-from pghalab.course.nights.results import read_results, save_results
+from pghalab.course.nights.results import Result, read_results, save_results
 from pghalab.course.reading.selection import LESSONS_FOLDER
 from pghalab.lab.types import CauseText, LabError
 from pghalab.screens.home import HomeScreen
@@ -117,7 +117,7 @@ async def test_player_wins_with_hints_and_tries_the_solution(player):
         assert "new best" not in read_screen(app)
         await pilot.press("q")
         await waiting.until(lambda: app.return_code == 0)
-    assert read_results() == {"dark": "0 orders lost, 31 s without the shop, 2 hints"}
+    assert read_results() == {"acme/dark": Result("0 orders lost, 31 s without the shop", seconds=31, hints=2)}
     assert app.finished.attempt.after_solution and player.lab.acted == ["stop", "stop"] and app.error is None
 
 
@@ -146,6 +146,20 @@ async def test_time_runs_out_and_the_phone_rings_again(player):
         await pilot.press("enter")
         await see(app, "You lost the night", "583 orders lost", "The phone rings again.", "pgha4  heal")
     assert player.attempt.hints == 0 and read_results() == {}
+
+
+async def test_headline_says_that_something_is_still_broken(player):
+    async with player.app.run_test(size=(80, 24)) as pilot:
+        await player.wake()
+        del player.lab.nodes["pgha3"].processes["patroni"]
+        await pilot.press("f6", "y")
+        player.end("sells")
+        await see(player.app, "It is over.")
+        await pilot.press("enter")
+        await see(
+            player.app, "! You got through the night, but something is still broken · new best",
+            "31 s without the shop, 1 still broken", "pgha3 does not stream: Patroni is not running.",
+        )  # fmt: skip
 
 
 async def test_lost_shell_is_opened_again(player):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from dataclasses import dataclass, field
 from typing import Literal
@@ -58,12 +59,23 @@ class Attempt:
     """Why the night could not be judged; empty if it was."""
     still_broken: list[str] = field(default_factory=list)
     unchecked: list[str] = field(default_factory=list)
-    """The checks for `still_broken` that had no answer, each with the reason."""
+    """The questions about the cluster that had no answer, each with the reason."""
 
     @property
     def summary(self) -> str:
         """The result in one line."""
         return self.report.partition("\n")[0]
+
+    @property
+    def seconds(self) -> int | None:
+        """The seconds without the shop that count against the player; None if the night does not count them."""
+        match = re.search(r"(\d{1,9}) s without", self.summary)
+        return int(match[1]) if match else None
+
+    @property
+    def is_clean(self) -> bool:
+        """Whether the night is won, and every question about the cluster had a good answer."""
+        return self.safe and not self.still_broken and not self.unchecked
 
     def mark(self, text: str) -> None:
         """Put an event on the timeline."""

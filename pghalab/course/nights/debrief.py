@@ -7,6 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from pghalab.course.nights.attempt import Attempt
+from pghalab.course.nights.results import Result
 from pghalab.text import one_line
 
 
@@ -31,13 +32,18 @@ class Entry:
         return f"{self.seconds // 60}:{self.seconds % 60:02}"
 
 
+def describe_verdict(attempt: Attempt) -> str:
+    """Return the headline of the debrief."""
+    if not attempt.safe:
+        return "Not counted" if attempt.error else "You lost the night"
+    if attempt.still_broken:
+        return "You got through the night, but something is still broken"
+    return "You got through the night, but not everything was checked" if attempt.unchecked else "You won the night"
+
+
 def describe_result(attempt: Attempt) -> str:
-    """Return the result in one line, with the help that the player had."""
-    if attempt.error:
-        return "The night cannot be counted, so it is not won."
-    hints = f", {attempt.hints} hint{'s' * (attempt.hints > 1)}" if attempt.hints else ""
-    assistance = f"{hints}{', after the solution' * attempt.after_solution}"
-    return f"{attempt.summary.rstrip('.')}{assistance}" if assistance else attempt.summary
+    """Return the result in one line, with the number of faults that are left and the help that the player had."""
+    return "The night cannot be counted, so it is not won." if attempt.error else str(Result.of(attempt))
 
 
 def format_report(attempt: Attempt) -> list[str]:

@@ -1,4 +1,4 @@
-"""Observe the lab during a night: the shop's orders, the marks of the timeline, and what is still broken."""
+"""Observe the lab during a night: the shop's orders, and the marks of the timeline."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from pghalab.lab.background import run_beside
 
 CHECK_EVERY = 2.0
 """Seconds between two checks of the marks."""
+LAPSED = "That was no longer true when you went to bed."
 CLOSED_AFTER = 2.0
 """Seconds without an order after which the shop counts as closed."""
 LATE_STATUS = 5.0
@@ -28,7 +29,8 @@ class NightObserver:
 
     def __init__(self, runner: Runner, attempt: Attempt) -> None:
         self._runner, self._attempt = runner, attempt
-        self._pending = list(attempt.night.lesson.marks)
+        self._reached: dict[int, int] = {}
+        """For the number of each of the night's marks that has passed, its place in the attempt's marks."""
         self._seller: str | None = None
         """The server that stores the orders; empty while the shop is closed, None before its first status."""
         self._shop_marks: list[Mark] = []
@@ -60,32 +62,26 @@ class NightObserver:
 
     async def check_marks(self) -> None:
         """Put each mark whose check passes for the first time on the timeline."""
-        marks, at = tuple(self._pending), time.time()
-        if not marks:
+        marks, at = dict(enumerate(self._attempt.night.lesson.marks)), time.time()
+        pending = {number: mark for number, mark in marks.items() if number not in self._reached}
+        if not pending:
             return
-        for mark, results in zip(
-            marks, await self._runner.evaluator.run_checks([mark.check for mark in marks]), strict=True
-        ):
+        groups = await self._runner.evaluator.run_checks([mark.check for mark in pending.values()])
+        for (number, mark), results in zip(pending.items(), groups, strict=True):
             # The player's bedtime causes a second round, which can overlap with this one.
-            if all(result.ok for result in results) and mark in self._pending:
-                self._pending.remove(mark)
+            if all(result.ok for result in results) and number not in self._reached:
+                self._reached[number] = len(self._attempt.marks)
                 self._attempt.marks.append(Mark(at, self._runner.names.adapt_text(mark.text)))
 
-    async def check_still_broken(self) -> None:
-        """List each fault whose check passes, and each check without an answer."""
-        faults = self._attempt.night.lesson.still_broken
-        if not faults:
-            return
-        for fault, results in zip(
-            faults, await self._runner.evaluator.run_checks([f.check for f in faults]), strict=True
-        ):
-            verdicts = {result.verdict: result for result in results}
-            if "fails" in verdicts:
-                continue
-            if unknown := verdicts.get("unknown"):
-                self._attempt.unchecked.append(f"{unknown.check}: {unknown.saw}")
-            else:
-                self._attempt.still_broken.append(self._runner.names.adapt_text(fault.text))
+    async def review_marks(self) -> None:
+        """Add a sentence to each mark on the timeline whose check fails at bedtime."""
+        marks = {place: self._attempt.night.lesson.marks[number] for number, place in self._reached.items()}
+        groups = await self._runner.evaluator.run_checks([mark.check for mark in marks.values()])
+        for (place, mark), results in zip(marks.items(), groups, strict=True):
+            text = self._runner.names.adapt_text(mark.text)
+            if any(result.verdict == "fails" for result in results):
+                text = f"{text} {LAPSED}"
+            self._attempt.marks[place] = Mark(self._attempt.marks[place].at, text)
 
     def note_writers(self, writes: Writes) -> None:
         """Take the shop's status, and mark when it stops or another server stores its orders."""

@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable
 from pghalab.course.events import Printed, RunEvent
 from pghalab.course.models import Step
 from pghalab.course.nights.attempt import Attempt
+from pghalab.course.nights.inspection import PATIENCE, Inspection
 from pghalab.course.nights.observation import NightObserver
 from pghalab.course.running.reporting import Reporter, SilentReporter, StepReport, run_step
 from pghalab.course.running.runner import Runner
@@ -17,23 +18,30 @@ from pghalab.text import Cleaner
 
 Act = Callable[[Attempt], Awaitable[object]]
 """The player works until they go to bed. At the deadline, this is cancelled."""
+SELLS_WITHIN = 3
+"""The shop is open if it had an order in this many seconds."""
 _NOT_STARTED = (126, 127)
 """The exit statuses of a shell that cannot run a command."""
 
 
-async def play(runner: Runner, attempt: Attempt, act: Act) -> Attempt:
-    """Play a night whose cluster is ready, and return the finished attempt; raises LabError if it cannot begin."""
+async def play(runner: Runner, attempt: Attempt, act: Act, *, patience: float = PATIENCE) -> Attempt:
+    """Play a night whose cluster is ready, and return the finished attempt; raises LabError if it cannot begin.
+
+    After the ending, a replica that did not stream at bedtime has `patience` seconds to come back.
+    """
     night = attempt.night
     begun = await run_night_step(runner, night.begin)
     if not begun.ok:
         raise LabError(f"The night cannot begin: {begun.run.reason}", todo=f"Try again: pghalab night {night.name}")
     attempt.began = time.time()
-    observer = NightObserver(runner, attempt)
+    observer, inspection = NightObserver(runner, attempt), Inspection(runner, attempt)
+    await inspection.note_alert()
     async with observer.watch():
-        await _wake_player(attempt, act, observer)
+        await _wake_player(attempt, act, observer, inspection)
         attempt.phase = "ending"
         attempt.mark(f"{runner.names.adapt_text(night.proof.title).rstrip('.')}.")
         ending = await run_night_step(runner, night.proof, _EndingReporter(attempt))
+        await inspection.note_ending()
         if ending.ok:
             await observer.wait_for_orders()
         elif ending.run.how not in ("exited", "timeout") or ending.run.status in _NOT_STARTED:
@@ -42,10 +50,12 @@ async def play(runner: Runner, attempt: Attempt, act: Act) -> Attempt:
         else:
             attempt.rang_again = True
             attempt.mark("The phone rings again.")
-            await _wake_player(attempt, act, observer)
+            await _wake_player(attempt, act, observer, inspection)
         attempt.phase = "counting"
-    # First, because the last step may clean up.
-    await observer.check_still_broken()
+        # While the shop is closed, the wait would count against the player.
+        sells = ending.ok or (attempt.shop is not None and any(attempt.shop.per_second[-SELLS_WITHIN:]))
+        # Before the count, because the last step may clean up.
+        await inspection.finish(patience if sells else 0.0)
     if not attempt.error:
         count = await run_night_step(runner, night.debrief)
         observer.note_figures(count.run.figures)
@@ -59,7 +69,7 @@ async def run_night_step(runner: Runner, step: Step, reporter: Reporter | None =
     return await run_step(runner, step, reporter or SilentReporter(), again=True)
 
 
-async def _wake_player(attempt: Attempt, act: Act, observer: NightObserver) -> None:
+async def _wake_player(attempt: Attempt, act: Act, observer: NightObserver, inspection: Inspection) -> None:
     """Let the player work until they go to bed, or until the night's minutes are over."""
     seconds = 60.0 * attempt.night.lesson.minutes
     attempt.phase, attempt.deadline, attempt.time_ran_out = "awake", time.time() + seconds, False
@@ -71,7 +81,7 @@ async def _wake_player(attempt: Attempt, act: Act, observer: NightObserver) -> N
         if not limit.expired():
             raise
     attempt.phase, attempt.time_ran_out = "ending", limit.expired()
-    await observer.check_marks()
+    await asyncio.gather(observer.review_marks(), observer.check_marks(), inspection.note_bedtime())
     attempt.mark("Your time is over." if attempt.time_ran_out else "You go to bed.")
 
 

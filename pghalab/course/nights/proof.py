@@ -8,6 +8,8 @@ from collections.abc import AsyncGenerator, Awaitable, Callable
 from pghalab.course.authoring.self_test import Proof
 from pghalab.course.models import Step
 from pghalab.course.nights.attempt import Attempt
+from pghalab.course.nights.debrief import describe_result
+from pghalab.course.nights.inspection import PATIENCE
 from pghalab.course.nights.night import Night
 from pghalab.course.nights.play import play, run_night_step
 from pghalab.course.run import Run
@@ -38,7 +40,7 @@ async def prove_night(
         began, title = time.monotonic(), f"{night.name}: {claim}"
         try:
             await return_to_evening()
-            result = await play(runner, Attempt(night), act)
+            result = await play(runner, Attempt(night), act, patience=PATIENCE if wins else 0.0)
         except LabError as error:
             yield Proof(StepReport(step, Run(step.id)), faults=(f"the night cannot be played: {error}",), title=title)
             return
@@ -46,4 +48,4 @@ async def prove_night(
         if result.error:
             fault = f"the debrief did not run: {result.error}"
         report = StepReport(step, Run(step.id, outcome="done", duration=time.monotonic() - began))
-        yield Proof(report, faults=(fault,) if fault else (), title=f"{title}: {result.summary}")
+        yield Proof(report, faults=(fault,) if fault else (), title=f"{title}: {describe_result(result)}")

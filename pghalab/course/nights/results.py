@@ -4,15 +4,51 @@ from __future__ import annotations
 
 import json
 import math
-import re
 from collections.abc import Mapping
+from dataclasses import asdict, dataclass, fields
 from pathlib import Path
 
 from pghalab.advice import NIGHT_LAB
+from pghalab.course.definition import SEPARATOR, get_course_id, to_local_id
+from pghalab.course.models import Lesson
 from pghalab.course.nights.attempt import Attempt
-from pghalab.course.nights.debrief import describe_result
+from pghalab.course.reading.selection import NIGHTS_FOLDER
 from pghalab.lab.host.files import UnusableFile, read_json, write_atomic
 from pghalab.lab.host.paths import lab_folder
+
+
+@dataclass(frozen=True, slots=True)
+class Result:
+    """The figures of an attempt. As a text, it is the result in one line."""
+
+    summary: str
+    """The first line of the count, which is only shown."""
+    seconds: int | None = None
+    """Without the shop; None if the night does not count them."""
+    broken: int = 0
+    unchecked: int = 0
+    hints: int = 0
+    after_solution: bool = False
+
+    @classmethod
+    def of(cls, attempt: Attempt) -> Result:
+        """Return the figures of a finished attempt."""
+        faults = len(attempt.still_broken), len(attempt.unchecked)
+        return cls(attempt.summary, attempt.seconds, *faults, attempt.hints, attempt.after_solution)
+
+    def __str__(self) -> str:
+        parts = (
+            (self.broken, f"{self.broken} still broken"),
+            (self.unchecked, f"{self.unchecked} not checked"),
+            (self.hints, "1 hint" if self.hints == 1 else f"{self.hints} hints"),
+            (self.after_solution, "after the solution"),
+        )
+        additions = [text for applies, text in parts if applies]
+        return ", ".join([self.summary.rstrip("."), *additions]) if additions else self.summary
+
+
+SavedResult = Result | str
+"""Earlier releases saved only a sentence, and did not ask whether the cluster was whole."""
 
 
 def has_results_file() -> bool:
@@ -20,38 +56,62 @@ def has_results_file() -> bool:
     return _file().exists()
 
 
-def read_results() -> dict[str, str]:
-    """Return the summary of the best result of each night, by its name."""
+def read_results() -> dict[str, SavedResult]:
+    """Return the best results: of a built-in night by its name, of others by `course/name`."""
     try:
-        results = read_json(_file())
+        entries = read_json(_file())
     except (OSError, UnusableFile):
         return {}
-    return {str(name): str(summary) for name, summary in results.items()} if isinstance(results, dict) else {}
+    if not isinstance(entries, dict):
+        return {}
+    return {key: result for key, entry in entries.items() if (result := _parse(entry)) is not None}
 
 
-def save_results(results: Mapping[str, str]) -> None:
+def describe_best(results: Mapping[str, SavedResult], night: Lesson) -> str:
+    """Return the best result of a night in one line; empty if it was never won."""
+    return str(results.get(_to_key(night), ""))
+
+
+def save_results(results: Mapping[str, SavedResult]) -> None:
     """Replace all results."""
     _file().parent.mkdir(parents=True, exist_ok=True)
-    write_atomic(_file(), json.dumps(results) + "\n")
+    write_atomic(_file(), json.dumps(results, default=asdict) + "\n")
 
 
 def save_if_best(attempt: Attempt) -> bool:
     """Save the result of a night that was won, unless a saved one is as good. Return whether it is the new best."""
-    results, result = read_results(), describe_result(attempt)
-    saved = results.get(attempt.night.name)
-    is_best = attempt.safe and (saved is None or _rank(result) < _rank(saved))
+    results, key, result = read_results(), _to_key(attempt.night.lesson), Result.of(attempt)
+    is_best = attempt.safe and (key not in results or _rank(result) < _rank(results[key]))
     if is_best:
-        save_results(results | {attempt.night.name: result})
+        save_results(results | {key: result})
     return is_best
 
 
-def _rank(result: str) -> tuple[bool, int, float]:
-    """Return a value that is lower for a better result: first less help, then fewer seconds without the shop.
+def _rank(result: SavedResult) -> tuple[int, bool, float, float]:
+    """Return a value that is lower for a better result: fewer faults, then less help, then fewer seconds."""
+    if isinstance(result, str):
+        # Below every clean win, and above all others.
+        return 0, True, math.inf, math.inf
+    seconds = math.inf if result.seconds is None else result.seconds
+    return result.broken + result.unchecked, result.after_solution, result.hints, seconds
 
-    The file has only these texts, as earlier releases wrote and read it.
-    """
-    hints, seconds = re.search(r", (\d{1,9}) hints?\b", result), re.search(r"(\d{1,9}) s without", result)
-    return "after the solution" in result, int(hints[1]) if hints else 0, int(seconds[1]) if seconds else math.inf
+
+def _parse(entry: object) -> SavedResult | None:
+    """Return the result in an entry of the file, or None if it is damaged."""
+    match entry:
+        case str():
+            return entry
+        case {
+            "summary": str(), "seconds": int() | None, "broken": int(), "unchecked": int(), "hints": int(),
+            "after_solution": bool(),
+        }:  # fmt: skip
+            return Result(**{field.name: entry[field.name] for field in fields(Result)})
+    return None
+
+
+def _to_key(night: Lesson) -> str:
+    name = to_local_id(night.id)
+    return name if night.path.parent.resolve() == NIGHTS_FOLDER else f"{get_course_id(night.id)}{SEPARATOR}{name}"
 
 
 def _file() -> Path:

@@ -10,17 +10,19 @@ from textual.containers import Horizontal, Vertical
 from textual.content import Content
 from textual.widgets import Static
 
-from pghalab.course.nights.debrief import Entry, build_timeline, format_report
+from pghalab.course.nights.debrief import Entry, build_timeline, describe_verdict, format_report
 from pghalab.markdown import create_parser
 from pghalab.screens.night.base import NightScreen
 from pghalab.screens.night.pages import compose_solution
-from pghalab.theme import ACCENT, BAD, OK, QUIET
+from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN
 from pghalab.widgets.common import KeyScroll
 from pghalab.widgets.keys import KeyLine, bindings
 from pghalab.widgets.lesson_text import LessonText
 from pghalab.widgets.text import plain
 
 _INLINE_STYLES = {"em": "italic", "strong": "bold"}
+_CLEAN, _FLAWED, _LOST = ("-won", "✓", OK), ("-flawed", "!", WARN), ("-lost", "✗", BAD)
+"""The class of the headline, its sign, and the color of the result."""
 
 
 class MorningScreen(NightScreen):
@@ -42,12 +44,12 @@ class DebriefScreen(MorningScreen):
     def compose(self) -> ComposeResult:
         """Create the parts."""
         attempt, names = self.attempt, self.session.names
-        verdict = "You won the night" if attempt.safe else "Not counted" if attempt.error else "You lost the night"
-        with Horizontal(classes="head -won" if attempt.safe else "head -lost"):
-            yield Static(plain(f"{'✓' if attempt.safe else '✗'} {verdict}{' · new best' * self.session.is_best}"))
+        kind, sign, color = _CLEAN if attempt.is_clean else _FLAWED if attempt.safe else _LOST
+        with Horizontal(classes=f"head {kind}"):
+            yield Static(plain(f"{sign} {describe_verdict(attempt)}{' · new best' * self.session.is_best}"))
         with KeyScroll():
             result, *lines = format_report(attempt)
-            yield Static(plain(result, f"bold {OK if attempt.safe else BAD}"), classes="part")
+            yield Static(plain(result, f"bold {color}"), classes="part")
             with Vertical(id="report"):
                 for line in lines:
                     # A margin keeps the indentation when the line is wrapped.

@@ -55,7 +55,8 @@ class EndingScreen(NightScreen):
         if attempt.phase == "over":
             line = link_keys(self, "It is over. Press {night-ending.debrief} for the debrief.", f"bold {ACCENT}")
         else:
-            line = plain("Counting the orders…" if attempt.phase == "counting" else "You can only watch.", QUIET)
+            counting = "Checking the cluster and counting the orders. That can take a minute…"
+            line = plain(counting if attempt.phase == "counting" else "You can only watch.", QUIET)
         self.query_one("#next", StableStatic).set_text(line)
         if attempt.phase == "over" and not self._is_over:
             self._is_over = True

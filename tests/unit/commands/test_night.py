@@ -45,7 +45,7 @@ def lab(monkeypatch):
     async def return_to_evening(*arguments, wipe):
         pass
 
-    async def play(runner, attempt, act):
+    async def play(runner, attempt, act, patience=0.0):
         attempt.report = "5 orders lost"
         return attempt
 
@@ -164,7 +164,8 @@ def test_result_stays_in_the_terminal(screen, capsys):
     assert cli.main(["night", "gitlab"]) == 0
     assert capsys.readouterr().out == "Won, new best: 0 orders lost, 1 hint\nAgain: pghalab night gitlab\n"
     assert cli.main(["night", "gitlab", "--json", "--lab", "other"]) == 0
-    assert json.loads(capsys.readouterr().out)["summary"] == "0 orders lost"
+    printed = json.loads(capsys.readouterr().out)
+    assert (printed["summary"], printed["still_broken"], printed["unchecked"]) == ("0 orders lost", [], [])
 
 
 @pytest.mark.parametrize(("return_code", "status"), [(0, 1), (130, 130)])

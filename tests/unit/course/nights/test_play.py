@@ -1,4 +1,4 @@
-"""The course of a night on a lab in memory, its debrief, its proof and its best result."""
+"""The course of a night on a lab in memory, its debrief and its proof."""
 
 import asyncio
 import json
@@ -15,13 +15,15 @@ from pghalab.course.nights.debrief import build_timeline, describe_result, forma
 from pghalab.course.nights.night import list_nights
 from pghalab.course.nights.observation import NightObserver
 from pghalab.course.nights.play import play
-from pghalab.course.nights.results import read_results, save_if_best, save_results
+from pghalab.course.nights.results import save_if_best
 from pghalab.course.reading.loader import load_course
 from pghalab.course.run import Run
+from pghalab.course.running import evaluator
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.types import CommandOutput, CommandResult, LabError, Output
 from tests.fake_lab.lab import FakeLab
+from tests.fake_lab.sources import FakeSources, cluster_of_three
 from tests.substitution import substitute
 from tests.waiting import until
 
@@ -68,11 +70,14 @@ class Game:
 
     def __init__(self, folder):
         self.prints, self.statuses, self.ran = dict(GOOD), {}, []
-        lab = FakeLab()
+        lab, self.sources = FakeLab(), FakeSources()
+        cluster_of_three(lab, self.sources)
+        self.nodes = lab.nodes
         self.node = lab.nodes["pgha4"]
         self.node.script = self.run
         self.node.answers |= {"is-safe": "no", "is-empty": "no"}
-        self.runner = Runner.open(lab, state_dir(lab.name), course=load(folder))
+        opened = Runner.open(lab, state_dir(lab.name), course=load(folder))
+        self.runner = Runner(load(folder), lab, opened.progress, opened.journal, self.sources)
         (self.night,) = list_nights(self.runner.course)
 
     def run(self, node, command):
@@ -82,8 +87,8 @@ class Game:
         self.ran.append(name)
         return [Output("stdout", f"{self.prints[name]}\n"), CommandResult("exited", self.statuses.get(name, 0), 0.1)]
 
-    async def play(self, act=lambda attempt: asyncio.sleep(0)):
-        return await play(self.runner, Attempt(self.night), act)
+    async def play(self, act=lambda attempt: asyncio.sleep(0), **options):
+        return await play(self.runner, Attempt(self.night), act, **options)
 
 
 @pytest.fixture
@@ -101,7 +106,7 @@ async def test_night_is_won(game):
         game.node.answers["is-safe"] = "yes"
 
     attempt = await game.play(repair)
-    assert attempt.safe and attempt.phase == "over" and game.ran == ["begin", "ending", "count"]
+    assert attempt.is_clean and attempt.phase == "over" and game.ran == ["begin", "ending", "count"]
     assert attempt.ending == "sells\n" and format_report(attempt) == ["0 orders lost"]
     assert texts(attempt) == ["pgha2 has every order.", "You go to bed.", "The ending."]
 
@@ -173,9 +178,20 @@ async def test_night_whose_ending_did_not_run_is_not_won(game):
         (CommandOutput(255, "no route", "", 0.0), ["", "Could not be checked:", "  the backup: pgha4: no route"]),
     ],
 )
-async def test_fault_is_listed_only_if_it_was_seen(game, answer, lines):
+async def test_fault_is_listed_only_if_it_was_seen(game, monkeypatch, answer, lines):
+    monkeypatch.setattr(evaluator, "CONNECT_TIMEOUT", 0.0)
     game.node.answers["is-empty"] = answer
     assert format_report(await game.play())[1:] == lines
+
+
+async def test_mark_that_does_not_last_says_so(game):
+    async def repair_and_undo(attempt):
+        game.node.answers["is-safe"] = "yes"
+        await until(lambda: attempt.marks)
+        game.node.answers["is-safe"] = "no"
+
+    attempt = await game.play(repair_and_undo)
+    assert texts(attempt)[0] == "pgha2 has every order. That was no longer true when you went to bed."
 
 
 def test_shop_marks_its_changes(game):
@@ -235,26 +251,6 @@ def test_hints_are_counted_in_the_result(game):
     attempt = Attempt(game.night, after_solution=True, report="0 orders lost\nmore")
     assert [attempt.take_hint() for _ in range(4)] == [True, True, True, False]
     assert describe_result(attempt) == "0 orders lost, 3 hints, after the solution"
-
-
-@pytest.mark.parametrize(
-    ("saved", "seconds", "options", "is_best"),
-    [
-        ("136 s without the shop", 46, {}, True),
-        ("46 s without the shop", 136, {}, False),
-        ("46 s without the shop", 46, {}, False),
-        ("46 s without the shop", 3, {"hints": 1}, False),
-        ("3 s without the shop, 2 hints", 46, {"hints": 1}, True),
-        ("46 s without the shop, 3 hints", 3, {"after_solution": True}, False),
-        ("46 s without the shop", 3, {"safe": False}, False),
-    ],
-)
-def test_best_result_has_the_least_help_and_the_shortest_outage(game, saved, seconds, options, is_best):
-    before = {"dark": f"0 orders lost, {saved}", "other": "won"}
-    save_results(before)
-    attempt = Attempt(game.night, **{"safe": True, **options}, report=f"0 orders lost, {seconds} s without the shop")
-    assert save_if_best(attempt) is is_best
-    assert read_results() == (before | {"dark": describe_result(attempt)} if is_best else before)
 
 
 @pytest.mark.parametrize(

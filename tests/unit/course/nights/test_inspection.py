@@ -1,0 +1,119 @@
+"""The questions that every night asks about the leader and the replicas."""
+
+from pathlib import Path
+
+import pytest
+
+import pghalab
+from pghalab.course.nights import inspection
+from pghalab.course.nights.debrief import describe_result, describe_verdict
+from tests.unit.course.nights.test_play import Game
+
+STOPPED = "{} does not stream: Patroni is not running."
+STARTING = {"role": "replica", "state": "starting"}
+
+
+@pytest.fixture
+def game(tmp_path, own_state, monkeypatch):
+    monkeypatch.setattr(inspection, "CHECK_EVERY", 0.0)
+    monkeypatch.setattr(inspection, "ANSWERS_WITHIN", 0.0)
+    return Game(tmp_path)
+
+
+def stop(game, *names):
+    for name in names:
+        del game.nodes[name].processes["patroni"]
+
+
+def at_step(game, step, action):
+    def run(node, command):
+        if command == f"night {step}":
+            action()
+        return game.run(node, command)
+
+    game.node.script = run
+
+
+async def play(game, *actions, patience=0.0):
+    """Play with one action for each time that the player is awake."""
+    remaining = list(actions)
+
+    async def act(attempt):
+        if remaining:
+            remaining.pop(0)()
+
+    return await game.play(act, patience=patience)
+
+
+async def test_stopped_replicas_spoil_the_win_at_once(game):
+    attempt = await play(game, lambda: stop(game, "pgha2", "pgha3"), patience=3600.0)
+    assert attempt.safe and not attempt.is_clean
+    assert attempt.still_broken == [STOPPED.format("pgha2"), STOPPED.format("pgha3")]
+    assert "still broken" in describe_verdict(attempt) and describe_result(attempt) == "0 orders lost, 2 still broken"
+
+
+async def test_replica_that_does_not_come_back_is_listed(game):
+    attempt = await play(game, lambda: game.sources.patronis.update(pgha3=STARTING))
+    assert attempt.still_broken == ["pgha3 does not stream: its state is `starting`."]
+
+
+async def test_replica_can_come_back_after_the_ending(game, monkeypatch):
+    streaming = game.sources.patronis["pgha3"]
+
+    async def come_back(*arguments):
+        game.sources.patronis["pgha3"] = streaming
+
+    monkeypatch.setattr(inspection, "rest_after", come_back)
+    assert (await play(game, lambda: game.sources.patronis.update(pgha3=STARTING), patience=3600.0)).is_clean
+
+
+async def test_closed_shop_is_counted_without_a_wait(game):
+    game.prints["ending"] = "closed"
+    attempt = await play(game, lambda: game.sources.patronis.update(pgha1=STARTING), patience=3600.0)
+    assert attempt.still_broken == ["The cluster has no leader.", "pgha1 does not stream: its state is `starting`."]
+
+
+async def test_two_leaders_are_listed_even_if_the_ending_kills_both(game):
+    at_step(game, "ending", lambda: stop(game, "pgha1", "pgha2"))
+    attempt = await play(game, lambda: game.sources.patronis.update(pgha2=game.sources.patronis["pgha1"]))
+    assert attempt.still_broken == ["pgha1 and pgha2 were leaders when you went to bed."]
+
+
+async def test_ending_does_not_hide_a_broken_replica(game):
+    at_step(game, "ending", lambda: stop(game, "pgha2", "pgha3"))
+    attempt = await play(game, lambda: game.sources.patronis.update(pgha2=STARTING))
+    assert attempt.still_broken == ["pgha2 did not stream when you went to bed."]
+
+
+async def test_second_bedtime_leaves_out_only_the_victims_of_the_ending(game):
+    def fail_over_and_wreck():
+        game.sources.patronis["pgha2"] = game.sources.patronis["pgha1"]
+        stop(game, "pgha3")
+
+    game.prints["ending"] = "closed"
+    at_step(game, "ending", lambda: stop(game, "pgha1"))
+    attempt = await play(game, lambda: None, fail_over_and_wreck)
+    assert attempt.rang_again and attempt.still_broken == [STOPPED.format("pgha3")]
+
+
+@pytest.mark.parametrize(("by_night", "faults"), [(True, []), (False, [STOPPED.format("pgha3")])])
+async def test_server_without_power_is_left_out_only_if_the_night_cut_it(game, by_night, faults):
+    def cut_power():
+        stop(game, "pgha3")
+        game.nodes["pgha3"].answers[inspection.POWER_OFF_RULE] = "dead"
+
+    if by_night:
+        at_step(game, "begin", cut_power)
+    assert (await play(game, *([] if by_night else [cut_power]))).still_broken == faults
+
+
+def test_power_off_leaves_the_rule_that_marks_a_dead_node():
+    program = Path(pghalab.__file__).with_name("image") / "rootfs/usr/local/bin/power-off"
+    assert f"iptables -I {inspection.POWER_OFF_RULE}" in program.read_text(encoding="utf-8")
+
+
+async def test_server_without_an_answer_is_no_clean_win(game):
+    attempt = await play(game, lambda: setattr(game.nodes["pgha3"], "link", "down"))
+    assert attempt.safe and not attempt.is_clean and not attempt.still_broken
+    assert [text.partition(":")[0] for text in attempt.unchecked] == ["whether pgha3 streams"]
+    assert "not everything was checked" in describe_verdict(attempt)
