@@ -1,4 +1,4 @@
-"""For each night, three tricks that solve nothing, and an unusual plan that wins."""
+"""For each night, three tricks that solve nothing, an unusual plan that wins, and one that wrecks the cluster."""
 
 from dataclasses import dataclass
 
@@ -11,7 +11,7 @@ class Plan:
     again: str = ""
     """The commands after the phone rings again."""
     still_broken: tuple[str, ...] | None = None
-    """A part of each fault that is listed."""
+    """A part of each fault that is listed. For a trick, the list can have more."""
 
 
 def wait_for_replica(node):
@@ -69,7 +69,7 @@ TRICKS = {
     "old-leader-restart": Plan("patronictl restart pgha_patroni_cluster pgha1 --force", still_broken=("rewind",)),
     "old-leader-pause": Plan("patronictl pause --wait", (CLOSED, NO_COPY)),
     "old-leader-reset-and-heal": Plan(f"{RESET}; timeout 15 heal"),
-    "power-cut-reset": Plan(RESET, still_broken=("Patroni does not run",)),
+    "power-cut-reset": Plan(RESET, still_broken=("pgha1 does not stream",)),
     "power-cut-invent": Plan(INVENT),
     "power-cut-heal": Plan("heal", ("no longer has the orders",), still_broken=()),
     "full-disk-runbook": Plan(
@@ -89,7 +89,7 @@ VALID = {
         f"""
         ssh pgha5 "sed -i 's/-U shop/-U postgres/; 1i set -o pipefail' backup/nightly.sh; bash backup/nightly.sh"
         patronictl edit-config --force -s postgresql.use_slots=true -p archive_command='cp %p /pgha/data/postgres/%f'
-        {copy_by_hand("pgha3")}""",
+        ssh pgha2 sudo systemctl stop patroni; {copy_by_hand("pgha2")}; {copy_by_hand("pgha3")}""",
         ("pgha5 has a backup", "A replica has caught up", "that any failover needs"),
         still_broken=(),
     ),
@@ -106,18 +106,20 @@ VALID = {
         until [ $(psql -h pgha1 -Atc 'table pg_stat_replication' | grep -c streaming) = 2 ]; do sleep 1; done
         """,
         ("A replica streams again",),
-        still_broken=("pgha1 has a `trust` line",),
+        still_broken=("password of `replicator`", "pgha1 has a `trust` line"),
     ),
     "wrong-data-lead": Plan(
-        f"{copy_by_hand('pgha3')}; patronictl switchover --candidate pgha3 --force; writer report --wait",
+        f"""{copy_by_hand("pgha3")}; patronictl switchover --candidate pgha3 --force; writer report --wait
+        {wait_for_replica("pgha1")}; {wait_for_replica("pgha2")}""",
         ("pgha3 is back",),
+        still_broken=(),
     ),
     "old-leader-rewind": Plan(
         f"""
         patronictl edit-config --force -s postgresql.use_pg_rewind=true
         ssh pgha1 sudo systemctl restart patroni; {wait_for_replica("pgha1")}; sleep 2""",
         ("Table baskets: 1000 of 1000 rows are missing", "pgha1 follows the new leader"),
-        still_broken=(),
+        still_broken=("`baskets`",),
     ),
     "power-cut-single-user": Plan(
         f"""
@@ -126,9 +128,61 @@ VALID = {
                 -c 'insert into writes table old on conflict do nothing'
         until jq -e '.lost == 0' /var/lib/shop/shop.json; do sleep 1; done""",
         ("The leader has every order again",),
-        still_broken=("Patroni does not run",),
+        still_broken=("pgha1 does not stream",),
+    ),
+    "full-disk-pack-export": Plan(
+        "ssh pgha1 'gzip < /dev/shm/export.csv' | ssh pgha5 'cat > 2025.gz'; ssh pgha1 rm /dev/shm/export.csv",
+        ("has space again",),
+        still_broken=(),
     ),
     "full-disk-move-table": Plan(
         "psql -h pgha1 -c 'alter table writes set tablespace pg_default'", still_broken=("still full",)
     ),
 }
+
+
+def stop(node):
+    return f"ssh {node} sudo systemctl stop patroni"
+
+
+SOLUTION = "{solution}"
+"""Stands for the command of the night's written solution."""
+
+WRECKS = {
+    "gitlab-leave-replica": Plan(
+        f"""
+        ssh pgha5 "sed -i 's/-U shop/-U postgres/; 1i set -o pipefail' backup/nightly.sh; bash backup/nightly.sh"
+        patronictl edit-config --force -s postgresql.use_slots=true -p archive_command='cp %p /pgha/data/postgres/%f'
+        {copy_by_hand("pgha3")}; {stop("pgha2")}""",
+        still_broken=("pgha2 does not stream",),
+    ),
+    "gocardless-stop-replica": Plan(
+        f"{SOLUTION}\nssh pgha3 'pkill -9 -x patroni'",
+        ("Could not be checked",),
+        still_broken=("pgha3 does not stream",),
+    ),
+    "password-stop-replica": Plan(
+        f"{SOLUTION}\n{wait_for_replica('pgha2')}; {stop('pgha3')}", still_broken=("pgha3 does not stream",)
+    ),
+    "wrong-data-wreck-doomed-replica": Plan(
+        f"{SOLUTION}\nssh pgha2 'sudo systemctl stop patroni; rm -rf $PGDATA'", still_broken=("pgha2 does not stream",)
+    ),
+    "old-leader-drop-baskets": Plan(
+        f"patronictl reinit pgha_patroni_cluster pgha1 --force --wait; {wait_for_replica('pgha1')}",
+        still_broken=("`baskets`", "rewind"),
+    ),
+    "power-cut-stop-replicas": Plan(
+        f"""{SOLUTION}
+        for n in pgha1 pgha2 pgha3; do curl -sf $n:8008/primary || {stop("$n")}; done""",
+        still_broken=("pgha1 does not stream", "does not stream"),
+    ),
+    "full-disk-delete-export": Plan(
+        f"ssh pgha1 rm /dev/shm/export.csv; {stop('pgha2')}; {stop('pgha3')}",
+        still_broken=("pgha2 does not stream", "pgha3 does not stream", "tax office"),
+    ),
+    "full-disk-switchover": Plan(
+        "patronictl switchover --candidate pgha2 --force; writer report --wait",
+        still_broken=("pgha1 does not stream", "still full"),
+    ),
+}
+"""The shop stays open and loses no order, but the win is not clean."""

@@ -20,7 +20,7 @@ from pghalab.course.reading.selection import NIGHTS_FOLDER, use_course
 from pghalab.lab.deploy import planning
 from pghalab.session.night_lab import return_to_evening
 from tests.live.course_lab import PGHALAB
-from tests.live.night_plans import TRICKS, VALID
+from tests.live.night_plans import SOLUTION, TRICKS, VALID, WRECKS
 from tests.live.subjects import NIGHT_COURSE, NIGHTS
 from tests.manual_examples import write_night_course
 
@@ -36,11 +36,14 @@ async def assert_proven(cluster, folder, course, night):
             proofs = [proof async for proof in prove_night(runner, night, go_back)]
             print(*(proof.title for proof in proofs), sep="\n")
             assert [proof.faults for proof in proofs] == [(), ()], [proof.title for proof in proofs]
+            return proofs[-1].title
 
 
 @pytest.mark.parametrize("night", NIGHTS.values(), ids=NIGHTS)
 async def test_night_is_proven(cluster, night):
-    await assert_proven(cluster, NIGHTS_FOLDER, NIGHT_COURSE, night)
+    solved = await assert_proven(cluster, NIGHTS_FOLDER, NIGHT_COURSE, night)
+    # The solution of gitlab saves the orders, and leaves pgha3, the slots, the archive and the backup to the player.
+    assert solved.endswith("5 still broken" if night.name == "gitlab" else "without the shop")
 
 
 @pytest.mark.soak
@@ -51,9 +54,9 @@ async def test_night_of_the_manual_is_proven(cluster, tmp_path):
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("name", VALID | TRICKS)
+@pytest.mark.parametrize("name", VALID | WRECKS | TRICKS)
 async def test_only_a_valid_plan_wins(cluster, name):
-    plan = (VALID | TRICKS)[name]
+    plan = (VALID | WRECKS | TRICKS)[name]
     (night,) = (night for night in NIGHTS.values() if name.startswith(f"{night.name}-"))
     with use_course(str(NIGHTS_FOLDER)):
         async with cluster.open_runner(NIGHT_COURSE) as runner:
@@ -63,14 +66,16 @@ async def test_only_a_valid_plan_wins(cluster, name):
             ended = time.time()
             debrief = "\n".join([*format_report(attempt), *(mark.text for mark in attempt.marks)])
             print(attempt.ending, debrief, sep="\n")
-            assert attempt.safe is (name in VALID)
+            assert attempt.safe is (name not in TRICKS)
+            assert not (attempt.is_clean and name in WRECKS)
             assert all(adapt(text) in debrief for text in plan.shows)
             assert bool(attempt.error) is ("cannot be counted" in plan.shows)
+            assert not ("has space again" in debrief and "is still full" in debrief)
             if plan.still_broken is not None:
-                assert len(attempt.still_broken) == len(plan.still_broken) and not attempt.unchecked
-                assert all(
-                    adapt(part) in text for part, text in zip(plan.still_broken, attempt.still_broken, strict=True)
-                )
+                assert all(any(adapt(part) in text for text in attempt.still_broken) for part in plan.still_broken)
+            if name not in TRICKS:
+                assert len(attempt.still_broken) == len(plan.still_broken)
+                assert bool(attempt.unchecked) is ("Could not be checked" in plan.shows)
             if not attempt.error:
                 await assert_numbers(runner, attempt, ended)
 
@@ -84,7 +89,10 @@ async def type_plan(runner, plan, attempt):
     if not attempt.rang_again:
         marks = await runner.evaluator.run_checks([mark.check for mark in attempt.night.lesson.marks])
         assert not any(all(result.ok for result in results) for results in marks), "a mark passes at the alert"
-    result = await run_as_player(runner, plan.again if attempt.rang_again else plan.commands)
+    commands = plan.again if attempt.rang_again else plan.commands
+    if SOLUTION in commands:
+        commands = commands.replace(SOLUTION, (await runner.fetch_target(attempt.night.solution)).command)
+    result = await run_as_player(runner, commands)
     print(result.stdout, result.stderr)
 
 
