@@ -66,9 +66,6 @@ class Player:
         course = load_course(folder)
         self.lab = FakeLab()
         sources = FakeSources()
-        cluster_of_three(self.lab, sources)
-        # Without a leader key, the solution keeps its placeholder.
-        sources.dcs.clear()
         monkeypatch.setattr(probe, "ProbeSources", lambda: sources)
         save_results({})
         self.node = self.lab.nodes["pgha4"]
@@ -88,6 +85,9 @@ class Player:
         @asynccontextmanager
         async def open_lab(*arguments):
             self.lab.put("running")
+            cluster_of_three(self.lab, sources)
+            # Without a leader key, the solution keeps its placeholder.
+            sources.dcs.clear()
             yield self.lab
 
         async def return_to_evening(lab, runner, night, report, *, wipe):

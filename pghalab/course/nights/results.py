@@ -5,8 +5,9 @@ from __future__ import annotations
 import json
 import math
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass, fields
+from dataclasses import asdict, dataclass
 from pathlib import Path
+from typing import get_type_hints
 
 from pghalab.advice import NIGHT_LAB
 from pghalab.course.definition import SEPARATOR, get_course_id, to_local_id
@@ -98,14 +99,11 @@ def _rank(result: SavedResult) -> tuple[int, bool, float, float]:
 
 def _parse(entry: object) -> SavedResult | None:
     """Return the result in an entry of the file, or None if it is damaged."""
-    match entry:
-        case str():
-            return entry
-        case {
-            "summary": str(), "seconds": int() | None, "broken": int(), "unchecked": int(), "hints": int(),
-            "after_solution": bool(),
-        }:  # fmt: skip
-            return Result(**{field.name: entry[field.name] for field in fields(Result)})
+    if not isinstance(entry, dict):
+        return entry if isinstance(entry, str) else None
+    types = get_type_hints(Result)
+    if all(name in entry and isinstance(entry[name], kind) for name, kind in types.items()):
+        return Result(**{name: entry[name] for name in types})
     return None
 
 
