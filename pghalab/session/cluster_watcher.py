@@ -12,6 +12,7 @@ from pghalab.cluster.polling import SERVICES
 from pghalab.session.backend import Backend, Watcher
 from pghalab.session.events import ClusterSeen
 from pghalab.session.fault_concealment import hide_causes
+from pghalab.session.lesson_writers import hide_other_writers
 from pghalab.session.state import SessionState
 
 
@@ -59,6 +60,8 @@ class ClusterWatcher:
         backend.runner.journal.record(cluster, change)
         if self._state.in_exercise:
             cluster = hide_causes(cluster)
+        if self._state.shown and (course := self._state.course) is not None:
+            cluster = hide_other_writers(cluster, course, backend.runner.progress, course.step(self._state.shown))
         self._state.cluster = cluster
         self._state.publish_notices()
         self._state.bus.publish(ClusterSeen(cluster, change))

@@ -1,0 +1,36 @@
+"""Hide the writers that other lessons have left, whose lost rows would contradict the open lesson."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from dataclasses import replace
+
+from pghalab.cluster.models import ClusterState
+from pghalab.cluster.write_status import DEFAULT_WRITER
+from pghalab.course.models import Course, Step
+from pghalab.course.progress.progress import Progress
+
+_START = re.compile(r"\bwriter start\b(?:[^\n;&|]*?--name[ =](?P<name>[\w-]+))?")
+
+
+def hide_other_writers(cluster: ClusterState, course: Course, progress: Progress, shown: Step) -> ClusterState:
+    """Return the state without the writers that a lesson before the open one has left.
+
+    A writer stays if it started after the lesson began, belongs to a lesson in `needs`, or has a name of the user.
+    """
+    lesson = course.lesson_of(shown.id)
+    done = [step for step in lesson.steps if step.kind.acts and progress.record(step.id).done]
+    if not done or not cluster.writes.value:
+        return cluster
+    began = min(progress.record(step.id).at for step in done)
+    needed = [step for other in course.lessons if other.id in lesson.needs for step in other.steps]
+    own = [*needed, *done, *lesson.steps[: lesson.steps.index(shown)]]
+    others = _find_names(course.steps) - _find_names(own)
+    writers = tuple(writer for writer in cluster.writes.value if writer.name not in others or writer.started >= began)
+    return replace(cluster, writes=replace(cluster.writes, value=writers))
+
+
+def _find_names(steps: Iterable[Step]) -> set[str]:
+    """Return the names of the writers that some steps start."""
+    return {match["name"] or DEFAULT_WRITER for step in steps for match in _START.finditer(step.kind.target.command)}
