@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import AsyncGenerator, Callable, Generator, Sequence
 from contextlib import asynccontextmanager, contextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from random import Random
 from typing import Any, Protocol
@@ -12,7 +13,7 @@ from typing import Any, Protocol
 from pghalab.course.events import explain
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.reading.timing import pause_time, talk_time
-from pghalab.course.running.preparation import find_building_steps
+from pghalab.course.running.preparation import find_building_steps, is_effect_gone
 from pghalab.course.running.reporting import Reporter, StepReport, prepare, run_steps
 from pghalab.course.running.runner import Runner
 from pghalab.course.steps import WaitStep
@@ -22,6 +23,7 @@ from pghalab.out import say_error
 from pghalab.presenter.playlist import is_typed
 from pghalab.presenter.typing_simulator import TypingSpeed, simulate_delays
 from pghalab.session.backend import SessionLab
+from pghalab.session.lab_tasks import restart_lesson
 
 RAN = "done"
 """The outcome of a step that ran and so was measured; others were done already, or failed."""
@@ -106,11 +108,22 @@ async def rehearse(
     """Run the steps of a lesson in the order of a presentation, without pauses, until one fails."""
     steps = shown_steps(lesson, optional=optional)
     reports: list[StepReport] = []
-    await run_steps(runner, steps, reporter, reports)
+    if lesson.end:
+        # Its steps need each other's effects, so they can only be repeated from the first one.
+        await restart_lesson(runner, lesson, lambda text: reporter.print_line(text.rstrip()))
+    await run_steps(runner, steps, reporter, reports, repeats=partial(_is_repeated, runner))
     seconds = sum(typing_seconds(runner, step, typing_speed) for step in steps)
     return RehearsalResult(
         lesson, steps, tuple(reports), seconds, sum(reading_seconds(step, typing_speed) for step in steps)
     )
+
+
+async def _is_repeated(runner: Runner, step: Step) -> bool:
+    """Return whether a presentation would run a finished step again: for its output, or since its effect is gone."""
+    if not step.kind.acts:
+        return False
+    is_due = step.reads_output or not step.checks or await is_effect_gone(runner, step)
+    return is_due and not await runner.find_refusal(step.id)
 
 
 async def rehearse_all(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass
 from typing import TextIO
@@ -240,11 +240,13 @@ async def run_steps(
     reporter: Reporter,
     reports: list[StepReport],
     without: Collection[str] = (),
+    *,
+    repeats: Callable[[Step], Awaitable[bool]] | None = None,
 ) -> None:
     """Run steps in order until one fails, and add the result of each to `reports`.
 
     Before the first missing step of each lesson, the lab is prepared for it. If no step is missing, what has stopped
-    is started again. `without` is as in `Runner.run`.
+    is started again. `without` is as in `Runner.run`. `repeats` returns whether a step runs although it is done.
     """
     printed_notices = len(runner.progress.notices)
     prepared = ""
@@ -271,7 +273,8 @@ async def run_steps(
                 if not reports or reports[-1].ok:
                     reports.append(_report_unprepared(runner, step, lines, reporter))
                 return
-        reports.append(await run_step(runner, step, reporter, without))
+        again = repeats is not None and runner.statuses[step.id].done and await repeats(step)
+        reports.append(await run_step(runner, step, reporter, without, again=again))
         for notice in runner.progress.notices[printed_notices:]:
             say_error(notice)
         printed_notices = len(runner.progress.notices)

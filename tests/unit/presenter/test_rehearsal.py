@@ -17,7 +17,7 @@ from pghalab.commands.rehearse import summary
 from pghalab.course.journal import Journal
 from pghalab.course.reading import timing
 from pghalab.course.reading.loader import load_course
-from pghalab.course.running.reporting import SilentReporter
+from pghalab.course.running.reporting import SilentReporter, run_steps, select_steps
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.types import CommandResult, LabError, Output
 from pghalab.presenter.audience import address
@@ -46,6 +46,7 @@ from tests.fake_lab.course import write_course
 from tests.fake_lab.lab import FakeLab
 from tests.fake_lab.node import FakeNode, Piece
 from tests.fake_lab.sources import FakeSources
+from tests.fake_lab.staged_lesson import LESSON, play_on
 from tests.shipped import shipped_course
 
 START = """id: start-{program}
@@ -108,7 +109,38 @@ async def test_speed_shortens_typing_and_reading(tmp_path):
     assert isinstance(one, RehearsalResult) and one.takes == one.commands > 0
 
 
-async def test_finished_steps_are_not_measured(tmp_path):
+PRINTS = "id: prints\nkind: command\nnode: pgha1\ncommand: start psql\nchecks:\n  - output: {contains: [starting]}"
+
+
+async def test_finished_step_is_measured_if_a_presentation_runs_it(tmp_path):
+    on = runner(tmp_path, starts, PRINTS)
+    await rehearse(on, "one")
+    (again,) = await rehearse(on, "one")
+    assert again.reports[-1].outcome == "done" and again.unmeasured == ("start-etcd",)
+    del on.lab.nodes["pgha1"].processes["etcd"]
+    (again,) = await rehearse(on, "one")
+    assert (again.unmeasured, again.failed) == ((), None)
+
+
+async def test_finished_step_that_its_guard_refuses_is_not_measured(tmp_path):
+    guard = "\nguard:\n  - process: {on: [pgha1], name: psql, running: false}\nguard_reason: Only once."
+    on = runner(tmp_path, starts, PRINTS + guard)
+    await rehearse(on, "one")
+    (again,) = await rehearse(on, "one")
+    assert (again.unmeasured, again.failed) == (("start-etcd", "prints"), None)
+
+
+@pytest.mark.parametrize("last", ["start", "clean"])
+async def test_lesson_with_an_end_is_measured_from_its_beginning(tmp_path, lab, last):
+    play_on(lab)
+    (tmp_path / "01-staged.md").write_text(LESSON)
+    on = runner_on(lab, FakeSources(), tmp_path / "state", load_course(tmp_path, strict=False))
+    await run_steps(on, select_steps(on.course, to=last), SilentReporter(), [])
+    (again,) = await rehearse(on, "staged")
+    assert (again.unmeasured, again.failed) == ((), None)
+
+
+async def test_step_whose_effect_is_still_there_is_not_measured(tmp_path):
     on = runner(tmp_path, starts)
     await rehearse(on, "one")
     (again,) = await rehearse(on, "one")
