@@ -90,7 +90,9 @@ class Presentation(PresentationSwitches):
         self.player = StepPlayer(
             session, board, self._set_phase, self._stop_step, self.notices, clock, random or Random()
         )
-        self._preparation = LabPreparation(session, self._stop_step)
+        self._preparation = LabPreparation(session, self._stop_step, self._announce_repair)
+        self.repair_reason = ""
+        """Why the cluster is repaired for the current step, or was; empty if it is not."""
         self._lost_nodes = LostNodes(session.state)
         self._rerun = False
         """Run the step although it is done."""
@@ -206,6 +208,7 @@ class Presentation(PresentationSwitches):
             case "seen":
                 self._go_on()
             case "stopped" if self.is_preparing:
+                self.repair_reason = ""
                 self._open_step(self.index)
             case "stopped":
                 self._leave_step()
@@ -311,7 +314,7 @@ class Presentation(PresentationSwitches):
         if self.phase in ("moving", "over"):
             return
         self._leave_step()
-        self.is_preparing = True
+        self.is_preparing, self.repair_reason = True, ""
         self._set_phase("moving")
         self._preparation.prepare(self.step, self._run_repaired_step)
         self._publish_change()
@@ -326,23 +329,25 @@ class Presentation(PresentationSwitches):
 
     def open(self) -> None:
         """Start with the chosen step, or where the last presentation of these lessons ended."""
-        backend, start, elapsed = self.session.state.backend, self._start, 0.0
+        backend, start, elapsed, entered = self.session.state.backend, self._start, 0.0, 0.0
         if backend is not None and backend.folder is not None and not self.loop:
             self._places = SavedPlaces(backend.folder)
             place = self._places.get(self._lessons) if start is None else None
             if place is not None and self.playlist.course.to_current_ids([place.step]):
                 start, elapsed = self.playlist.course.step(place.step), place.elapsed
                 self._continued_step = start.id
-        self.begin(start, elapsed)
+                # After other work on the lab, the checks could pass for another reason.
+                entered = place.entered if backend.runner.progress.last == start.id else 0.0
+        self.begin(start, elapsed, entered)
 
-    def begin(self, step: Step | None = None, elapsed: float = 0.0) -> None:
-        """Start with a step, by default the first one, after preparing the lab; `elapsed` seconds were presented."""
+    def begin(self, step: Step | None = None, elapsed: float = 0.0, entered: float = 0.0) -> None:
+        """Start with a step, by default the first one, after preparing the lab; the times are as in `SavedPlace`."""
         self._last = self.clock()
         self.began = self._last - elapsed
         position = self._add_to_playlist(step or self._lessons[0].steps[0])
         self.history = PresentationHistory(filter(self.playlist.is_page, self.playlist.steps[:position]))
         self.player.commands.clear()
-        self._prepare_step(position)
+        self._prepare_step(position, keeps_failure=True, entered=entered)
 
     def _add_to_playlist(self, step: Step) -> int:
         """Return the index of a step, after adding its lesson if that is not presented yet."""
@@ -356,17 +361,21 @@ class Presentation(PresentationSwitches):
         """Whether the last presentation ended at the current step."""
         return self._continued_step == self.step.id
 
-    def _prepare_step(self, position: int) -> None:
-        """Run the missing steps before a step, then show it."""
-        self.index, self.is_preparing, self._interrupted = position, True, None
+    def _prepare_step(self, position: int, *, keeps_failure: bool = False, entered: float = 0.0) -> None:
+        """Run the missing steps before a step, then show it; the options are those of `LabPreparation.prepare`."""
+        self.index, self.is_preparing, self._interrupted, self.repair_reason = position, True, None, ""
         self._set_phase("moving")
-        self._preparation.prepare(self.step, self._step_prepared)
+        self._preparation.prepare(self.step, self._step_prepared, keeps_failure=keeps_failure, entered=entered)
+
+    def _announce_repair(self, reason: str) -> None:
+        self.repair_reason = reason
+        self._publish_change()
 
     def _step_prepared(self) -> None:
         if self.loop and not self._has_snapshot:
             self._preparation.save(self._snapshot_saved)
         else:
-            self._open_step(self.index)
+            self._open_step(self.index, "seen" if self._preparation.has_result else "say")
 
     def _snapshot_saved(self) -> None:
         self._has_snapshot = True
@@ -383,6 +392,8 @@ class Presentation(PresentationSwitches):
         self._preparation.restore(self.begin)
 
     def _open_step(self, position: int, phase: Phase = "say") -> None:
+        if position != self.index:
+            self.repair_reason = ""
         # Together, because each change below publishes the status.
         self.index, self.phase, self.stop_reason = position, phase, ""
         self._rerun = self._enters_alone = self.is_preparing = False
@@ -445,7 +456,7 @@ class Presentation(PresentationSwitches):
             self._countdown.start(0.0 if self.typing_speed.instant or self.is_staging else wait)
         if phase == "say":
             self._ask_audience()
-        if phase in ("say", "seen", "over"):
+        if phase in ("say", "running", "seen", "over"):
             self._save_place()
         self._publish_change()
 
@@ -453,9 +464,11 @@ class Presentation(PresentationSwitches):
         """Save where the next presentation continues: at this step, or after it once its result was shown."""
         if self._places is None or self._interrupted is not None:
             return
-        rest = self.playlist.steps[self.index + (self.phase != "say") :]
-        is_between = any(map(self.playlist.is_page, rest)) and rest[0] is not self._lessons[0].steps[0]
-        self._places.set(self._lessons, SavedPlace(rest[0].id, self.clock() - self.began) if is_between else None)
+        rest = self.playlist.steps[self.index + (self.phase in ("seen", "over")) :]
+        entered = time.time() if self.phase == "running" else 0.0
+        is_between = any(map(self.playlist.is_page, rest)) and (entered or rest[0] is not self._lessons[0].steps[0])
+        place = SavedPlace(rest[0].id, self.clock() - self.began, entered) if is_between else None
+        self._places.set(self._lessons, place)
 
     def _ask_audience(self) -> None:
         """Ask the audience the step's question, if it has one, with no answers yet."""

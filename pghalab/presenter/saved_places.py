@@ -26,6 +26,8 @@ class SavedPlace:
     """The id of the step to continue with."""
     elapsed: float
     """Seconds for which it was presented so far."""
+    entered: float = 0.0
+    """When the step's command was entered, as `time.time`; 0 if it was not."""
 
 
 class SavedPlaces:

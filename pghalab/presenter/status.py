@@ -229,7 +229,7 @@ def build_status(presentation: Presentation) -> PresentationStatus:
         headline=cluster_line(session),
         checks=tuple(
             CheckStatus(state.text(item.check), item.ok, item.known, item.saw, item.node or "")
-            for item in (() if state.hides_checks(step) else state.statuses[step.id].results)
+            for item in (state.statuses[step.id].results if _shows_checks(presentation) else ())
         ),
         warnings=_warnings(presentation, next_step), notes=state.text(step.notes),
         commands=tuple(
@@ -243,6 +243,17 @@ def build_status(presentation: Presentation) -> PresentationStatus:
     )  # fmt: skip
 
 
+def _has_run(presentation: Presentation) -> bool:
+    """Return whether the command of the current step was entered."""
+    phase = presentation.phase
+    return phase in ("running", "seen", "over") or (phase == "stopped" and not presentation.is_refused)
+
+
+def _shows_checks(presentation: Presentation) -> bool:
+    """Return whether the notes get the checks of the current step. Until it has run, they are expected to fail."""
+    return _has_run(presentation) and not presentation.session.state.hides_checks(presentation.step)
+
+
 def list_shown_goals(presentation: Presentation, step: Step) -> tuple[GoalStatus, ...]:
     """Return the goals of a step. Those of the current step are reached by this run only, not by an earlier one."""
     session = presentation.session
@@ -252,7 +263,7 @@ def list_shown_goals(presentation: Presentation, step: Step) -> tuple[GoalStatus
     elif step is presentation.step and presentation.phase in ("seen", "over"):
         status = StepStatus("done")
     elif step is presentation.step:
-        has_run = presentation.phase == "running" or (presentation.phase == "stopped" and not presentation.is_refused)
+        has_run = _has_run(presentation)
         if has_run and run is not None and run.active:
             status = StepStatus(results=run.results)
         elif status.done or not has_run:
@@ -274,6 +285,15 @@ def describe_stage_work(presentation: Presentation) -> str:
             return f"◇ {title}: not done"
         case _:
             return f"◐ {title}…"
+
+
+def describe_repair(presentation: Presentation) -> str:
+    """Return that the cluster is repaired for the current step, and why; empty if it is not."""
+    if not presentation.repair_reason:
+        return ""
+    if presentation.is_preparing:
+        return f"Repairing the cluster first. {presentation.repair_reason}"
+    return "The cluster was repaired first."
 
 
 def cannot_write(state: SessionState) -> bool:
@@ -374,6 +394,8 @@ def _warnings(presentation: Presentation, following: Step | None) -> tuple[str, 
     """Return the warnings: why the presentation stopped, cluster problems, mismatches with the text, and notices."""
     session = presentation.session
     state, warnings = session.state, [presentation.stop_reason] if presentation.stop_reason else []
+    if repair := describe_repair(presentation):
+        warnings.append(repair)
     if state.lab_error is not None:
         warnings.append(str(state.lab_error))
     alerts = find_alerts(state.cluster)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 from pghalab.course.events import SUCCESSFUL, StepEnded
@@ -75,10 +76,19 @@ async def run_prerequisites(
     runner.progress.save()
 
 
-async def prepare_lab(runner: Runner, place: str, report: Report, *, ends_lesson: bool = False) -> None:
+async def prepare_lab(
+    runner: Runner,
+    place: str,
+    report: Report,
+    *,
+    ends_lesson: bool = False,
+    announce_repair: Callable[[str], object] | None = None,
+    keeps_failure: bool = False,
+) -> None:
     """Prepare the lab for a lesson or a step; raises LabError if something fails, and KeyError for an unknown place.
 
-    With `ends_lesson`, the user has agreed to the last step of the unfinished lesson, also in another course.
+    With `ends_lesson`, the user has agreed to the last step of the unfinished lesson, also in another course. The
+    other options are those of `Preparation`.
     """
     problems: list[str] = []
 
@@ -91,8 +101,9 @@ async def prepare_lab(runner: Runner, place: str, report: Report, *, ends_lesson
 
     lines = StepLines(runner, report)
     preparation = Preparation(
-        runner, place, lines.run, write, report_total=lines.add, report_problem=write_problem, ends_any=ends_lesson
-    )
+        runner, place, lines.run, write, report_total=lines.add, report_problem=write_problem, ends_any=ends_lesson,
+        announce_repair=announce_repair, keeps_failure=keeps_failure,
+    )  # fmt: skip
     if not await preparation.prepare():
         # Steps run at the same time, so the last line can be the title of one that succeeded.
         raise LabError("\n".join(problems) or lines.failure, kind="reported")

@@ -42,6 +42,11 @@ def find_unfinished_lesson(progress: Progress, course: Course) -> Lesson | None:
     return next((lesson for lesson in course.lessons if is_unfinished(progress, lesson)), None)
 
 
+def can_continue(progress: Progress, course: Course, lesson: Lesson) -> bool:
+    """Return whether the lab can still be as the steps of a lesson left it: it has not ended, and no other began."""
+    return not has_ended(progress, lesson) and find_unfinished_lesson(progress, course) in (None, lesson)
+
+
 def describe_unfinished_lesson(lesson: Lesson, course: Course, text: Callable[[str], str]) -> str:
     """Return which lesson is unfinished, and the step that ends it; `text` fills in the lab's names."""
     return text(f"Lesson {lesson.number} is unfinished: “{course.step(lesson.end).title}” puts everything back")

@@ -9,9 +9,9 @@ from typing import Final
 from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.events import CheckResult, explain
 from pghalab.course.models import ClusterCondition, Course, Lesson, Step
-from pghalab.course.progress.lesson_progress import list_needed_steps
+from pghalab.course.progress.lesson_progress import can_continue, list_needed_steps
 from pghalab.course.running.runner import Runner
-from pghalab.course.running.service_start import ServiceError, remove_incomplete_cluster
+from pghalab.course.running.service_start import ServiceError, list_stopped, remove_incomplete_cluster
 from pghalab.course.running.waiting import (
     REBUILT,
     Lack,
@@ -22,6 +22,7 @@ from pghalab.course.running.waiting import (
 )
 from pghalab.course.steps import WaitStep
 from pghalab.lab.types import LabError
+from pghalab.text import join_words
 
 RECOVERY_SECONDS: Final = 90.0
 """The most seconds until a cluster that was just started is healthy. After a crash, its lease of 30 s ends first."""
@@ -119,11 +120,14 @@ class Preparation:
         *,
         report_total: Callable[[int], object] = lambda steps: None,
         report_problem: Callable[[str], object] | None = None,
+        announce_repair: Callable[[str], object] | None = None,
+        keeps_failure: bool = False,
         ends_any: bool = False,
         without: Collection[str] = (),
     ) -> None:
         """`report_total` is called with the number of steps that change something, and `report_problem`, by default
-        `report`, with the reason why the lab is not ready.
+        `report`, with the reason why the lab is not ready. `announce_repair` is called with the reason for a repair,
+        before the lab changes. With `keeps_failure`, the last drill's failure stays even if no later step needs it.
 
         The last step of an unfinished lesson of another course may delete data that the user needs, so it runs only
         with `ends_any`. `without` is as in `Runner.run`. Raises KeyError for an unknown place.
@@ -131,6 +135,7 @@ class Preparation:
         self._runner, self._run, self._report = runner, run, report
         self._report_total, self._ends_any = report_total, ends_any
         self._report_problem, self._without = report_problem or report, without
+        self._announce_repair, self._keeps_failure = announce_repair, keeps_failure
         self.goal = find_goal(runner.course, place)
         """The step at which the user continues."""
         self._lesson = runner.course.lesson_of(self.goal.id)
@@ -147,11 +152,12 @@ class Preparation:
             results = [result for step in needed for result in await _check_effect(runner, step)]
             is_intact = not any(result.verdict == "fails" for result in results)
             unknown = next((result for result in results if not result.known), None)
-            if is_intact and any(step.drill for step in needed):
+            if is_intact and (any(step.drill for step in needed) or await self._has_failure(earlier)):
                 # What has stopped is the failure that the lesson is about.
                 if unknown is not None:
                     self._report(f"Nothing was started, because that could end this failure. {explain(unknown)}")
                 return await self._run_missing(earlier)
+            await self._announce(is_intact)
             started = needs_lab(self._lesson) and await runner.start_services(self._report, self._without)
             if is_intact and unknown is not None:
                 is_intact = not any([await is_effect_gone(runner, step) for step in needed])
@@ -171,11 +177,35 @@ class Preparation:
             self._report_problem(str(error))
             return False
 
+    async def _has_failure(self, earlier: Sequence[Step]) -> bool:
+        """Return whether the last drill that was done is to be kept, and its checks still pass."""
+        runner, drills = self._runner, [step for step in earlier if step.drill and self._is_done(step)]
+        if not (self._keeps_failure and drills and can_continue(runner.progress, runner.course, self._lesson)):
+            return False
+        # On a stopped lab, a check for a stopped service passes too.
+        if not any(container.state == "running" for container in await runner.lab.containers()):
+            return False
+        results = await _check_effect(runner, drills[-1])
+        return bool(results) and all(result.ok for result in results)
+
+    async def _announce(self, is_intact: bool) -> None:
+        """Announce the repair that follows, if there is one."""
+        if self._announce_repair is None:
+            return
+        unfinished = self._runner.find_unfinished_lesson()
+        if not is_intact:
+            self._announce_repair(self._describe_restart())
+        elif unfinished is not None and unfinished.id != self._lesson.id:
+            self._announce_repair(f"Lesson {unfinished.number} is unfinished, so its last step puts everything back.")
+        elif needs_lab(self._lesson) and (stopped := await list_stopped(self._runner.evaluator)):
+            self._announce_repair(f"{join_words(stopped)} must be started again.")
+
+    def _describe_restart(self) -> str:
+        return f"Lesson {self._lesson.number} starts again, because the state that its steps had created is gone."
+
     async def _restart_lesson(self) -> bool:
         """Put back what the lesson has changed, and open its steps."""
-        self._report(
-            f"Lesson {self._lesson.number} starts again, because the state that its steps had created is gone."
-        )
+        self._report(self._describe_restart())
         if not await self._run(self._runner.course.step(self._lesson.end), False):
             return False
         self._runner.tracker.reopen(self._lesson.steps)

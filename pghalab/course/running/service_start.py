@@ -92,6 +92,18 @@ async def start_services(
             await asyncio.sleep(RETRY_EVERY)
 
 
+async def list_stopped(evaluator: StepEvaluator) -> list[str]:
+    """Return what `start_services` would start, such as `Patroni on pgha1`; raises LabError."""
+    containers = await evaluator.lab.containers()
+    if nodes := [container.name for container in containers if container.state != "running"]:
+        return nodes if await evaluator.lab.data_created() else []
+    stopped = {
+        "etcd": [name for name, runs in (await _check_etcd(evaluator)).items() if runs is False],
+        "Patroni": [node.name for node in await _find_stopped_servers(evaluator)],
+    }
+    return [f"{service} on {join_words(names)}" for service, names in stopped.items() if names]
+
+
 async def remove_incomplete_cluster(evaluator: StepEvaluator, report: Report) -> bool:
     """Remove what Patroni left if it was interrupted while it created the cluster, and return whether there was any.
 
@@ -146,9 +158,16 @@ async def _run_on_all(nodes: list[Node], command: str, report: Report) -> None:
 
 async def _require_etcd(evaluator: StepEvaluator) -> None:
     """Raise LabError if so many etcd members have stopped again that no Patroni can become the leader."""
+    states = await _check_etcd(evaluator)
+    stopped = [name for name, state in states.items() if state is False]
+    if stopped and len(stopped) >= sum(state is True for state in states.values()):
+        raise ServiceError(f"etcd has no quorum, because it stopped again on {join_words(stopped)}.")
+
+
+async def _check_etcd(evaluator: StepEvaluator) -> dict[str, bool | None]:
+    """Return whether etcd runs on each node: None for a node that is no member, True for one that cannot be asked."""
 
     async def runs(node: Node) -> bool | None:
-        """Return None for a node that is no member, and True for one that cannot be asked."""
         try:
             if any(process.name == "etcd" for process in await probe.processes(node)):
                 return True
@@ -158,10 +177,7 @@ async def _require_etcd(evaluator: StepEvaluator) -> None:
 
     nodes = evaluator.lab.nodes
     async with aclosing(evaluator.new_probe()) as probe:
-        states = dict(zip(nodes, await asyncio.gather(*map(runs, nodes.values())), strict=True))
-    stopped = [name for name, state in states.items() if state is False]
-    if stopped and len(stopped) >= sum(state is True for state in states.values()):
-        raise ServiceError(f"etcd has no quorum, because it stopped again on {join_words(stopped)}.")
+        return dict(zip(nodes, await asyncio.gather(*map(runs, nodes.values())), strict=True))
 
 
 async def _find_stopped_servers(evaluator: StepEvaluator) -> list[Node]:

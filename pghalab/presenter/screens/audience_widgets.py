@@ -248,10 +248,10 @@ def build_explanation(
     return [title, ExplainedOutput(printed.split("\n"), find_output_words(lesson, step, state.text)), *parts]
 
 
-def build_waiting_page(lesson: Lesson, state: SessionState) -> list[Widget]:
-    """Return the page that is shown while the lab is prepared for a lesson."""
+def build_waiting_page(lesson: Lesson, state: SessionState, repair: str) -> list[Widget]:
+    """Return the page that is shown while the lab is prepared for a lesson; `repair` announces a repair."""
     head = Content.assemble((f"{lesson.number}\n\n", QUIET), plain(state.text(lesson.title), f"bold {ACCENT}"))
-    words = Content.styled("Preparing the cluster…", QUIET)
+    words = plain(repair) if repair else Content.styled("Preparing the cluster…", QUIET)
     return [Static(head, classes="head"), Static(words), TaskProgressBar()]
 
 

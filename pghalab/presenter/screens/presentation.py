@@ -51,6 +51,7 @@ from pghalab.presenter.status import (
     Phase,
     PresentationChanged,
     cannot_write,
+    describe_repair,
     describe_stage_work,
     fit_bottom_line,
     list_shown_goals,
@@ -433,7 +434,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
                 run = self.console.session.task_runner.runs.get(step.id)
                 return build_explanation(lesson, step, state, self.presentation.estimates, run)
             case "waiting":
-                return build_waiting_page(self._awaited_lesson, state)
+                return build_waiting_page(self._awaited_lesson, state, describe_repair(self.presentation))
             case "end":
                 return build_end_page(self._playlist.course)
             case _:
@@ -444,7 +445,8 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         """The remark on the first page of a continued presentation."""
         if not self.presentation.is_continued or self.step is not self.presentation.page:
             return ""
-        return format_keys(self, "Continued where the last presentation ended. {demo.restart} restarts it.")
+        remark = format_keys(self, "Continued where the last presentation ended. {demo.restart} restarts it.")
+        return f"{remark} {describe_repair(self.presentation)}".rstrip()
 
     @on_session_event(PresentationChanged, StatesChanged, RunProgressed, LabCommandProgressed)
     def _moved(self, _: SessionMessage[SessionEvent]) -> None:
@@ -479,7 +481,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         """The key of the current page. Its text can name a value that stage work has kept meanwhile."""
         content, state = self.content, self.console.session.state
         if content in ("waiting", "end"):
-            return content, self._awaited_lesson.id
+            return content, self._awaited_lesson.id, describe_repair(self.presentation)
         return content, self.step.id, dict(state.values)
 
     @work(exclusive=True, group="page", exit_on_error=False)

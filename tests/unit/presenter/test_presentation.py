@@ -693,6 +693,17 @@ async def test_presenter_uses_the_shell(bench):
         assert tester.shell.entered == ["start etcd"]
 
 
+async def test_notes_have_no_checks_of_a_step_that_has_not_run(bench):
+    guard = "\nguard:\n  - process: {on: [pgha1], name: patroni}\n    otherwise: Start it.\nguard_reason: It needs Patroni."
+    async with presentation(bench, START + guard) as tester:
+        await tester.wait_for("say")
+        await tester.until(lambda: tester.session.state.statuses["start"].results)
+        assert tester.status.checks == ()
+        tester.show.next()
+        await tester.wait_for("stopped")
+        assert tester.show.is_refused and tester.status.checks == ()
+
+
 async def test_presentation_continues_where_the_last_one_ended(bench):
     steps = START, PRINTS, READ
     async with presentation(bench, *steps) as tester:

@@ -1,0 +1,125 @@
+"""A presentation that is resumed in the middle of a failure."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from pghalab.course.running import runner as runner_module
+from pghalab.presenter.presentation import CONTINUED
+from pghalab.presenter.saved_places import NAME, SavedPlace, SavedPlaces
+from pghalab.presenter.status import PresentationChanged
+from pghalab.session.session import Session
+from tests.fake_lab.backend import Bench
+from tests.fake_lab.board import BashTerminal
+from tests.fake_lab.staged_lesson import LESSON, play_on
+from tests.shipped import shipped_course
+from tests.unit.presenter.test_presentation import PresentationTester
+from tests.unit.session.test_session import PublishedEvents
+
+RESTART = "Repairing the cluster first. Lesson 1 starts again, because the state that its steps had created is gone."
+VICTIM_IS_WELL = "  - process: {on: [pgha2], name: etcd, running: false}\n"
+SPANNING = LESSON.replace("it is]}\n", f"it is]}}\n{VICTIM_IS_WELL}needed_until: start\n")
+"""As in lesson 19, the failure ends the state that the step before it needs."""
+PLAIN = LESSON.replace("needed_until: solve\n", "")
+
+
+class Stage:
+    """Presents a lesson several times on one lab, and notes the warnings at each start of the services."""
+
+    def __init__(self, bench, monkeypatch):
+        self.bench, self.tester, self.starts = bench, None, []
+
+        async def start_services(*_):
+            self.starts.append(self.tester.status.warnings)
+            bench.lab.put("running")
+
+        monkeypatch.setattr(runner_module, "start_services", start_services)
+
+    async def present(self, lesson):
+        await self.close()
+        self.starts.clear()
+        folder = self.bench.folder.parent / "lessons"
+        folder.mkdir(exist_ok=True)
+        (folder / "01-staged.md").write_text(lesson.replace("credit:", "begins_with: nodes\ncredit:"))
+        session = Session("pgha", connect=self.bench.connect, lessons=folder)
+        published = PublishedEvents(session)
+        await session.open()
+        await published.until(lambda: self.bench.opened)
+        self.tester = PresentationTester(self.bench, session, published)
+        self.tester.show.open()
+        await self.tester.until(lambda: not self.tester.is_at("moving"))
+        return self.tester
+
+    async def enter_drill(self, lesson):
+        tester = await self.present(lesson)
+        tester.show.jump("start")
+        await tester.wait_for("say", "start")
+        await tester.run_command()
+        assert tester.is_at("running")
+        return tester
+
+    async def close(self):
+        if self.tester is not None:
+            self.tester.show.close()
+            await self.tester.session.close()
+
+
+@pytest.fixture
+async def stage(tmp_path, lab, sources, monkeypatch):
+    play_on(lab)
+    monkeypatch.setattr(BashTerminal, "slow", True)
+    for node in lab.nodes.values():
+        node.opens = BashTerminal
+    made = Stage(Bench(tmp_path / "state", lab, sources), monkeypatch)
+    yield made
+    await made.close()
+
+
+@pytest.mark.parametrize("lesson", [SPANNING, PLAIN], ids=["needed", "not needed"])
+async def test_failure_of_an_interrupted_step_stays(stage, lab, lesson):
+    await stage.enter_drill(lesson)
+    await stage.close()
+    lab.nodes["pgha2"].processes["etcd"] = "postgres"
+    tester = await stage.present(lesson)
+    assert (tester.show.step.id, tester.show.phase, tester.status.warnings) == ("start", "seen", (CONTINUED,))
+    tester = await stage.present(lesson)
+    assert (tester.show.step.title, tester.show.phase) == ("Look", "say")
+    assert stage.starts == [] and stage.bench.runner.ran == [] and "etcd" in lab.nodes["pgha2"].processes
+
+
+async def test_step_without_its_effect_is_presented_again(stage):
+    await stage.enter_drill(SPANNING)
+    tester = await stage.present(SPANNING)
+    assert (tester.show.step.id, tester.show.phase, tester.status.warnings) == ("start", "say", (CONTINUED,))
+
+
+async def test_restart_of_the_lesson_is_announced_first(stage, lab):
+    await stage.enter_drill(SPANNING)
+    lab.nodes["pgha2"].processes["etcd"] = "postgres"
+    await stage.present(SPANNING)
+    lab.nodes["pgha2"].processes.clear()
+    tester = await stage.present(SPANNING)
+    assert stage.starts == [(RESTART,)]
+    assert tester.status.warnings == ("The cluster was repaired first.", CONTINUED)
+    tester.show.next()
+    assert tester.status.warnings == ()
+
+
+async def test_start_of_a_stopped_node_is_announced_first(stage, lab):
+    lab.states["pgha3"] = lab.container("pgha3", "exited")
+    await stage.present(PLAIN)
+    assert stage.starts[0][0] == "Repairing the cluster first. pgha3 must be started again."
+
+
+async def test_healthy_lab_has_no_repair(stage):
+    tester = await stage.present(PLAIN)
+    statuses = [event.status for event in tester.published.events if isinstance(event, PresentationChanged)]
+    assert stage.starts == [()] and not any(status.warnings for status in statuses)
+
+
+def test_place_of_an_earlier_release_opens(tmp_path):
+    places = {"welcome": {"step": "a", "elapsed": 3.0}}
+    (tmp_path / NAME).write_text(json.dumps({"version": 1, "places": places}))
+    assert SavedPlaces(tmp_path).get(shipped_course().lessons[:1]) == SavedPlace("a", 3.0)
