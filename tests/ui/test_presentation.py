@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import re
 import socket
@@ -19,7 +20,7 @@ from pghalab.course.journal.journal import Versions
 from pghalab.course.recording import RecordingHeader, to_played, write_recording
 from pghalab.course.run import Run
 from pghalab.lab.types import CommandResult, Output
-from pghalab.presenter import recorded_playback, step_player
+from pghalab.presenter import lab_preparation, recorded_playback, step_player
 from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.screens.audience_widgets import AudienceCard, AudiencePage
 from pghalab.presenter.screens.presentation import PresentationScreen
@@ -371,6 +372,20 @@ def shop(folder, tmp_path, monkeypatch):
     for node in made.lab.nodes.values():
         node.opens = BashTerminal
     return made
+
+
+async def test_audience_reads_why_the_cluster_is_repaired(console, monkeypatch):
+    repaired = asyncio.Event()
+
+    async def repair(*_, announce_repair, **__):
+        announce_repair("Patroni on pgha1 must be started again.")
+        await repaired.wait()
+
+    monkeypatch.setattr(lab_preparation, "prepare_lab", repair)
+    async with presentation(console, (80, 24)) as tester:
+        await tester.wait_for_text("Repairing the cluster first. Patroni on pgha1 must be started again.")
+        repaired.set()
+        await tester.wait_for_text("What is read")
 
 
 @pytest.mark.parametrize(("size", "box"), [((80, 24), 24), ((120, 34), 32)])
