@@ -293,7 +293,7 @@ def describe_repair(presentation: Presentation) -> str:
         return ""
     if presentation.is_preparing:
         return f"Repairing the cluster first. {presentation.repair_reason}"
-    return "The cluster was repaired first."
+    return "The cluster was repaired, and set up for this step."
 
 
 def cannot_write(state: SessionState) -> bool:

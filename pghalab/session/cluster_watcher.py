@@ -60,8 +60,9 @@ class ClusterWatcher:
         backend.runner.journal.record(cluster, change)
         if self._state.in_exercise:
             cluster = hide_causes(cluster)
-        if self._state.shown and (course := self._state.course) is not None:
-            cluster = hide_other_writers(cluster, course, backend.runner.progress, course.step(self._state.shown))
+        course, step = self._state.course, self._state.current_step
+        if course is not None and step:
+            cluster = hide_other_writers(cluster, course, backend.runner.progress, course.step(step))
         self._state.cluster = cluster
         self._state.publish_notices()
         self._state.bus.publish(ClusterSeen(cluster, change))

@@ -694,7 +694,9 @@ async def test_presenter_uses_the_shell(bench):
 
 
 async def test_notes_have_no_checks_of_a_step_that_has_not_run(bench):
-    guard = "\nguard:\n  - process: {on: [pgha1], name: patroni}\n    otherwise: Start it.\nguard_reason: It needs Patroni."
+    guard = (
+        "\nguard:\n  - process: {on: [pgha1], name: patroni}\n    otherwise: Start it.\nguard_reason: It needs Patroni."
+    )
     async with presentation(bench, START + guard) as tester:
         await tester.wait_for("say")
         await tester.until(lambda: tester.session.state.statuses["start"].results)

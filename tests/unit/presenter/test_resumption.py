@@ -102,7 +102,7 @@ async def test_restart_of_the_lesson_is_announced_first(stage, lab):
     lab.nodes["pgha2"].processes.clear()
     tester = await stage.present(SPANNING)
     assert stage.starts == [(RESTART,)]
-    assert tester.status.warnings == ("The cluster was repaired first.", CONTINUED)
+    assert tester.status.warnings == ("The cluster was repaired, and set up for this step.", CONTINUED)
     tester.show.next()
     assert tester.status.warnings == ()
 
