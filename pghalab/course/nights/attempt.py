@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import time
 from dataclasses import dataclass, field
 from typing import Literal
@@ -69,8 +68,7 @@ class Attempt:
     @property
     def seconds(self) -> int | None:
         """The seconds without the shop that count against the player; None if the night does not count them."""
-        match = re.search(r"(\d{1,9}) s without", self.summary)
-        return int(match[1]) if match else None
+        return None if self.figures.outage is None else round(self.figures.outage)
 
     @property
     def is_clean(self) -> bool:

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from pghalab.advice import NIGHT_LAB
+from pghalab.course.figures import Figures
 from pghalab.course.nights.attempt import Attempt
 from pghalab.course.nights.night import list_nights
 from pghalab.course.nights.results import Result, describe_best, read_results, save_if_best, save_results
@@ -21,7 +22,8 @@ BROKEN, UNCHECKED = {"still_broken": ["a"]}, {"unchecked": ["a"]}
 
 
 def win(seconds, night=PASSWORD, **options):
-    return Attempt(night, **{"safe": True, **options}, report=f"0 orders lost, {seconds} s without the shop")
+    report = f"0 orders lost, {seconds} s without the shop"
+    return Attempt(night, **{"safe": True, **options}, report=report, figures=Figures(seconds, 0))
 
 
 def write_file(entries):
