@@ -17,8 +17,6 @@ from pghalab.course.authoring.proof_printer import ProofPrinter
 from pghalab.course.authoring.self_test import prove_course
 from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Course, Lesson
-from pghalab.course.nights.night import list_nights
-from pghalab.course.nights.proof import list_proven_steps, prove_night
 from pghalab.course.places import find_lesson
 from pghalab.course.reading.lint import lint
 from pghalab.course.reading.loader import load_course
@@ -35,8 +33,10 @@ from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import lab_folder, state_dir
 from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.types import LabError
+from pghalab.night.lab import return_to_evening
+from pghalab.night.night import list_nights
+from pghalab.night.proof import list_proven_steps, prove_night
 from pghalab.out import say, table
-from pghalab.session.night_lab import return_to_evening
 
 TEST_LAB = "pgct"
 """The lab for tests. Its name is as long as that in the lessons, so that tables stay aligned."""

@@ -14,19 +14,19 @@ from pghalab.commands.lab_access import print_output, run_until_signal
 from pghalab.commands.night_access import find_night, open_night_lab, run_night_screen, use_nights
 from pghalab.course.authoring.proof_printer import ProofPrinter
 from pghalab.course.models import Course
-from pghalab.course.nights.attempt import Attempt
-from pghalab.course.nights.debrief import build_timeline, describe_result, format_report
-from pghalab.course.nights.night import Night, list_nights
-from pghalab.course.nights.play import play
-from pghalab.course.nights.proof import list_proven_steps, prove_night
-from pghalab.course.nights.results import describe_best, read_results, save_if_best
 from pghalab.course.running.runner import Runner
 from pghalab.course.templating import LabNames
 from pghalab.lab.local_lab import LocalLab
+from pghalab.night.attempt import Attempt
+from pghalab.night.debrief import build_timeline, describe_result, format_report
+from pghalab.night.lab import FIRST_START, has_evening, return_to_evening
+from pghalab.night.night import Night, list_nights
+from pghalab.night.play import play
+from pghalab.night.player import run_standard_input
+from pghalab.night.proof import list_proven_steps, prove_night
+from pghalab.night.results import describe_best, read_results, save_if_best
 from pghalab.out import is_terminal, say, say_error, say_json, say_markdown, say_table
 from pghalab.presenter.playlist import Playlist
-from pghalab.session.night_lab import FIRST_START, has_evening, return_to_evening
-from pghalab.session.night_player import run_standard_input
 
 if TYPE_CHECKING:
     from pghalab.presenter.screens.app import PresentingApp

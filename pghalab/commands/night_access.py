@@ -11,14 +11,14 @@ from pghalab.advice import NIGHT_LAB, use_lab
 from pghalab.commands.course_access import open_course
 from pghalab.commands.lab_access import open_lab_for_course, stop_afterwards
 from pghalab.course.models import Course
-from pghalab.course.nights.night import Night, draw_night, list_nights
 from pghalab.course.reading.selection import NIGHTS_FOLDER, find_chosen_course, use_course
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.lab_lock import NIGHT
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError
-from pghalab.session.night_lab import claim_lab
+from pghalab.night.lab import claim_lab
+from pghalab.night.night import Night, draw_night, list_nights
 
 if TYPE_CHECKING:
     from pghalab.screens.night.app import NightApp

@@ -16,14 +16,15 @@ from textual.widgets import Static
 from pghalab.course.definition import Route
 from pghalab.course.failures import MeasuredFailure
 from pghalab.course.models import Course, Lesson
-from pghalab.course.nights.results import SavedResult, read_results
 from pghalab.course.progress.answered_questions import list_answered_questions
 from pghalab.course.progress.course_progress import Summary, count_done, list_lessons, next_step, summary
 from pghalab.course.progress.exercises import LABELS, count_solved, list_solved
 from pghalab.course.progress.progress import Progress
+from pghalab.night.listing import list_playable_nights
+from pghalab.night.results import SavedResult, read_results
 from pghalab.screens.base import ConsoleScreen, on_session_event
 from pghalab.session.events import RunFinished, StatesChanged, TaskStarted
-from pghalab.session.night_list import ListedNight, list_playable_nights
+from pghalab.session.home_menu import ListedNight
 from pghalab.session.state import SessionState
 from pghalab.theme import ACCENT, OK, QUIET, WARN, state_symbol
 from pghalab.widgets.common import KeyScroll

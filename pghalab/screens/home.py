@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from datetime import date
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from textual import on, work
 from textual.app import ComposeResult
@@ -33,7 +33,7 @@ from pghalab.session.events import (
     SessionEvent,
     StatesChanged,
 )
-from pghalab.session.home_menu import START, HomeMenu, begins_with_failure, format_count, format_time
+from pghalab.session.home_menu import START, HomeMenu, ListedNight, begins_with_failure, format_count, format_time
 from pghalab.session.repair import Repair, find_repair
 from pghalab.session.retake import offer_retakes
 from pghalab.theme import ACCENT, QUIET, WARN
@@ -44,9 +44,6 @@ from pghalab.widgets.home_list import HomeList, Preview
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import KeyLine, bindings
 from pghalab.widgets.text import plain
-
-if TYPE_CHECKING:
-    from pghalab.session.night_list import ListedNight
 
 NOTICES_SHOWN = 3
 TAGLINE = "PostgreSQL high availability, on a real cluster"
@@ -201,7 +198,7 @@ class HomeScreen(ConsoleScreen):
     @work(group="nights", thread=True, exit_on_error=False)
     def _find_nights(self) -> None:
         """List the nights, once the lessons are shown."""
-        from pghalab.session.night_list import list_playable_nights
+        from pghalab.night.listing import list_playable_nights
 
         if (course := self.console.session.state.course) is not None:
             self._nights = list_playable_nights(course)

@@ -4,16 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING
 
 from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.course_progress import count_done, lesson_state, list_lessons
 from pghalab.session.first_failure import find_building_lessons
 from pghalab.session.state import SessionState
-
-if TYPE_CHECKING:
-    from pghalab.session.night_list import ListedNight
 
 START = "start:"
 """The key of the first line, which starts or continues the course."""
@@ -47,6 +43,17 @@ class Entry:
     def is_group(self) -> bool:
         """Whether Enter folds and unfolds it."""
         return self.key.startswith("group:")
+
+
+@dataclass(frozen=True, slots=True)
+class ListedNight:
+    """A night in a list."""
+
+    name: str
+    title: str
+    minutes: int
+    best: str
+    """The best result; empty if the night was never won."""
 
 
 _ABOUT_NIGHTS = (

@@ -1,8 +1,8 @@
 """The lessons, nights and example courses to prove. They are found by their files, so a new one needs no entry."""
 
-from pghalab.course.nights.night import list_nights
 from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import LESSONS_FOLDER, NIGHTS_FOLDER
+from pghalab.night.night import list_nights
 from tests.paths import ROOT
 
 COURSE = load_course(LESSONS_FOLDER)

@@ -10,15 +10,15 @@ from itertools import pairwise
 import pytest
 
 from pghalab.advice import NIGHT_LAB
-from pghalab.course.nights.attempt import Attempt
-from pghalab.course.nights.debrief import format_report
-from pghalab.course.nights.night import list_nights
-from pghalab.course.nights.play import play, run_night_step
-from pghalab.course.nights.proof import prove_night
 from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import NIGHTS_FOLDER, use_course
 from pghalab.lab.deploy import planning
-from pghalab.session.night_lab import return_to_evening
+from pghalab.night.attempt import Attempt
+from pghalab.night.debrief import format_report
+from pghalab.night.lab import return_to_evening
+from pghalab.night.night import list_nights
+from pghalab.night.play import play, run_night_step
+from pghalab.night.proof import prove_night
 from tests.live.course_lab import PGHALAB
 from tests.live.night_plans import SOLUTION, TRICKS, VALID, WRECKS
 from tests.live.subjects import NIGHT_COURSE, NIGHTS

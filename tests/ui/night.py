@@ -8,12 +8,12 @@ from functools import partial
 
 from pghalab.commands import night_access
 from pghalab.course.checks import probe
-from pghalab.course.nights.night import list_nights
-from pghalab.course.nights.results import save_results
 from pghalab.course.reading.loader import load_course
 from pghalab.lab.types import CommandResult, Output, ProgressText
+from pghalab.night import session
+from pghalab.night.night import list_nights
+from pghalab.night.results import save_results
 from pghalab.screens.night.app import NightApp
-from pghalab.session import night_session
 from tests import waiting
 from tests.fake_lab.lab import FakeLab
 from tests.fake_lab.shell import EchoTerminal
@@ -108,7 +108,7 @@ class Player:
 
         self.lab.stop = stop_slowly
         monkeypatch.setattr(night_access, "open_lab_for_course", open_lab)
-        monkeypatch.setattr(night_session, "return_to_evening", return_to_evening)
+        monkeypatch.setattr(session, "return_to_evening", return_to_evening)
         monkeypatch.setattr(asyncio, "timeout", note_limit)
         self.app = NightApp(*list_nights(course), partial(night_access.open_night_lab, course))
 

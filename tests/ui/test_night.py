@@ -12,12 +12,12 @@ import pytest
 from pghalab.app import PghalabApp
 from pghalab.classroom.screens.participant import ParticipantApp
 from pghalab.cluster.models import WriterStatus
-from pghalab.course.nights.results import Result, read_results, save_results
 from pghalab.course.reading.selection import LESSONS_FOLDER
 from pghalab.lab.types import CauseText, LabError
+from pghalab.night import session
+from pghalab.night.results import Result, read_results, save_results
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.night import desk
-from pghalab.session import night_session
 from pghalab.terminal.engine import NoEngineError
 from pghalab.widgets import terminal
 from tests import waiting
@@ -206,7 +206,7 @@ async def test_error_ends_the_night_and_stops_the_nodes(player, monkeypatch):
     async def fail(*arguments, **options):
         raise LabError("etcd does not start.")
 
-    monkeypatch.setattr(night_session, "return_to_evening", fail)
+    monkeypatch.setattr(session, "return_to_evening", fail)
     await player.app.run_async(headless=True)
     assert str(player.app.error) == "etcd does not start." and player.lab.acted == ["stop"]
 

@@ -11,10 +11,11 @@ from textual import work
 from textual.screen import Screen
 
 from pghalab.advice import NIGHT_LAB
-from pghalab.course.nights.attempt import Attempt
-from pghalab.course.nights.night import Night
 from pghalab.lab.host import desktop
 from pghalab.lab.host.paths import lab_folder
+from pghalab.night.attempt import Attempt
+from pghalab.night.night import Night
+from pghalab.night.session import NightSession, OpenLab
 from pghalab.screens import shutdown
 from pghalab.screens.companion_app import CompanionApp
 from pghalab.screens.dialogs import Confirm, HelpScreen
@@ -22,7 +23,6 @@ from pghalab.screens.night.base import NightScreen
 from pghalab.screens.night.desk import DeskScreen
 from pghalab.screens.night.ending import EndingScreen
 from pghalab.screens.night.waiting import EveningScreen, StoppingScreen
-from pghalab.session.night_session import NightSession, OpenLab
 
 UPDATE_SECONDS = 0.2
 """Seconds between two updates of the screen."""

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, cast
 from textual.binding import ActiveBinding
 from textual.screen import Screen
 
-from pghalab.session.night_session import NightSession
+from pghalab.night.session import NightSession
 from pghalab.widgets.keys import sort_bindings
 
 if TYPE_CHECKING:

@@ -10,8 +10,8 @@ from textual.containers import Horizontal, Vertical
 from textual.content import Content
 from textual.widgets import Static
 
-from pghalab.course.nights.debrief import Entry, build_timeline, describe_verdict, format_report
 from pghalab.markdown import create_parser
+from pghalab.night.debrief import Entry, build_timeline, describe_verdict, format_report
 from pghalab.screens.night.base import NightScreen
 from pghalab.screens.night.pages import compose_solution
 from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN

@@ -19,18 +19,18 @@ from textual.widgets import Static
 from pghalab.cluster.tables import format_duration
 from pghalab.lab.ssh.shell import run_shell
 from pghalab.lab.types import LabError
+from pghalab.night.session import NightSession
+from pghalab.night.shell import NightShell, ShellDisplay
 from pghalab.out import clear, say_markdown
 from pghalab.screens.dialogs import Confirm
 from pghalab.screens.night.base import NightScreen
+from pghalab.screens.night.orders import OrdersChart
 from pghalab.screens.night.pages import Page, Pages, PageScroll, compose_solution
-from pghalab.session.night_session import NightSession
-from pghalab.session.night_shell import NightShell, ShellDisplay
 from pghalab.theme import BAD
 from pghalab.widgets.command import CommandView
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.keys import KeyLine, bindings
 from pghalab.widgets.lesson_text import LessonText
-from pghalab.widgets.orders import OrdersChart
 from pghalab.widgets.terminal import TerminalView
 from pghalab.widgets.text import plain
 

@@ -12,11 +12,11 @@ from textual.widgets import Static
 
 from pghalab.screens.night.base import NightScreen
 from pghalab.screens.night.debrief import DebriefScreen
+from pghalab.screens.night.orders import OrdersChart
 from pghalab.theme import ACCENT, QUIET
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import KeyLine, bindings
-from pghalab.widgets.orders import OrdersChart
 from pghalab.widgets.text import plain
 
 

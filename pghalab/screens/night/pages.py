@@ -12,7 +12,7 @@ from textual.style import Style
 from textual.widget import Widget
 from textual.widgets import Static
 
-from pghalab.session.night_session import NightSession
+from pghalab.night.session import NightSession
 from pghalab.theme import ACCENT, QUIET
 from pghalab.widgets.command import CommandView
 from pghalab.widgets.common import KeyScroll

@@ -12,9 +12,9 @@ from textual.screen import Screen
 from textual.widgets import ProgressBar, Static
 
 from pghalab.cluster.tables import format_duration
+from pghalab.night.lab import FIRST_START
+from pghalab.night.session import NightSession
 from pghalab.screens.night.base import NightScreen
-from pghalab.session.night_lab import FIRST_START
-from pghalab.session.night_session import NightSession
 from pghalab.theme import QUIET
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.keys import KeyLine, bindings

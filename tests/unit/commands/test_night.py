@@ -13,12 +13,12 @@ from pghalab import cli
 from pghalab.cluster.models import ClusterState
 from pghalab.commands import console, courses, night_access
 from pghalab.commands import night as night_command
-from pghalab.course.nights import proof
-from pghalab.course.nights.attempt import Attempt
 from pghalab.course.reading.selection import NIGHTS_FOLDER
 from pghalab.course.templating import LabNames
 from pghalab.lab.lab_lock import NIGHT, LabLock
 from pghalab.lab.types import CommandResult, LabError, Output
+from pghalab.night import proof
+from pghalab.night.attempt import Attempt
 from tests.fake_lab.lab import FakeLab
 
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from pghalab.course.nights.night import Night, list_nights
-from pghalab.course.nights.results import has_results_file, read_results, save_results
 from pghalab.course.progress.lesson_progress import has_begun
 from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError, ProgressText, Report
+from pghalab.night.night import Night, list_nights
+from pghalab.night.results import has_results_file, read_results, save_results
 from pghalab.session.lesson_start import LessonStart, explain_failed_start, return_to_start
 
 SUBNET = "192.168.90"

@@ -8,9 +8,9 @@ from concurrent.futures import Future
 from contextlib import aclosing, closing
 from threading import Thread
 
-from pghalab.course.nights.attempt import Attempt
 from pghalab.course.running.runner import Runner
 from pghalab.lab.types import Output
+from pghalab.night.attempt import Attempt
 from pghalab.out import OutputPrinter
 
 

@@ -7,15 +7,15 @@ from collections.abc import AsyncGenerator, Awaitable, Callable
 
 from pghalab.course.authoring.self_test import Proof
 from pghalab.course.models import Step
-from pghalab.course.nights.attempt import Attempt
-from pghalab.course.nights.debrief import describe_result
-from pghalab.course.nights.inspection import PATIENCE
-from pghalab.course.nights.night import Night
-from pghalab.course.nights.play import play, run_night_step
 from pghalab.course.run import Run
 from pghalab.course.running.reporting import StepReport
 from pghalab.course.running.runner import Runner
 from pghalab.lab.types import LabError
+from pghalab.night.attempt import Attempt
+from pghalab.night.debrief import describe_result
+from pghalab.night.inspection import PATIENCE
+from pghalab.night.night import Night
+from pghalab.night.play import play, run_night_step
 
 
 def list_proven_steps(night: Night) -> tuple[Step, Step]:

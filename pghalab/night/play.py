@@ -8,12 +8,12 @@ from collections.abc import Awaitable, Callable
 
 from pghalab.course.events import Printed, RunEvent
 from pghalab.course.models import Step
-from pghalab.course.nights.attempt import Attempt
-from pghalab.course.nights.inspection import PATIENCE, Inspection
-from pghalab.course.nights.observation import NightObserver
 from pghalab.course.running.reporting import Reporter, SilentReporter, StepReport, run_step
 from pghalab.course.running.runner import Runner
 from pghalab.lab.types import LabError
+from pghalab.night.attempt import Attempt
+from pghalab.night.inspection import PATIENCE, Inspection
+from pghalab.night.observation import NightObserver
 from pghalab.text import Cleaner
 
 Act = Callable[[Attempt], Awaitable[object]]

@@ -10,9 +10,9 @@ from contextlib import asynccontextmanager, suppress
 from pghalab.cluster.models import WriterStatus, Writes
 from pghalab.cluster.writers import WriterWatch, find_writer_node
 from pghalab.course.figures import Figures, Outage
-from pghalab.course.nights.attempt import Attempt, Mark
 from pghalab.course.running.runner import Runner
 from pghalab.lab.background import run_beside
+from pghalab.night.attempt import Attempt, Mark
 
 CHECK_EVERY = 2.0
 """Seconds between two checks of the marks."""

@@ -6,8 +6,8 @@ import re
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from pghalab.course.nights.attempt import Attempt
-from pghalab.course.nights.results import Result
+from pghalab.night.attempt import Attempt
+from pghalab.night.results import Result
 from pghalab.text import one_line
 
 

@@ -9,19 +9,19 @@ import pytest
 from pghalab.cluster.models import Reading, WriterStatus
 from pghalab.codec import to_json
 from pghalab.course.figures import READ, Figures, Outage
-from pghalab.course.nights import observation, proof
-from pghalab.course.nights.attempt import Attempt, Mark
-from pghalab.course.nights.debrief import build_timeline, describe_result, format_report
-from pghalab.course.nights.night import list_nights
-from pghalab.course.nights.observation import NightObserver
-from pghalab.course.nights.play import play
-from pghalab.course.nights.results import save_if_best
 from pghalab.course.reading.loader import load_course
 from pghalab.course.run import Run
 from pghalab.course.running import evaluator
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.types import CommandOutput, CommandResult, LabError, Output
+from pghalab.night import observation, proof
+from pghalab.night.attempt import Attempt, Mark
+from pghalab.night.debrief import build_timeline, describe_result, format_report
+from pghalab.night.night import list_nights
+from pghalab.night.observation import NightObserver
+from pghalab.night.play import play
+from pghalab.night.results import save_if_best
 from tests.fake_lab.lab import FakeLab
 from tests.fake_lab.sources import FakeSources, cluster_of_three
 from tests.substitution import substitute

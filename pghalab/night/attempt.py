@@ -8,8 +8,8 @@ from typing import Literal
 
 from pghalab.cluster.models import WriterStatus
 from pghalab.course.figures import Figures
-from pghalab.course.nights.night import Night
 from pghalab.course.run import Run
+from pghalab.night.night import Night
 
 Phase = Literal["evening", "awake", "ending", "counting", "over"]
 """After `ending`, the player is `awake` once more if the phone rings again."""

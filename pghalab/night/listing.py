@@ -2,22 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from pghalab.course.models import Course
-from pghalab.course.nights.results import describe_best, read_results
 from pghalab.course.reading.loader import load_nights
-
-
-@dataclass(frozen=True, slots=True)
-class ListedNight:
-    """A night in a list."""
-
-    name: str
-    title: str
-    minutes: int
-    best: str
-    """The best result; empty if the night was never won."""
+from pghalab.night.results import describe_best, read_results
+from pghalab.session.home_menu import ListedNight
 
 
 def list_playable_nights(course: Course) -> list[ListedNight]:

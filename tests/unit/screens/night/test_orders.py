@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from pghalab.cluster.models import WriterStatus
-from pghalab.widgets.orders import describe_shop, draw_bars
+from pghalab.screens.night.orders import describe_shop, draw_bars
 
 SHOP = WriterStatus("shop", True, 0.0, 20, server="pgha1", error="disk full", per_second=(20, 19))
 

@@ -4,11 +4,11 @@ import re
 from dataclasses import replace
 
 from pghalab import cli
-from pghalab.course.nights.night import draw_night, list_nights
-from pghalab.course.nights.results import save_results
 from pghalab.course.reading.lint import lint
 from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import NIGHTS_FOLDER
+from pghalab.night.night import draw_night, list_nights
+from pghalab.night.results import save_results
 
 COURSE = load_course(NIGHTS_FOLDER)
 GITLAB, GOCARDLESS, *SHORT = list_nights(COURSE)

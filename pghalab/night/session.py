@@ -7,15 +7,15 @@ import logging
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager
 
-from pghalab.course.nights.attempt import Attempt
-from pghalab.course.nights.play import play
-from pghalab.course.nights.results import save_if_best
 from pghalab.course.running.runner import Runner
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, LabNames, fill_placeholders
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import CauseText, LabError, Node, ProgressText
-from pghalab.session.night_lab import has_evening, return_to_evening
-from pghalab.session.night_shell import NightShell
+from pghalab.night.attempt import Attempt
+from pghalab.night.lab import has_evening, return_to_evening
+from pghalab.night.play import play
+from pghalab.night.results import save_if_best
+from pghalab.night.shell import NightShell
 from pghalab.session.step_command import StepCommand
 
 log = logging.getLogger(__name__)

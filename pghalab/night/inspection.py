@@ -10,10 +10,10 @@ from typing import Literal
 
 from pghalab.cluster.patroni import get_role, get_state
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
-from pghalab.course.nights.attempt import Attempt
 from pghalab.course.running.runner import Runner
 from pghalab.lab.polling import rest_after
 from pghalab.lab.types import LabError, Node
+from pghalab.night.attempt import Attempt
 from pghalab.text import join_words
 
 PATIENCE = 60.0

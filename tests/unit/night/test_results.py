@@ -6,14 +6,14 @@ import pytest
 
 from pghalab.advice import NIGHT_LAB
 from pghalab.course.figures import Figures
-from pghalab.course.nights.attempt import Attempt
-from pghalab.course.nights.night import list_nights
-from pghalab.course.nights.results import Result, describe_best, read_results, save_if_best, save_results
 from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import LESSONS_FOLDER, NIGHTS_FOLDER
 from pghalab.lab.host.paths import lab_folder
-from pghalab.session.night_list import list_playable_nights
-from tests.unit.course.nights.test_play import NIGHT, load
+from pghalab.night.attempt import Attempt
+from pghalab.night.listing import list_playable_nights
+from pghalab.night.night import list_nights
+from pghalab.night.results import Result, describe_best, read_results, save_if_best, save_results
+from tests.unit.night.test_play import NIGHT, load
 
 pytestmark = pytest.mark.usefixtures("own_state")
 (PASSWORD,) = (night for night in list_nights(load_course(NIGHTS_FOLDER)) if night.name == "password")

@@ -12,10 +12,10 @@ from typing import get_type_hints
 from pghalab.advice import NIGHT_LAB
 from pghalab.course.definition import SEPARATOR, get_course_id, to_local_id
 from pghalab.course.models import Lesson
-from pghalab.course.nights.attempt import Attempt
 from pghalab.course.reading.selection import NIGHTS_FOLDER
 from pghalab.lab.host.files import UnusableFile, read_json, write_atomic
 from pghalab.lab.host.paths import lab_folder
+from pghalab.night.attempt import Attempt
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 
 import pghalab
-from pghalab.course.nights import inspection
-from pghalab.course.nights.debrief import describe_result, describe_verdict
-from tests.unit.course.nights.test_play import Game
+from pghalab.night import inspection
+from pghalab.night.debrief import describe_result, describe_verdict
+from tests.unit.night.test_play import Game
 
 STOPPED = "{} does not stream: Patroni is not running."
 STARTING = {"role": "replica", "state": "starting"}

@@ -1,1 +1,0 @@
-"""Nights on call: incidents that the user ends without a list of steps."""
