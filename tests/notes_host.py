@@ -10,7 +10,7 @@ import pytest
 from pghalab.presenter.notes_server import NAME, ORDERS, NotesServer
 from pghalab.presenter.status import PresentationChanged
 from pghalab.session.events import Bus
-from pghalab.session.ipc_server import IpcServer
+from pghalab.session.shells.ipc_server import IpcServer
 
 
 class FakePresentation:

@@ -9,7 +9,7 @@ from pghalab.commands.lab_access import open_lab
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.ssh.shell import run_shell
 from pghalab.lab.types import LabError
-from pghalab.session.ipc_server import ShellReporter
+from pghalab.session.shells.ipc_server import ShellReporter
 
 _SSH_SECONDS = 10.0
 """How long `shell` waits for its node."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pghalab.course.models import Course
 from pghalab.course.reading.loader import load_nights
 from pghalab.night.results import describe_best, read_results
-from pghalab.session.home_menu import ListedNight
+from pghalab.session.home.home_menu import ListedNight
 
 
 def list_playable_nights(course: Course) -> list[ListedNight]:

@@ -16,7 +16,7 @@ from pghalab.night.lab import has_evening, return_to_evening
 from pghalab.night.play import play
 from pghalab.night.results import save_if_best
 from pghalab.night.shell import NightShell
-from pghalab.session.step_command import StepCommand
+from pghalab.session.steps.step_command import StepCommand
 
 log = logging.getLogger(__name__)
 

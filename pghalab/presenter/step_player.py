@@ -15,8 +15,8 @@ from pghalab.presenter.notices import Notices
 from pghalab.presenter.playlist import is_typed
 from pghalab.presenter.status import CommandStatus, Phase
 from pghalab.presenter.typing_simulator import TypingSimulator, TypingSpeed, simulate_delays
-from pghalab.session.command_tracker import EFFECT_SECONDS
 from pghalab.session.session import Session
+from pghalab.session.shells.command_tracker import EFFECT_SECONDS
 from pghalab.session.state import SessionState
 from pghalab.session.task_runner import Background
 

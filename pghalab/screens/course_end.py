@@ -24,7 +24,7 @@ from pghalab.night.listing import list_playable_nights
 from pghalab.night.results import SavedResult, read_results
 from pghalab.screens.base import ConsoleScreen, on_session_event
 from pghalab.session.events import RunFinished, StatesChanged, TaskStarted
-from pghalab.session.home_menu import ListedNight
+from pghalab.session.home.home_menu import ListedNight
 from pghalab.session.state import SessionState
 from pghalab.theme import ACCENT, OK, QUIET, WARN, state_symbol
 from pghalab.widgets.common import KeyScroll

@@ -9,8 +9,8 @@ from textual.worker import Worker
 
 from pghalab.course.events import Outcome
 from pghalab.screens.lesson_controller import LessonController
-from pghalab.session.command_tracker import TYPED_ELSEWHERE
 from pghalab.session.live_run import LiveRun
+from pghalab.session.shells.command_tracker import TYPED_ELSEWHERE
 
 if TYPE_CHECKING:
     from pghalab.screens.lesson import LessonScreen

@@ -21,7 +21,7 @@ from pghalab.course.run import Run
 from pghalab.course.steps import EVERY_NODE
 from pghalab.screens.base import ConsoleScreen
 from pghalab.screens.text_viewer import LogScreen
-from pghalab.session.fault_concealment import hide_causes
+from pghalab.session.steps.fault_concealment import hide_causes
 from pghalab.text import clean, one_line, shorten
 from pghalab.theme import BAD, OK, QUIET, WARN
 from pghalab.widgets.common import StableStatic

@@ -38,9 +38,9 @@ from pghalab.session.events import (
     StageWorkChanged,
     StatesChanged,
 )
-from pghalab.session.exercise_log import list_own_commands
-from pghalab.session.recall import ask_for_known, save_typed
-from pghalab.session.step_command import StepCommand
+from pghalab.session.steps.exercise_log import list_own_commands
+from pghalab.session.steps.recall import ask_for_known, save_typed
+from pghalab.session.steps.step_command import StepCommand
 from pghalab.theme import OK, QUIET
 from pghalab.widgets.command import CommandView
 from pghalab.widgets.estimate import EstimateCard

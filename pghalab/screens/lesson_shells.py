@@ -20,7 +20,7 @@ from pghalab.screens.dialogs import Choose
 from pghalab.session.events import ClusterSeen, SessionEvent, StatesChanged, StepOpened
 from pghalab.session.live_run import LiveRun
 from pghalab.session.session import Session
-from pghalab.session.shells import Shell
+from pghalab.session.shells.open_shells import Shell
 from pghalab.widgets.keys import KeyLine, format_keys
 from pghalab.widgets.shell_pane import MISSING_VARIABLES, ShellPane
 from pghalab.widgets.terminal import TerminalView

@@ -11,9 +11,9 @@ from pghalab.cluster.models import Change, ClusterState
 from pghalab.cluster.polling import SERVICES
 from pghalab.session.backend import Backend, Watcher
 from pghalab.session.events import ClusterSeen
-from pghalab.session.fault_concealment import hide_causes
-from pghalab.session.lesson_writers import hide_other_writers
 from pghalab.session.state import SessionState
+from pghalab.session.steps.fault_concealment import hide_causes
+from pghalab.session.steps.lesson_writers import hide_other_writers
 
 
 class ClusterWatcher:

@@ -23,7 +23,7 @@ from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.run import Run
 from pghalab.lab.types import ProgressText
 from pghalab.session.output_buffer import OutputBuffer
-from pghalab.session.shell_commands import ShellCommand
+from pghalab.session.shells.shell_commands import ShellCommand
 from pghalab.text import clean, truncate
 
 if TYPE_CHECKING:

@@ -24,17 +24,17 @@ from pghalab.lab.types import Finding, LabError, User
 from pghalab.session.backend import Backend, Connect
 from pghalab.session.backend import connect as connect_lab
 from pghalab.session.cluster_watcher import ClusterWatcher
-from pghalab.session.command_tracker import CommandTracker
 from pghalab.session.events import ControlChanged, CourseRead, LabErrorChanged, LabOpened
-from pghalab.session.ipc_server import IpcServer
-from pghalab.session.progress_actions import ProgressActions
 from pghalab.session.repair import find_step_to_continue
-from pghalab.session.shells import Shells
+from pghalab.session.shells.command_tracker import CommandTracker
+from pghalab.session.shells.ipc_server import IpcServer
+from pghalab.session.shells.open_shells import Shells
 from pghalab.session.snapshots import AutoSnapshots, SnapshotController
-from pghalab.session.stage_work import StageWork
 from pghalab.session.state import SessionState
-from pghalab.session.step_command import StepCommand, find_command, find_shell_location
-from pghalab.session.step_watcher import StepWatcher
+from pghalab.session.steps.progress_actions import ProgressActions
+from pghalab.session.steps.stage_work import StageWork
+from pghalab.session.steps.step_command import StepCommand, find_command, find_shell_location
+from pghalab.session.steps.step_watcher import StepWatcher
 from pghalab.session.task_runner import Background, TaskRunner
 
 if TYPE_CHECKING:
@@ -329,7 +329,7 @@ class Session:
     def replace_lab(self, lesson: Lesson) -> bool:
         """Replace the lab with one that is built up to a lesson; return False, with a notice, if that is not possible
         now."""
-        from pghalab.session.own_cluster import replace_lab
+        from pghalab.session.home.own_cluster import replace_lab
 
         forget = self.progress_actions.forget_results
         return self.task_runner.run_lab_command(

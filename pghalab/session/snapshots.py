@@ -25,8 +25,8 @@ from pghalab.lab.types import LabError, Report, report_nothing
 from pghalab.session.backend import Backend, SessionLab
 from pghalab.session.events import LabCommandFinished, SessionEvent
 from pghalab.session.live_run import LiveRun
-from pghalab.session.progress_actions import ProgressActions
 from pghalab.session.state import SessionState
+from pghalab.session.steps.progress_actions import ProgressActions
 from pghalab.session.task_runner import Background, TaskRunner
 
 if TYPE_CHECKING:

@@ -15,7 +15,7 @@ from textual.widgets import Static
 
 from pghalab.course.command_lines import split_commands
 from pghalab.course.kept_values import name_value
-from pghalab.session.step_command import StepCommand
+from pghalab.session.steps.step_command import StepCommand
 from pghalab.text import clean
 from pghalab.theme import ACCENT, QUIET, WARN
 

@@ -8,8 +8,8 @@ from textual.app import ComposeResult
 from textual.containers import Vertical
 from textual.widgets import Static
 
-from pghalab.session.exercise_log import MOST_COMMANDS
-from pghalab.session.step_command import StepCommand
+from pghalab.session.steps.exercise_log import MOST_COMMANDS
+from pghalab.session.steps.step_command import StepCommand
 from pghalab.widgets.command import CommandView
 
 

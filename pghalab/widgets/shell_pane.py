@@ -18,7 +18,7 @@ from pghalab.course.steps import AS_POSTGRES
 from pghalab.lab.types import LabError, Listener, User
 from pghalab.session.events import SessionEvent, ShellClosed, ShellLost, ShellMarked, ShellOpened, StatesChanged
 from pghalab.session.session import Session
-from pghalab.session.shells import Shell
+from pghalab.session.shells.open_shells import Shell
 from pghalab.theme import BAD, OK, QUIET, WARN
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.terminal import TerminalView

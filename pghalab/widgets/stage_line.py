@@ -7,7 +7,7 @@ from textual.widgets import Static
 
 from pghalab.course.models import Step
 from pghalab.session.session import Session
-from pghalab.session.stage_work import StageProgress
+from pghalab.session.steps.stage_work import StageProgress
 from pghalab.theme import BAD, OK, QUIET, WARN
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.text import plain

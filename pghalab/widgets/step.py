@@ -19,7 +19,7 @@ from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import EstimateStep, QuestionStep, ReadStep
 from pghalab.session.live_run import LiveRun, hides_solution
-from pghalab.session.step_command import StepCommand
+from pghalab.session.steps.step_command import StepCommand
 from pghalab.text import clean
 from pghalab.theme import ACCENT, BAD, QUIET, WARN, state_symbol
 from pghalab.widgets.checks import ChecksView, describe_status

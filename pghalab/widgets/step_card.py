@@ -15,7 +15,7 @@ from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import StepCardSpec
 from pghalab.lab.types import ProgressText
 from pghalab.session.live_run import LiveRun
-from pghalab.session.step_command import StepCommand
+from pghalab.session.steps.step_command import StepCommand
 from pghalab.text import clean
 from pghalab.theme import ACCENT, BAD, QUIET, WARN, state_symbol
 from pghalab.widgets.checks import describe_status

@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 from pghalab.lab.types import LabError, User
 from pghalab.session.session import Session
-from pghalab.session.shells import Shell
+from pghalab.session.shells.open_shells import Shell
 from tests.fake_lab.shell import FakeTerminal
 
 READY = b"\x1b[?2004h"

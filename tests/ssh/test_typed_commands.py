@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import pghalab
-from pghalab.session.shell_commands import ShellCommandParser
+from pghalab.session.shells.shell_commands import ShellCommandParser
 from tests.waiting import until
 
 MARKS = Path(pghalab.__file__).parent / "image/rootfs/usr/local/lib/pghalab/marks.bash"

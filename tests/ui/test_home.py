@@ -22,7 +22,7 @@ from pghalab.screens.home import HomeScreen
 from pghalab.screens.lesson import LessonScreen
 from pghalab.session import session as session_module
 from pghalab.session.events import LabErrorChanged, StatesChanged
-from pghalab.session.first_failure import find_building_lessons
+from pghalab.session.home.first_failure import find_building_lessons
 from pghalab.session.session import Session
 from pghalab.theme import LIGHT
 from pghalab.widgets.home_list import HomeList, Preview

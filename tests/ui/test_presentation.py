@@ -29,7 +29,7 @@ from pghalab.screens.dialogs import Choose, Confirm, HelpScreen
 from pghalab.session.events import VotesCounted
 from pghalab.session.live_run import LiveRun
 from pghalab.session.snapshots import DISABLE_VARIABLE
-from pghalab.session.step_command import StepCommand
+from pghalab.session.steps.step_command import StepCommand
 from pghalab.widgets.output import OutputView
 from pghalab.widgets.shell_pane import ShellPane
 from pghalab.widgets.terminal import TerminalView

@@ -13,7 +13,7 @@ from pghalab.screens.dialogs import Confirm
 from pghalab.screens.home import HomeScreen
 from tests.ui.console import Console, opened, shown, until
 from tests.ui.test_home import list_lines, select
-from tests.unit.session.test_retake import obey, write_lesson
+from tests.unit.session.steps.test_retake import obey, write_lesson
 
 OFFER = "Try it alone › 1 exercise needed the solution"
 

@@ -8,7 +8,7 @@ from textual.selection import Selection
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import StepCardSpec
 from pghalab.session.live_run import LiveRun
-from pghalab.session.step_command import StepCommand
+from pghalab.session.steps.step_command import StepCommand
 from pghalab.widgets.command import CommandView
 from pghalab.widgets.output import OutputView
 from pghalab.widgets.step_card import StepCard

@@ -17,9 +17,9 @@ from pghalab.text import clean
 
 if TYPE_CHECKING:
     from pghalab.session.live_run import LiveRun
-    from pghalab.session.shell_commands import ShellCommand
+    from pghalab.session.shells.shell_commands import ShellCommand
     from pghalab.session.state import SessionState
-    from pghalab.session.step_command import StepCommand
+    from pghalab.session.steps.step_command import StepCommand
 
 MAX_LINES = 200
 """Lines of output in an entry: the last ones."""

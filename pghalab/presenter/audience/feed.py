@@ -38,7 +38,7 @@ from pghalab.session.events import (
     VotesCounted,
 )
 from pghalab.session.live_run import hides_solution
-from pghalab.session.step_command import StepCommand
+from pghalab.session.steps.step_command import StepCommand
 
 if TYPE_CHECKING:
     from pghalab.presenter.presentation import Presentation

@@ -26,9 +26,9 @@ from pghalab.presenter.playlist import list_texts
 from pghalab.presenter.recorded_playback import StepRecording
 from pghalab.presenter.screens.redaction import OutputRedactor
 from pghalab.session.live_run import LiveRun
-from pghalab.session.shells import Shell
+from pghalab.session.shells.open_shells import Shell
 from pghalab.session.state import SessionState
-from pghalab.session.step_command import StepCommand
+from pghalab.session.steps.step_command import StepCommand
 from pghalab.theme import ACCENT, OK, QUIET, WARN
 from pghalab.widgets.audience_estimates import format_estimates
 from pghalab.widgets.command import CommandView

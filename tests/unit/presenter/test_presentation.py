@@ -15,8 +15,8 @@ from pghalab.presenter.playlist import Playlist, create_playlist, playlist_from
 from pghalab.presenter.presentation import CONTINUED, RESTART_SECONDS, Presentation
 from pghalab.presenter.status import PresentationChanged
 from pghalab.presenter.typing_simulator import TypingSpeed
-from pghalab.session.command_tracker import EFFECT_SECONDS
 from pghalab.session.events import CommandTyped, Noticed, QuestionHidden, QuestionShown, VotesCounted
+from pghalab.session.shells.command_tracker import EFFECT_SECONDS
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.board import BECOMES, BashTerminal, FakeBoard
 from tests.fake_lab.course import write_course

@@ -12,8 +12,8 @@ from pghalab.session.repair import find_repair
 from pghalab.session.session import Session
 from tests.fake_lab.backend import Bench
 from tests.ui import views
+from tests.unit.session.shells.test_open_shells import ShellTester
 from tests.unit.session.test_session import PublishedEvents
-from tests.unit.session.test_shells import ShellTester
 from tests.waiting import until
 
 LESSON = """\

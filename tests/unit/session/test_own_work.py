@@ -9,8 +9,8 @@ from pghalab.course.steps import ActionStep
 from tests.fake_lab.backend import Bench, runner_on
 from tests.fake_lab.staged_lesson import LESSON, play_on
 from tests.shipped import shipped_course
+from tests.unit.session.steps.test_stage_work import opened
 from tests.unit.session.test_done_stays_done import learning
-from tests.unit.session.test_stage_work import opened
 
 
 @pytest.fixture

@@ -10,7 +10,6 @@ import pytest
 from pghalab.course.progress.progress import Progress
 from pghalab.lab.types import CommandResult, LabError, Output
 from pghalab.session import session as session_module
-from pghalab.session import step_watcher
 from pghalab.session.events import (
     Bus,
     CourseRead,
@@ -24,6 +23,7 @@ from pghalab.session.events import (
 )
 from pghalab.session.repair import has_stopped
 from pghalab.session.session import Session
+from pghalab.session.steps import step_watcher
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.course import write_course
 from tests.ui import views

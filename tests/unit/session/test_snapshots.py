@@ -26,8 +26,8 @@ from tests.reported import output_of
 from tests.shipped import shipped_course
 from tests.unit.course.running.test_cluster_identity import new_containers
 from tests.unit.course.running.test_preparation import starts, starts_etcd
+from tests.unit.session.shells.test_open_shells import shell_tester
 from tests.unit.session.test_session import READ, finished, opened
-from tests.unit.session.test_shells import shell_tester
 
 STEPS = (READ, starts("pgha1"), starts("pgha2"))
 COURSE = shipped_course()

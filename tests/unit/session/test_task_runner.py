@@ -13,10 +13,10 @@ import pytest
 from pghalab.cluster.models import ClusterEvent
 from pghalab.course.journal.reader import read_recent_events
 from pghalab.lab.types import CommandResult, LabError, Output
-from pghalab.session import step_watcher
 from pghalab.session.events import Bus, LabCommandFinished, Noticed, RunFinished, RunProgressed, SessionEvent
 from pghalab.session.session import Session
-from pghalab.session.step_watcher import StepWatcher
+from pghalab.session.steps import step_watcher
+from pghalab.session.steps.step_watcher import StepWatcher
 from pghalab.session.task_runner import Background
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.course import write_course

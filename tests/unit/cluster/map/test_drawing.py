@@ -10,7 +10,7 @@ from pghalab.cluster.map.strip import draw_strip
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.render import build_headline
 from pghalab.cluster.tables import format_cell
-from pghalab.session.fault_concealment import hide_causes
+from pghalab.session.steps.fault_concealment import hide_causes
 from tests.map_states import NAMES, load_state
 from tests.ui import views
 from tests.unit.moments import moment

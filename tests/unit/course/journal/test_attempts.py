@@ -22,8 +22,8 @@ from tests.fake_lab.backend import Bench
 from tests.shipped import shipped_course
 from tests.substitution import substitute
 from tests.unit.classroom.status.test_messages import ASKS
+from tests.unit.session.shells.test_open_shells import PRINTS, shell_tester
 from tests.unit.session.test_session import START
-from tests.unit.session.test_shells import PRINTS, shell_tester
 
 PATIENT = substitute(START, {"within: 0.2": "within: 60"})
 

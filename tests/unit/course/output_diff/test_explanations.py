@@ -17,8 +17,8 @@ from tests.fake_lab.backend import Bench
 from tests.fake_lab.course import write_course
 from tests.unit.course.output_diff.test_compare import STATUS, node
 from tests.unit.course.output_diff.test_compare import node as health
+from tests.unit.session.shells.test_open_shells import shell_tester
 from tests.unit.session.test_session import opened
-from tests.unit.session.test_shells import shell_tester
 
 LIST = """id: list
 kind: command

@@ -8,7 +8,7 @@ from pghalab.course.progress.course_progress import list_lessons, next_step
 from pghalab.course.progress.step_status import StepStatus, StepStatuses
 from pghalab.course.reading.loader import load_course, read_titles
 from pghalab.course.running.preparation import find_condition
-from pghalab.session.first_failure import find_building_lessons, has_ready_made_cluster
+from pghalab.session.home.first_failure import find_building_lessons, has_ready_made_cluster
 from pghalab.session.state import SessionState
 from tests.shipped import shipped_course
 from tests.unit.course.reading.test_selection import DEFINITION, write_folder

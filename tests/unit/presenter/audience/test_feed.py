@@ -21,8 +21,8 @@ from tests.fake_lab.board import BashTerminal
 from tests.ui import views
 from tests.unit.presenter.test_presentation import bench as bench_with_shells
 from tests.unit.presenter.test_presentation import presentation
+from tests.unit.session.shells.test_open_shells import PRINTS, shell_tester
 from tests.unit.session.test_session import START, opened
-from tests.unit.session.test_shells import PRINTS, shell_tester
 from tests.waiting import until
 
 __all__ = ["bench_with_shells"]

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from pghalab.lab.host.json_lines import Handler, JsonLines, keep_connected, serve_clients
-from pghalab.session.shell_commands import ShellCommandParser
+from pghalab.session.shells.shell_commands import ShellCommandParser
 
 
 class IpcServer:

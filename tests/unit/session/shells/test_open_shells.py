@@ -235,7 +235,7 @@ async def test_short_link_loss_reopens_the_shell(bench):
 
 
 async def test_killed_shell_stays_closed(bench, monkeypatch):
-    monkeypatch.setattr("pghalab.session.shells.LINK_REPORT_SECONDS", 0.05)
+    monkeypatch.setattr("pghalab.session.shells.open_shells.LINK_REPORT_SECONDS", 0.05)
     async with shell_tester(bench, START) as tester:
         shell, terminal = await tester.open()
         terminal.end(None)
@@ -430,7 +430,7 @@ async def test_typed_input_is_no_output(bench):
 
 
 async def test_open_dialogue_completes_a_step(bench, monkeypatch):
-    monkeypatch.setattr("pghalab.session.command_tracker.OPEN_STEP_INTERVAL", 0.01)
+    monkeypatch.setattr("pghalab.session.shells.command_tracker.OPEN_STEP_INTERVAL", 0.01)
     async with shell_tester(bench, PRINTS) as tester:
         tester.session.progress_actions.open_step("prints")
         shell, terminal = await tester.open()

@@ -9,7 +9,7 @@ from pghalab.course.models import Step
 from pghalab.course.templating import PLACEHOLDERS, fill_placeholders, find_placeholders
 from pghalab.lab.types import User
 from pghalab.session.live_run import LiveRun, describe_typed_command
-from pghalab.session.shell_commands import ShellCommand
+from pghalab.session.shells.shell_commands import ShellCommand
 from pghalab.session.state import SessionState
 
 

@@ -32,12 +32,12 @@ from pghalab.session.events import (
     SessionEvent,
     StatesChanged,
 )
-from pghalab.session.exercise_log import ExerciseLog
 from pghalab.session.live_run import LiveRun, describe_typed_command
-from pghalab.session.misplaced_command import describe_misplaced, is_misplaced, may_count_anywhere
-from pghalab.session.shell_commands import ShellCommand, ShellCommandParser, join_commands
+from pghalab.session.shells.misplaced_command import describe_misplaced, is_misplaced, may_count_anywhere
+from pghalab.session.shells.shell_commands import ShellCommand, ShellCommandParser, join_commands
 from pghalab.session.state import SessionState
-from pghalab.session.step_watcher import OPEN_STEP_INTERVAL, StepWatcher
+from pghalab.session.steps.exercise_log import ExerciseLog
+from pghalab.session.steps.step_watcher import OPEN_STEP_INTERVAL, StepWatcher
 from pghalab.session.task_runner import Background, TaskRunner, compare_output
 
 if TYPE_CHECKING:

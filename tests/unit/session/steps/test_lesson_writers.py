@@ -6,7 +6,7 @@ import pytest
 
 from pghalab.cluster.models import ClusterState, Reading, WriterStatus
 from pghalab.course.progress.progress import Progress
-from pghalab.session.lesson_writers import hide_other_writers
+from pghalab.session.steps.lesson_writers import hide_other_writers
 from tests.shipped import shipped_course
 
 COURSE = shipped_course()

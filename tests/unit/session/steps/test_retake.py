@@ -7,13 +7,13 @@ import pytest
 
 from pghalab.course.progress.exercises import get_solved
 from pghalab.lab.types import CommandResult
-from pghalab.session.retake import offer_retakes
 from pghalab.session.session import Session
+from pghalab.session.steps.retake import offer_retakes
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.course import write_course
 from tests.unit.course.running.test_repair_step import BREAK, REPAIR
+from tests.unit.session.shells.test_open_shells import ShellTester
 from tests.unit.session.test_session import PublishedEvents
-from tests.unit.session.test_shells import ShellTester
 
 END = "id: end\nkind: lab\nnode: pgha1\ncommand: start etcd\nsilent: true\nno_check: A test."
 STEPS = (

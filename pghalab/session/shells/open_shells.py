@@ -11,9 +11,9 @@ from typing import Literal
 
 from pghalab.lab.types import Container, LabError, LinkChanged, Listener, Node, Terminal, User
 from pghalab.session.backend import SessionLab
-from pghalab.session.command_tracker import CommandTracker
 from pghalab.session.events import ShellClosed, ShellLost, ShellMarked, ShellOpened
-from pghalab.session.shell_commands import ShellCommandParser
+from pghalab.session.shells.command_tracker import CommandTracker
+from pghalab.session.shells.shell_commands import ShellCommandParser
 from pghalab.session.state import SessionState
 from pghalab.session.task_runner import Background
 from pghalab.text import one_line

@@ -10,7 +10,7 @@ from pghalab.course.progress.exercises import note_solution
 from pghalab.course.progress.lesson_progress import find_cause, has_ended
 from pghalab.course.steps import AS_POSTGRES
 from pghalab.session.events import SessionEvent, StatesChanged, TaskStarted
-from pghalab.session.shell_commands import ShellCommand
+from pghalab.session.shells.shell_commands import ShellCommand
 from pghalab.session.state import SessionState
 from pghalab.session.task_runner import TaskRunner
 from pghalab.text import shorten

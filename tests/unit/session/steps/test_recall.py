@@ -6,9 +6,9 @@ import pytest
 
 from pghalab.course.progress.progress import Progress
 from pghalab.course.run import Run
-from pghalab.session.recall import ask_for_known, save_typed
 from pghalab.session.state import SessionState
-from pghalab.session.step_command import StepCommand
+from pghalab.session.steps.recall import ask_for_known, save_typed
+from pghalab.session.steps.step_command import StepCommand
 from tests.shipped import shipped_course
 
 START = "sudo systemctl start patroni"

@@ -8,10 +8,10 @@ import pytest
 from pghalab.course.progress.exercises import Effort, describe_effort, get_solved
 from pghalab.course.progress.progress import Progress
 from pghalab.lab.types import CommandResult
-from pghalab.session.exercise_log import LONGEST_COMMAND, MOST_COMMANDS, list_own_commands
+from pghalab.session.steps.exercise_log import LONGEST_COMMAND, MOST_COMMANDS, list_own_commands
 from tests.fake_lab.backend import Bench
 from tests.unit.course.running.test_repair_step import BREAK, REPAIR
-from tests.unit.session.test_shells import shell_tester
+from tests.unit.session.shells.test_open_shells import shell_tester
 
 
 @pytest.fixture

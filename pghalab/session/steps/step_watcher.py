@@ -12,8 +12,8 @@ from pghalab.course.progress.lesson_progress import has_begun
 from pghalab.course.steps import WaitStep
 from pghalab.lab.polling import rest_after
 from pghalab.session.events import ClusterSeen, LabCommandFinished, ObstacleChanged, RunFinished, SessionEvent
-from pghalab.session.stage_work import list_stage_work
 from pghalab.session.state import SessionState
+from pghalab.session.steps.stage_work import list_stage_work
 from pghalab.session.task_runner import TaskRunner
 
 OPEN_STEP_INTERVAL = 2.0

@@ -9,7 +9,7 @@ from pghalab.course.command_lines import split_commands
 from pghalab.course.models import Step
 from pghalab.course.run import Run
 from pghalab.session.state import SessionState
-from pghalab.session.step_command import StepCommand
+from pghalab.session.steps.step_command import StepCommand
 
 
 def save_typed(state: SessionState, step: Step, run: Run) -> None:

@@ -7,7 +7,7 @@ import pytest
 
 from pghalab.lab.types import LabError
 from pghalab.session.session import Session
-from pghalab.session.stage_work import ENTER_PAUSE, StageWork
+from pghalab.session.steps.stage_work import ENTER_PAUSE, StageWork
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.shop_lesson import SHOP, write_shop
 from tests.fake_lab.staged_lesson import play_on

@@ -8,7 +8,7 @@ from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.models import ClusterEvent, ClusterState
 from pghalab.cluster.render import build_headline, build_tables
 from pghalab.cluster.tables import format_cell
-from pghalab.session.fault_concealment import hide_causes
+from pghalab.session.steps.fault_concealment import hide_causes
 from tests.ui import views
 
 

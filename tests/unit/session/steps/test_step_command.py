@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pghalab.session.state import SessionState
-from pghalab.session.step_command import find_command
+from pghalab.session.steps.step_command import find_command
 from tests.fake_lab.course import write_course
 
 STEP = """id: some

@@ -9,7 +9,7 @@ from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.lab.types import Report
 from pghalab.session.backend import Backend
-from pghalab.session.first_failure import FIRST_BUILT, find_building_lessons, has_ready_made_cluster
+from pghalab.session.home.first_failure import FIRST_BUILT, find_building_lessons, has_ready_made_cluster
 from pghalab.session.state import SessionState
 
 if TYPE_CHECKING:

@@ -12,10 +12,10 @@ from pghalab.course.progress.exercises import note_solution
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.run import Run
 from pghalab.course.steps import QuestionStep, ReadStep
-from pghalab.session.command_tracker import CommandTracker
 from pghalab.session.events import HintShown, RunFinished, SessionEvent, StatesChanged, StepOpened, TaskStarted
+from pghalab.session.shells.command_tracker import CommandTracker
 from pghalab.session.state import SessionState
-from pghalab.session.step_watcher import StepWatcher
+from pghalab.session.steps.step_watcher import StepWatcher
 from pghalab.session.task_runner import TaskRunner
 
 if TYPE_CHECKING:

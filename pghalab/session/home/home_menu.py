@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.course_progress import count_done, lesson_state, list_lessons
-from pghalab.session.first_failure import find_building_lessons
+from pghalab.session.home.first_failure import find_building_lessons
 from pghalab.session.state import SessionState
 
 START = "start:"

@@ -6,7 +6,7 @@ from pghalab.cluster.models import ClusterState, NodeHealth
 from pghalab.course.models import Step
 from pghalab.course.run import split_command
 from pghalab.course.steps import EVERY_NODE, CommandTarget
-from pghalab.session.shell_commands import ShellCommand
+from pghalab.session.shells.shell_commands import ShellCommand
 from pghalab.text import join_words
 
 _SERVICES = {"patroni": "Patroni", "postgres": "PostgreSQL", "etcd": "etcd"}

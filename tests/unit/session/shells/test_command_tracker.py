@@ -6,8 +6,8 @@ from pghalab.session.events import Noticed
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.sources import cluster_of_three
 from tests.substitution import substitute
+from tests.unit.session.shells.test_open_shells import PRINTS, shell_tester
 from tests.unit.session.test_session import START
-from tests.unit.session.test_shells import PRINTS, shell_tester
 
 
 @pytest.fixture

@@ -1,0 +1,1 @@
+"""The ways into the course that the home screen offers."""
