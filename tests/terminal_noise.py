@@ -15,7 +15,7 @@ from rich.style import Style
 from pghalab.terminal import Terminal
 from pghalab.terminal.keys import Modifiers
 from pghalab.terminal.selection import Unit
-from pghalab.widgets.terminal_render import render_row
+from pghalab.widgets.shell.terminal_render import render_row
 from tests.unit.terminal.test_recordings import NAMES, recording
 
 PIECES = [

@@ -15,7 +15,7 @@ from pghalab.screens.base import ConsoleScreen
 from pghalab.theme import WARN
 from pghalab.widgets.common import KeyScroll
 from pghalab.widgets.keys import KeyLine, bindings
-from pghalab.widgets.lesson_text import LessonText
+from pghalab.widgets.lesson.lesson_text import LessonText
 from pghalab.widgets.text import plain
 
 

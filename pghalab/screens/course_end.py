@@ -28,9 +28,9 @@ from pghalab.session.home.home_menu import ListedNight
 from pghalab.session.state import SessionState
 from pghalab.theme import ACCENT, OK, QUIET, WARN, state_symbol
 from pghalab.widgets.common import KeyScroll
-from pghalab.widgets.estimate import format_predictions
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import KeyLine, bindings, find_named_actions, format_keys
+from pghalab.widgets.lesson.estimate import format_predictions
 from pghalab.widgets.text import plain
 
 MOST_STEPS_AFTER_ROUTE = 5

@@ -28,9 +28,9 @@ from pghalab.theme import BAD, OK, QUIET, WARN
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.headline import Headline
 from pghalab.widgets.keys import KeyLine, bindings
+from pghalab.widgets.lesson.output import OutputView
+from pghalab.widgets.lesson.step_card import TaskProgressBar
 from pghalab.widgets.outline import Choices
-from pghalab.widgets.output import OutputView
-from pghalab.widgets.step_card import TaskProgressBar
 from pghalab.widgets.text import plain
 
 

@@ -42,16 +42,16 @@ from pghalab.session.steps.exercise_log import list_own_commands
 from pghalab.session.steps.recall import ask_for_known, save_typed
 from pghalab.session.steps.step_command import StepCommand
 from pghalab.theme import OK, QUIET
-from pghalab.widgets.command import CommandView
-from pghalab.widgets.estimate import EstimateCard
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import KeyLine, bindings
+from pghalab.widgets.lesson.command import CommandView
+from pghalab.widgets.lesson.estimate import EstimateCard
+from pghalab.widgets.lesson.misplaced_notice import MisplacedNotice
+from pghalab.widgets.lesson.question import QuestionCard
+from pghalab.widgets.lesson.stage_line import StageLine
+from pghalab.widgets.lesson.step import StepView
 from pghalab.widgets.live_pane import LivePane, PaneColumn
-from pghalab.widgets.misplaced_notice import MisplacedNotice
 from pghalab.widgets.outline import Outline
-from pghalab.widgets.question import QuestionCard
-from pghalab.widgets.stage_line import StageLine
-from pghalab.widgets.step import StepView
 from pghalab.widgets.text import plain
 
 SAMPLE_NAMES = "pgha1 192.168.50.10 {{auth_method}}"

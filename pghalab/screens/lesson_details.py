@@ -7,9 +7,9 @@ from pghalab.screens.lesson_controller import LessonController
 from pghalab.screens.text_viewer import LogScreen, Page, WideScreen
 from pghalab.session.session import Session
 from pghalab.text import clean
-from pghalab.widgets.output import format_comparison
-from pghalab.widgets.step import StepView
-from pghalab.widgets.why import find_reasons
+from pghalab.widgets.lesson.output import format_comparison
+from pghalab.widgets.lesson.step import StepView
+from pghalab.widgets.lesson.why import find_reasons
 
 
 class DetailController(LessonController):

@@ -18,12 +18,12 @@ from pghalab.widgets.cluster_map import MapStrip
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.headline import Headline
 from pghalab.widgets.key_links import link_keys
+from pghalab.widgets.lesson.output import OutputView
+from pghalab.widgets.lesson.question import QuestionCard, QuorumTable
+from pghalab.widgets.lesson.step import StepView
 from pghalab.widgets.live_pane import PaneColumn
-from pghalab.widgets.output import OutputView
-from pghalab.widgets.question import QuestionCard, QuorumTable
-from pghalab.widgets.shell_pane import ShellPane
-from pghalab.widgets.step import StepView
-from pghalab.widgets.terminal import TerminalView
+from pghalab.widgets.shell.shell_pane import ShellPane
+from pghalab.widgets.shell.terminal import TerminalView
 from pghalab.widgets.text import plain
 
 TABS = {

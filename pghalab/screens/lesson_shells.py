@@ -22,8 +22,8 @@ from pghalab.session.live_run import LiveRun
 from pghalab.session.session import Session
 from pghalab.session.shells.open_shells import Shell
 from pghalab.widgets.keys import KeyLine, format_keys
-from pghalab.widgets.shell_pane import MISSING_VARIABLES, ShellPane
-from pghalab.widgets.terminal import TerminalView
+from pghalab.widgets.shell.shell_pane import MISSING_VARIABLES, ShellPane
+from pghalab.widgets.shell.terminal import TerminalView
 
 if TYPE_CHECKING:
     from pghalab.screens.lesson import LessonScreen

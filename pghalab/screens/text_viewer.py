@@ -20,7 +20,7 @@ from pghalab.session.events import RunFinished, RunProgressed
 from pghalab.session.output_buffer import OutputBuffer
 from pghalab.theme import QUIET
 from pghalab.widgets.keys import KeyLine, bindings
-from pghalab.widgets.output import OutputView
+from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.text import plain
 
 PAGE_BYTES = 512 * 1024

@@ -15,8 +15,8 @@ from pghalab.cluster.patroni import PREFIX
 from pghalab.course.reading.loader import load_course
 from pghalab.lab.host.paths import state_dir
 from pghalab.widgets.cluster_map import MapView
+from pghalab.widgets.lesson.step import StepView
 from pghalab.widgets.live_pane import MapPane
-from pghalab.widgets.step import StepView
 from tests.bench.finished_course import write_finished_course
 from tests.terminal import Terminal
 from tests.waiting import until

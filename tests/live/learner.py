@@ -7,7 +7,7 @@ import time
 from pghalab.course.events import SUCCESSFUL
 from pghalab.course.steps import EstimateStep, QuestionStep, ReadStep
 from pghalab.screens.lesson import LessonScreen
-from pghalab.widgets.step import StepView
+from pghalab.widgets.lesson.step import StepView
 from tests.waiting import until
 
 PATIENCE = 900

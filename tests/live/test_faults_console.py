@@ -18,7 +18,7 @@ from pghalab.lab.image.build import ca_bundle
 from pghalab.screens.dialogs import HelpScreen
 from pghalab.screens.lesson import LessonScreen
 from pghalab.session.output_buffer import SHOWN_LINES
-from pghalab.widgets.output import OutputView
+from pghalab.widgets.lesson.output import OutputView
 from tests.live.course_lab import image_builds, own_image
 from tests.waiting import until
 

@@ -17,9 +17,9 @@ from pghalab.presenter.playlist import create_playlist
 from pghalab.presenter.presentation import Presentation
 from pghalab.presenter.status import build_status
 from pghalab.theme import state_symbol
-from pghalab.widgets.checks import ChecksView
+from pghalab.widgets.lesson.checks import ChecksView
+from pghalab.widgets.lesson.step_card import StepCard
 from pghalab.widgets.outline import Outline
-from pghalab.widgets.step_card import StepCard
 from tests.fake_lab.board import FakeBoard
 from tests.live.course_lab import CourseLab
 from tests.live.learner import complete, shows_step

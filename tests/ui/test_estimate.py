@@ -9,8 +9,8 @@ from pghalab.lab.types import CommandResult, Output
 from pghalab.screens.course_end import CourseEndScreen
 from pghalab.screens.home import HomeScreen
 from pghalab.session.events import EstimatesReceived
-from pghalab.widgets.estimate import EstimateCard
-from pghalab.widgets.step import StepView
+from pghalab.widgets.lesson.estimate import EstimateCard
+from pghalab.widgets.lesson.step import StepView
 from tests.fake_lab.board import BashTerminal
 from tests.ui.console import Console, at_step, shown, until
 from tests.ui.test_presentation import console, presentation

@@ -14,7 +14,7 @@ from pghalab.lab.types import CommandResult
 from pghalab.screens.dialogs import Confirm
 from pghalab.screens.home import HomeScreen
 from pghalab.session.repair import find_repair, find_step_to_continue
-from pghalab.widgets.why import WhyView
+from pghalab.widgets.lesson.why import WhyView
 from tests.fake_lab.backend import Ran
 from tests.ui import views
 from tests.ui.console import COURSE, Console, at_step, notified, opened, shown, until

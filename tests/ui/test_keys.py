@@ -19,7 +19,7 @@ from pghalab.screens.home import HomeScreen
 from pghalab.screens.lab_menu import LabMenuScreen
 from pghalab.screens.lesson import LessonScreen
 from pghalab.widgets.keys import KeyLine
-from pghalab.widgets.terminal import TerminalView
+from pghalab.widgets.shell.terminal import TerminalView
 from tests.ui.console import Console, at_step, notified, opened, shown, until
 
 

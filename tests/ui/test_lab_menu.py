@@ -18,8 +18,8 @@ from pghalab.screens.home import HomeScreen
 from pghalab.screens.lab_menu import LabMenuScreen
 from pghalab.screens.snapshots import SnapshotName, Snapshots
 from pghalab.session.snapshots import SnapshotController
-from pghalab.widgets.output import OutputView
-from pghalab.widgets.step_card import TaskProgressBar
+from pghalab.widgets.lesson.output import OutputView
+from pghalab.widgets.lesson.step_card import TaskProgressBar
 from tests.ui.console import Console, at_step, held_back, notified, opened, shown, until
 
 

@@ -19,13 +19,13 @@ from pghalab.screens.home import HomeScreen
 from pghalab.screens.lab_menu import LabMenuScreen
 from pghalab.screens.lesson import LessonScreen
 from pghalab.session.layout import Layout
-from pghalab.widgets.checks import ChecksView
+from pghalab.widgets.lesson.checks import ChecksView
+from pghalab.widgets.lesson.output import OutputView
+from pghalab.widgets.lesson.question import QuorumTable
+from pghalab.widgets.lesson.step import StepView
+from pghalab.widgets.lesson.step_card import LIVE_LINES, StepCard
 from pghalab.widgets.live_pane import PaneColumn
 from pghalab.widgets.outline import Outline
-from pghalab.widgets.output import OutputView
-from pghalab.widgets.question import QuorumTable
-from pghalab.widgets.step import StepView
-from pghalab.widgets.step_card import LIVE_LINES, StepCard
 from tests.fake_lab.backend import Ran
 from tests.fake_lab.control import SYSTEM, at
 from tests.fake_lab.sources import cluster_of_three

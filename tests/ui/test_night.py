@@ -19,7 +19,7 @@ from pghalab.night.results import Result, read_results, save_results
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.night import desk
 from pghalab.terminal.engine import NoEngineError
-from pghalab.widgets import terminal
+from pghalab.widgets.shell import terminal
 from tests import waiting
 from tests.fake_lab.shell import FakeTerminal
 from tests.member_tables import HEALTHY

@@ -16,10 +16,10 @@ from pghalab.screens.lesson import LessonScreen
 from pghalab.screens.text_viewer import LogScreen
 from pghalab.session.live_run import LiveRun
 from pghalab.session.output_buffer import SHOWN_LINES
-from pghalab.widgets.output import OutputView
+from pghalab.widgets.lesson.output import OutputView
 from tests.ui import views
 from tests.ui.console import Console, at_step, opened, shown, until
-from tests.unit.widgets.test_output_layout import WIDTHS
+from tests.unit.widgets.lesson.test_output_layout import WIDTHS
 
 
 async def test_output_is_shown_as_text_and_its_log_is_whole(folder):

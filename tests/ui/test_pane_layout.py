@@ -10,10 +10,10 @@ from textual.widgets import Static
 from pghalab.screens.cluster import ClusterScreen
 from pghalab.screens.lesson_shells import ShellArea
 from pghalab.widgets.cluster_map import MapStrip, MapView
+from pghalab.widgets.lesson.output import OutputView
+from pghalab.widgets.lesson.step import StepView
 from pghalab.widgets.live_pane import LivePane, PaneColumn
 from pghalab.widgets.outline import Outline
-from pghalab.widgets.output import OutputView
-from pghalab.widgets.step import StepView
 from tests.ui import views
 from tests.ui.console import Console, at_step, notified, opened, shown, until
 from tests.ui.test_lesson import areas

@@ -12,9 +12,9 @@ from pghalab.screens.lesson import LessonScreen
 from pghalab.screens.lesson_shells import ShellArea
 from pghalab.session.events import VotesCounted
 from pghalab.session.snapshots import DISABLE_VARIABLE
+from pghalab.widgets.lesson.step import StepView
 from pghalab.widgets.live_pane import LivePane
-from pghalab.widgets.shell_pane import Tab
-from pghalab.widgets.step import StepView
+from pghalab.widgets.shell.shell_pane import Tab
 from tests.notes_host import notes_host
 from tests.ui import views
 from tests.ui.console import Console, opened, shown, until

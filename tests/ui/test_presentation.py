@@ -30,9 +30,9 @@ from pghalab.session.events import VotesCounted
 from pghalab.session.live_run import LiveRun
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from pghalab.session.steps.step_command import StepCommand
-from pghalab.widgets.output import OutputView
-from pghalab.widgets.shell_pane import ShellPane
-from pghalab.widgets.terminal import TerminalView
+from pghalab.widgets.lesson.output import OutputView
+from pghalab.widgets.shell.shell_pane import ShellPane
+from pghalab.widgets.shell.terminal import TerminalView
 from tests.fake_lab.board import BashTerminal
 from tests.fake_lab.recording import PASSWORD
 from tests.fake_lab.shell import FakeTerminal

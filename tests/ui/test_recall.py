@@ -6,7 +6,7 @@ from pghalab.course.progress.progress import Progress
 from pghalab.course.run import Run
 from pghalab.screens.dialogs import EditCommand
 from pghalab.session.events import CommandTyped
-from pghalab.widgets.command import CommandView
+from pghalab.widgets.lesson.command import CommandView
 from tests.fake_lab.staged_lesson import play_on
 from tests.ui.console import Console, at_step, until
 from tests.ui.test_presentation import present

@@ -6,8 +6,8 @@ from textual.widgets import Button, Static
 
 from pghalab.course.recording import SHIPPED, read_recording
 from pghalab.lab.types import LabError
-from pghalab.widgets import recorded_failover
-from pghalab.widgets.recorded_failover import STEP, RecordedFailover, draw, find_moments
+from pghalab.widgets.lesson import recorded_failover
+from pghalab.widgets.lesson.recorded_failover import STEP, RecordedFailover, draw, find_moments
 
 
 def test_outage_is_the_recorded_one():

@@ -9,10 +9,10 @@ from pghalab.screens import text_viewer
 from pghalab.screens.dialogs import Choose, HelpScreen
 from pghalab.screens.text_viewer import LogScreen, Page, WideScreen
 from pghalab.widgets.home_list import HomeList
+from pghalab.widgets.lesson.output import OutputView
+from pghalab.widgets.lesson.step import StepView
 from pghalab.widgets.live_pane import PaneColumn
 from pghalab.widgets.outline import Outline
-from pghalab.widgets.output import OutputView
-from pghalab.widgets.step import StepView
 from tests.ui import views
 from tests.ui.console import Console, at_step, opened, until
 

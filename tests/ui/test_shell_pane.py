@@ -18,8 +18,8 @@ from pghalab.screens.home import HomeScreen
 from pghalab.screens.lesson_shells import ShellArea
 from pghalab.widgets.keys import KeyLine
 from pghalab.widgets.live_pane import MapPane
-from pghalab.widgets.shell_pane import Tab
-from pghalab.widgets.terminal import TerminalView
+from pghalab.widgets.shell.shell_pane import Tab
+from pghalab.widgets.shell.terminal import TerminalView
 from tests.fake_lab.shell import mark
 from tests.fake_lab.shop_lesson import SHOP, write_shop
 from tests.substitution import substitute

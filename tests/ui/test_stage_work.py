@@ -7,7 +7,7 @@ import pytest
 from pghalab.lab.types import CommandResult, Output
 from pghalab.screens.base import ActivityLine
 from pghalab.session.steps.stage_work import ENTER_PAUSE
-from pghalab.widgets.stage_line import StageLine
+from pghalab.widgets.lesson.stage_line import StageLine
 from tests.fake_lab.shop_lesson import SHOP, write_shop
 from tests.fake_lab.staged_lesson import LESSON, play_on
 from tests.ui.console import Console, at_step, held_back, notified, shown, until

@@ -9,9 +9,9 @@ from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import StepCardSpec
 from pghalab.session.live_run import LiveRun
 from pghalab.session.steps.step_command import StepCommand
-from pghalab.widgets.command import CommandView
-from pghalab.widgets.output import OutputView
-from pghalab.widgets.step_card import StepCard
+from pghalab.widgets.lesson.command import CommandView
+from pghalab.widgets.lesson.output import OutputView
+from pghalab.widgets.lesson.step_card import StepCard
 from tests.ui.console import until
 
 PSQL = StepCommand("postgres@pgha1", "psql")

@@ -13,8 +13,8 @@ from textual.pilot import Pilot
 from textual.widgets import Input
 
 from pghalab.terminal import engine
-from pghalab.widgets import terminal
-from pghalab.widgets.terminal import MAX_BACKLOG, TerminalView
+from pghalab.widgets.shell import terminal
+from pghalab.widgets.shell.terminal import MAX_BACKLOG, TerminalView
 from tests.ui.console import until
 
 COLUMNS, ROWS = 40, 8

@@ -7,7 +7,7 @@ from textual.selection import Selection
 
 from pghalab.lab.types import CommandResult, Output
 from pghalab.screens.text_viewer import WideScreen
-from pghalab.widgets.output import OutputView
+from pghalab.widgets.lesson.output import OutputView
 from tests.fake_lab.course import write_course
 from tests.ui.console import Console, at_step, shown, until
 

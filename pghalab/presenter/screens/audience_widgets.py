@@ -31,16 +31,16 @@ from pghalab.session.state import SessionState
 from pghalab.session.steps.step_command import StepCommand
 from pghalab.theme import ACCENT, OK, QUIET, WARN
 from pghalab.widgets.audience_estimates import format_estimates
-from pghalab.widgets.command import CommandView
 from pghalab.widgets.common import replace_children
-from pghalab.widgets.estimate import format_predictions
-from pghalab.widgets.lesson_text import LessonText
-from pghalab.widgets.output import OutputView
-from pghalab.widgets.output_layout import OutputWords, find_output_words, lay_out
-from pghalab.widgets.shell_pane import ShellPane
-from pghalab.widgets.step_card import TaskProgressBar
-from pghalab.widgets.step_widgets import create_widget
-from pghalab.widgets.terminal import TerminalView
+from pghalab.widgets.lesson.command import CommandView
+from pghalab.widgets.lesson.estimate import format_predictions
+from pghalab.widgets.lesson.lesson_text import LessonText
+from pghalab.widgets.lesson.output import OutputView
+from pghalab.widgets.lesson.output_layout import OutputWords, find_output_words, lay_out
+from pghalab.widgets.lesson.step_card import TaskProgressBar
+from pghalab.widgets.lesson.step_widgets import create_widget
+from pghalab.widgets.shell.shell_pane import ShellPane
+from pghalab.widgets.shell.terminal import TerminalView
 from pghalab.widgets.text import paragraph, plain
 
 LINES = 200

@@ -67,14 +67,14 @@ from pghalab.session.events import (
     StatesChanged,
 )
 from pghalab.theme import ACCENT, line_content
-from pghalab.widgets.checks import ChecksView
 from pghalab.widgets.cluster_map import MapView
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.keys import bindings, format_keys
+from pghalab.widgets.lesson.checks import ChecksView
+from pghalab.widgets.lesson.step_card import TaskProgressBar
 from pghalab.widgets.live_pane import PANE_ORDER, STALE_AFTER, LivePane, PaneColumn
-from pghalab.widgets.shell_pane import ShellPane
-from pghalab.widgets.step_card import TaskProgressBar
-from pghalab.widgets.terminal import TerminalView
+from pghalab.widgets.shell.shell_pane import ShellPane
+from pghalab.widgets.shell.terminal import TerminalView
 from pghalab.widgets.text import plain
 
 HELP = """\

@@ -17,7 +17,7 @@ from pghalab.screens.night.pages import compose_solution
 from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN
 from pghalab.widgets.common import KeyScroll
 from pghalab.widgets.keys import KeyLine, bindings
-from pghalab.widgets.lesson_text import LessonText
+from pghalab.widgets.lesson.lesson_text import LessonText
 from pghalab.widgets.text import plain
 
 _INLINE_STYLES = {"em": "italic", "strong": "bold"}

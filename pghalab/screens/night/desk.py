@@ -27,11 +27,11 @@ from pghalab.screens.night.base import NightScreen
 from pghalab.screens.night.orders import OrdersChart
 from pghalab.screens.night.pages import Page, Pages, PageScroll, compose_solution
 from pghalab.theme import BAD
-from pghalab.widgets.command import CommandView
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.keys import KeyLine, bindings
-from pghalab.widgets.lesson_text import LessonText
-from pghalab.widgets.terminal import TerminalView
+from pghalab.widgets.lesson.command import CommandView
+from pghalab.widgets.lesson.lesson_text import LessonText
+from pghalab.widgets.shell.terminal import TerminalView
 from pghalab.widgets.text import plain
 
 LAST_SECONDS = 60

@@ -14,10 +14,10 @@ from textual.widgets import Static
 
 from pghalab.night.session import NightSession
 from pghalab.theme import ACCENT, QUIET
-from pghalab.widgets.command import CommandView
 from pghalab.widgets.common import KeyScroll
 from pghalab.widgets.keys import bindings
-from pghalab.widgets.lesson_text import LessonText
+from pghalab.widgets.lesson.command import CommandView
+from pghalab.widgets.lesson.lesson_text import LessonText
 from pghalab.widgets.text import plain
 
 

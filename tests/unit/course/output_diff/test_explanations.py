@@ -12,7 +12,7 @@ from pghalab.course.output_diff.models import summarize
 from pghalab.course.output_diff.rules import NONE
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandResult, Output
-from pghalab.widgets.output import LEGEND, SIDE_BY_SIDE, format_comparison
+from pghalab.widgets.lesson.output import LEGEND, SIDE_BY_SIDE, format_comparison
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.course import write_course
 from tests.unit.course.output_diff.test_compare import STATUS, node

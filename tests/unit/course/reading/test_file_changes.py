@@ -10,7 +10,7 @@ from pghalab.course.reading.file_changes import check_file_change, edits_file, r
 from pghalab.course.templating import fill_placeholders
 from tests.fake_lab.course import write_course
 from tests.shipped import shipped_course
-from tests.unit.widgets.test_output_layout import DIAGRAM_WIDTH
+from tests.unit.widgets.lesson.test_output_layout import DIAGRAM_WIDTH
 
 STEP = "id: a\nkind: {}\nnode: pgha1\ncommand: {}\nchecks: [{}]"
 FILE_CHECK = "{path: {path: f, contains: [b]}}"

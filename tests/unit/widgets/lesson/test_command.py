@@ -3,7 +3,7 @@
 import pytest
 from rich.cells import cell_len
 
-from pghalab.widgets.command import WRAP_MARK, wrap_command
+from pghalab.widgets.lesson.command import WRAP_MARK, wrap_command
 
 
 @pytest.mark.parametrize("width", [4, 20, 47])

@@ -9,7 +9,7 @@ from contextlib import closing
 import pytest
 
 from pghalab.terminal import Terminal
-from pghalab.widgets.terminal import FRAME, LONG_FRAME, SMALL_OUTPUT, OutputThrottle
+from pghalab.widgets.shell.terminal import FRAME, LONG_FRAME, SMALL_OUTPUT, OutputThrottle
 from tests.waiting import until
 
 

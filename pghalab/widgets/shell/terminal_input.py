@@ -22,7 +22,7 @@ from pghalab.widgets.common import TextField
 from pghalab.widgets.keys import bindings
 
 if TYPE_CHECKING:
-    from pghalab.widgets.terminal import TerminalView
+    from pghalab.widgets.shell.terminal import TerminalView
 
 WHEEL_LINES = 3
 """Lines to scroll for one step of the wheel."""

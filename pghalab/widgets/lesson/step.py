@@ -22,19 +22,19 @@ from pghalab.session.live_run import LiveRun, hides_solution
 from pghalab.session.steps.step_command import StepCommand
 from pghalab.text import clean
 from pghalab.theme import ACCENT, BAD, QUIET, WARN, state_symbol
-from pghalab.widgets.checks import ChecksView, describe_status
 from pghalab.widgets.common import KeyScroll, StableStatic, replace_children
-from pghalab.widgets.estimate import EstimateCard, format_predictions
 from pghalab.widgets.key_links import build_key_button, link_keys
 from pghalab.widgets.keys import format_keys, keys
-from pghalab.widgets.lesson_text import LessonText
-from pghalab.widgets.output import OutputView
-from pghalab.widgets.output_layout import find_output_words
-from pghalab.widgets.question import QuestionCard, QuorumTable
-from pghalab.widgets.step_card import StepCard
-from pghalab.widgets.step_widgets import create_widget
+from pghalab.widgets.lesson.checks import ChecksView, describe_status
+from pghalab.widgets.lesson.estimate import EstimateCard, format_predictions
+from pghalab.widgets.lesson.lesson_text import LessonText
+from pghalab.widgets.lesson.output import OutputView
+from pghalab.widgets.lesson.output_layout import find_output_words
+from pghalab.widgets.lesson.question import QuestionCard, QuorumTable
+from pghalab.widgets.lesson.step_card import StepCard
+from pghalab.widgets.lesson.step_widgets import create_widget
+from pghalab.widgets.lesson.why import WhyView, find_reasons
 from pghalab.widgets.text import paragraph, plain
-from pghalab.widgets.why import WhyView, find_reasons
 
 if TYPE_CHECKING:
     from pghalab.course.diagnostics import Diagnosis

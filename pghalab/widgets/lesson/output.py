@@ -17,7 +17,7 @@ from textual.strip import Strip
 from pghalab.course.output_diff.models import Comparison, Row, RowVerdict, summarize
 from pghalab.widgets.common import ScrollKeys
 from pghalab.widgets.keys import bindings, key
-from pghalab.widgets.output_layout import Mention, OutputRow, OutputWords, lay_out
+from pghalab.widgets.lesson.output_layout import Mention, OutputRow, OutputWords, lay_out
 
 SIDE_BY_SIDE = 120
 """The width from which expected and actual output are shown side by side."""

@@ -10,9 +10,9 @@ from pghalab.course.models import WidgetName
 def create_widget(name: WidgetName) -> Widget:
     """Return the widget with this name."""
     if name == "failover":
-        from pghalab.widgets.recorded_failover import RecordedFailover
+        from pghalab.widgets.lesson.recorded_failover import RecordedFailover
 
         return RecordedFailover()
-    from pghalab.widgets.question import QuorumTable
+    from pghalab.widgets.lesson.question import QuorumTable
 
     return QuorumTable()

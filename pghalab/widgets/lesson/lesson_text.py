@@ -12,7 +12,7 @@ from textual.widgets import Label, Markdown
 from textual.widgets._markdown import MarkdownFence, MarkdownTable, MarkdownTableContent
 
 from pghalab.markdown import create_parser
-from pghalab.widgets.output_layout import wrap_line
+from pghalab.widgets.lesson.output_layout import wrap_line
 
 _PADDING = 2
 """Columns around the text of a cell."""

@@ -1,6 +1,6 @@
 """The questions and answers in a presenter's notes."""
 
-from pghalab.widgets.why import find_reasons
+from pghalab.widgets.lesson.why import find_reasons
 from tests.shipped import shipped_course
 
 

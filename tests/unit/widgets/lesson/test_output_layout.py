@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from pghalab.widgets.output_layout import Mention, OutputWords, find_output_words, lay_out, wrap_line
+from pghalab.widgets.lesson.output_layout import Mention, OutputWords, find_output_words, lay_out, wrap_line
 from tests.shipped import shipped_course
 
 MEMBERS = """\

@@ -10,7 +10,7 @@ from textual.widgets import Static
 
 from pghalab.session.steps.exercise_log import MOST_COMMANDS
 from pghalab.session.steps.step_command import StepCommand
-from pghalab.widgets.command import CommandView
+from pghalab.widgets.lesson.command import CommandView
 
 
 class OwnCommands(Vertical):

@@ -18,14 +18,14 @@ from pghalab.session.live_run import LiveRun
 from pghalab.session.steps.step_command import StepCommand
 from pghalab.text import clean
 from pghalab.theme import ACCENT, BAD, QUIET, WARN, state_symbol
-from pghalab.widgets.checks import describe_status
-from pghalab.widgets.command import CommandView, name_unknown
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import key, label
-from pghalab.widgets.output import OutputView
-from pghalab.widgets.output_layout import OutputWords
-from pghalab.widgets.own_commands import OwnCommands
+from pghalab.widgets.lesson.checks import describe_status
+from pghalab.widgets.lesson.command import CommandView, name_unknown
+from pghalab.widgets.lesson.output import OutputView
+from pghalab.widgets.lesson.output_layout import OutputWords
+from pghalab.widgets.lesson.own_commands import OwnCommands
 from pghalab.widgets.text import plain
 
 

@@ -28,8 +28,8 @@ from pghalab.terminal import Terminal, warm_up
 from pghalab.terminal.engine import NoEngineError
 from pghalab.terminal.screen import MIN_SIZE
 from pghalab.widgets.keys import keys
-from pghalab.widgets.terminal_input import Mouse, SearchLine, key_name
-from pghalab.widgets.terminal_render import render_row
+from pghalab.widgets.shell.terminal_input import Mouse, SearchLine, key_name
+from pghalab.widgets.shell.terminal_render import render_row
 
 _log = logging.getLogger(__name__)
 

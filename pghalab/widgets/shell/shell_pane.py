@@ -21,7 +21,7 @@ from pghalab.session.session import Session
 from pghalab.session.shells.open_shells import Shell
 from pghalab.theme import BAD, OK, QUIET, WARN
 from pghalab.widgets.key_links import link_keys
-from pghalab.widgets.terminal import TerminalView
+from pghalab.widgets.shell.terminal import TerminalView
 from pghalab.widgets.text import plain
 
 SIZE = (80, 24)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from textual.content import Content
 
-from pghalab.widgets.lesson_text import WrappedFence, share_width, wrap_code
+from pghalab.widgets.lesson.lesson_text import WrappedFence, share_width, wrap_code
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,1 @@
+"""The parts of a lesson's page: text, command, output, checks and questions."""

@@ -1,0 +1,1 @@
+"""The terminal widget, and the pane with the shells."""
