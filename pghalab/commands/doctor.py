@@ -9,7 +9,8 @@ from dataclasses import asdict
 from pghalab.advice import NIGHT_LAB
 from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.monitor import Monitor
-from pghalab.course.diagnostics.lab_diagnosis import diagnose_lab_once, to_findings, to_unchecked_finding
+from pghalab.course.diagnostics.lab_diagnosis import to_findings, to_unchecked_finding
+from pghalab.course.running.failure_causes import diagnose_lab_once
 from pghalab.lab.doctor import all_ok, check_machine
 from pghalab.lab.lab_lock import refuse_during_night
 from pghalab.lab.local_lab import LocalLab

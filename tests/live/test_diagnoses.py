@@ -14,7 +14,7 @@ import pytest
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics import MISTAKES, Diagnosis
 from pghalab.course.diagnostics.base import detect_mistake
-from pghalab.course.diagnostics.lab_diagnosis import diagnose_lab_once
+from pghalab.course.running.failure_causes import diagnose_lab_once
 from pghalab.course.templating import LabNames
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.polling import rest_after

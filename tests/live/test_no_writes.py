@@ -8,7 +8,7 @@ import pytest
 from pghalab.cluster.alerts import find_alerts, judge_health
 from pghalab.cluster.data_dirs import PGDATA
 from pghalab.cluster.monitor import Monitor
-from pghalab.course.diagnostics.lab_diagnosis import diagnose_lab_once
+from pghalab.course.running.failure_causes import diagnose_lab_once
 from pghalab.lab.polling import rest_after
 from tests.live.cluster import start_cluster
 from tests.live.mistakes import CTL, HBA, ON_LEADER, WAL

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Collection, Mapping, Sequence
-from contextlib import aclosing, suppress
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -30,8 +29,7 @@ from pghalab.course.diagnostics.nodes import (
 from pghalab.course.diagnostics.patroni_yaml import PATRONI_YAML
 from pghalab.course.diagnostics.postgres import HBA_FILE
 from pghalab.course.templating import LabNames
-from pghalab.lab.host.paths import lab_folder
-from pghalab.lab.types import Finding, Lab, LabError, Node
+from pghalab.lab.types import Finding, LabError, Node
 from pghalab.text import join_words
 
 TIMEOUT = 8.0
@@ -183,16 +181,6 @@ def _describe_unreachable(errors: Mapping[str, str]) -> list[str]:
         f"{join_words(names)}{reason.replace(' is ', ' are ', 1) if len(names) > 1 else reason}"
         for reason, names in groups.items()
     ]
-
-
-async def diagnose_lab_once(lab: Lab) -> LabDiagnosis:
-    """Check a lab without a runner; the open lessons are read from the saved progress."""
-    from pghalab.course.running.runner import Runner
-
-    with suppress(LabError):  # A mistake in the course must not prevent the diagnosis.
-        return await Runner.open(lab, lab_folder(lab.name), read_only=True).diagnose_lab()
-    async with aclosing(ClusterProbe(lab)) as probe:
-        return await diagnose_lab(probe, LabNames(lab.prefix, lab.subnet, lab.auth_method, lab.network))
 
 
 async def _detect_in_scope(name: str, probe: ClusterProbe, faulty: list[str]) -> Sequence[Detection]:

@@ -1,14 +1,21 @@
-"""Find out why a step fails."""
+"""Find out why a step fails, or what is wrong with a lab."""
 
 from __future__ import annotations
 
+from contextlib import aclosing, suppress
+
 from pghalab.advice import complete_commands
+from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics.base import Diagnosis
+from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab
 from pghalab.course.models import Step
 from pghalab.course.progress.lesson_progress import has_begun
 from pghalab.course.running.preparation import find_condition
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.waiting import without_restart
+from pghalab.course.templating import LabNames
+from pghalab.lab.host.paths import lab_folder
+from pghalab.lab.types import Lab, LabError
 
 UNPREPARED = "left-out"
 
@@ -39,3 +46,11 @@ def _find_left_out_step(runner: Runner, step: Step) -> tuple[Diagnosis, ...]:
             problem = f"Step {number} of this lesson is not done: “{runner.names.adapt_text(earlier.title)}”."
             return (Diagnosis(UNPREPARED, problem, "Go back and run it first."),)
     return ()
+
+
+async def diagnose_lab_once(lab: Lab) -> LabDiagnosis:
+    """Check a lab without a runner; the open lessons are read from the saved progress."""
+    with suppress(LabError):  # A mistake in the course must not prevent the diagnosis.
+        return await Runner.open(lab, lab_folder(lab.name), read_only=True).diagnose_lab()
+    async with aclosing(ClusterProbe(lab)) as probe:
+        return await diagnose_lab(probe, LabNames(lab.prefix, lab.subnet, lab.auth_method, lab.network))

@@ -14,7 +14,7 @@ from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.snapshots.store import require_name
 from pghalab.lab.types import CauseText, CommandResult, LabError, ProgressText
-from pghalab.night import lab
+from pghalab.night import lab as night_lab
 from pghalab.night.night import list_nights
 from pghalab.session import lesson_start
 from pghalab.session.lesson_start import LessonStart, return_to_start
@@ -174,10 +174,10 @@ async def test_night_wipes_only_a_lab_that_a_night_has_changed(lab, monkeypatch)
         wiped.append(wipe)
         runner.tracker.mark_done(start.then.id)
 
-    monkeypatch.setattr(lab, "return_to_start", record)
+    monkeypatch.setattr(night_lab, "return_to_start", record)
     runner = Runner.open(lab, state_dir(lab.name), course=load_course(NIGHTS_FOLDER))
     for night in list_nights(runner.course)[:2]:
-        await lab.return_to_evening(lab, runner, night)
+        await night_lab.return_to_evening(lab, runner, night)
     assert wiped == [False, True]
 
 
@@ -210,7 +210,7 @@ async def test_cause_is_reported_while_a_start_waits(folder, lab, monkeypatch):
 
 def test_bar_of_a_night_never_goes_back():
     lines = []
-    progress = lab.OverallProgress(lines.append, 15)
+    progress = night_lab.OverallProgress(lines.append, 15)
     for number, of in [(1, 7), (7, 7), (1, 20), (20, 20), (0, 1), (1, 4), (4, 4), (1, 4), (0, 0)]:
         progress.report(ProgressText("", number, of, "words"))
     numbers = [line.number for line in lines]
