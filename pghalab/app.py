@@ -285,7 +285,9 @@ class PghalabApp(PresentingApp):
 
         question = "Go on call? The night has five nodes of its own, so your lab does not change."
         is_busy = self.session.task_runner.busy
-        self.confirm(f"{question}{' Your running command is stopped.' * is_busy}", "Play", leave, danger=is_busy)
+        if is_busy:
+            question += " Your running command is stopped."
+        self.confirm(question, "Play", leave, danger=is_busy)
 
     async def action_quit(self) -> None:
         """Close the console, after confirmation if a command is running."""

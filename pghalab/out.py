@@ -189,7 +189,10 @@ class OutputPrinter:
 
     def _print(self, text: str, stream: Stream) -> None:
         if text:
-            say(text, end="") if stream == "stdout" else say_error(text, end="")
+            if stream == "stdout":
+                say(text, end="")
+            else:
+                say_error(text, end="")
 
 
 class LiveLines:
@@ -225,7 +228,10 @@ class LiveLines:
     def keep(self) -> None:
         """Print the present lines so that they stay, also without a terminal."""
         text = self._draw(self._console.width)
-        self._console.print(text) if self.is_shown else say_error(text.plain)
+        if self.is_shown:
+            self._console.print(text)
+        else:
+            say_error(text.plain)
 
 
 class ProgressBar:

@@ -110,6 +110,11 @@ def _char_to_ascii(char: str) -> str:
     return GLYPHS.get(char) or unicodedata.normalize("NFKD", char).encode("ascii", "ignore").decode() or "?"
 
 
+def format_count(count: int, noun: str) -> str:
+    """Return a number with its noun: `1 lesson` or `7 lessons`."""
+    return f"1 {noun}" if count == 1 else f"{count} {noun}s"
+
+
 def join_words(items: Sequence[str], conjunction: str = "and") -> str:
     """Join items for a sentence: `a`, `a and b`, `a, b and c`."""
     return f" {conjunction} ".join([", ".join(items[:-1]), items[-1]] if len(items) > 1 else items)

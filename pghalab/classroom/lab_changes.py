@@ -18,7 +18,7 @@ from pghalab.classroom.status.messages import ParticipantStatus
 from pghalab.course.models import Course
 from pghalab.course.places import find_lesson
 from pghalab.lab.types import LabError, Report
-from pghalab.text import one_line
+from pghalab.text import format_count, one_line
 
 log = logging.getLogger(__name__)
 
@@ -137,7 +137,7 @@ class LabChanges:
 
         try:
             snapshot = await self._labs.prepare(lesson, self._report)
-            self.activity = f"Creating {len(numbers)} lab{'s' * (len(numbers) != 1)}."
+            self.activity = f"Creating {format_count(len(numbers), 'lab')}."
             await self._labs.create(list(numbers), snapshot, self._report, ready)
         finally:
             self.activity = ""

@@ -27,7 +27,7 @@ from pghalab.course.steps import QuestionStep
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.files import unusable_file, write_atomic
 from pghalab.markdown import parse_line, to_html
-from pghalab.text import one_line
+from pghalab.text import format_count, one_line
 
 MOST_QUESTIONS = 10
 """The most questions on the page."""
@@ -104,7 +104,7 @@ def _render_page(
 ) -> Iterator[str]:
     title = _line(course.definition.title)
     day = time.strftime("%Y-%m-%d", time.localtime(classroom.started))
-    count = f"{len(results)} participant{'s' * (len(results) != 1)}"
+    count = format_count(len(results), "participant")
     yield (
         '<!doctype html>\n<html lang="en">\n<meta charset="utf-8">\n'
         '<meta name="viewport" content="width=device-width, initial-scale=1">\n'
@@ -141,7 +141,7 @@ def _count_exercises(result: ParticipantResult) -> tuple[int, int, int]:
 
 
 def _list_lessons(numbers: Sequence[int]) -> str:
-    return f"lesson{'s' * (len(numbers) > 1)} {', '.join(map(str, numbers))}" if numbers else "none"
+    return f"{'lessons' if len(numbers) > 1 else 'lesson'} {', '.join(map(str, numbers))}" if numbers else "none"
 
 
 def _render_questions(course: Course, answers: Iterable[AudienceAnswers]) -> Iterator[str]:

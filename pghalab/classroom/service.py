@@ -34,7 +34,7 @@ from pghalab.course.places import find_lesson
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.types import LabError
 from pghalab.presenter.audience.code_server import hide_in_log
-from pghalab.text import one_line, truncate
+from pghalab.text import format_count, one_line, truncate
 
 log = logging.getLogger(__name__)
 
@@ -227,7 +227,7 @@ class ClassService:
             joined = [participant for participant in participants if not participant.free]
             for participant in joined:
                 self._clients[participant.lab].send_notice(command.text)
-            return f"The message was sent to {len(joined)} participant{'s' * (len(joined) != 1)}."
+            return f"The message was sent to {format_count(len(joined), 'participant')}."
         if command.action == "helped":
             for participant in participants:
                 self.set_help(participant, needed=False)
@@ -284,7 +284,7 @@ class ClassService:
             self._follow(added)
             await self._consoles.close(added.lab, CREATING)
         self._changes.create_labs()
-        return f"Creating {count} more lab{'s' if int(count) > 1 else ''}."
+        return f"Creating {format_count(int(count), 'more lab')}."
 
     async def _diagnose(self, participant: Participant) -> str:
         problems = await self._clients[participant.lab].diagnose()

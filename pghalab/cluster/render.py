@@ -51,7 +51,7 @@ from pghalab.cluster.tables import (
 )
 from pghalab.cluster.write_status import describe_writes, is_down
 from pghalab.cluster.writers import HISTORY_SECONDS
-from pghalab.text import join_words
+from pghalab.text import format_count, join_words
 
 _LEADERS: Final = ("Leader", "Standby Leader")
 _DOWN = ("absent", "created", "exited", "foreign")
@@ -612,7 +612,7 @@ def describe_writer(writer: WriterStatus, count: int = 4) -> Line:
     else:
         facts = [Cell(f"{writer.server} accepts rows", "ok", "on")]
     if writer.lost is not None:
-        text = f"{writer.lost} row{'' if writer.lost == 1 else 's'} lost"
+        text = f"{format_count(writer.lost, 'row')} lost"
         facts.append(Cell(text, "bad", "bad", bold=True) if writer.lost else Cell(text, "ok"))
     if not outage or writer.gap > writer.silent:
         facts.append(Cell(f"longest gap {writer.gap:.1f} s"))

@@ -12,6 +12,7 @@ from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import LESSONS_FOLDER, find_authored_course, find_chosen_course, find_course
 from pghalab.lab.types import LabError
 from pghalab.out import say
+from pghalab.text import format_count
 
 
 def lint(arguments: argparse.Namespace) -> int:
@@ -40,7 +41,7 @@ def lint(arguments: argparse.Namespace) -> int:
         return 1
     steps = sum(len(lesson.steps) for lesson in course.own_lessons)
     lessons = len(course.own_lessons)
-    say(f"{lessons} lesson{'' if lessons == 1 else 's'}, {steps} steps, no problems{summary}")
+    say(f"{format_count(lessons, 'lesson')}, {steps} steps, no problems{summary}")
     return 0
 
 

@@ -101,7 +101,7 @@ def _play_on_screen(course: Course, night: Night, arguments: argparse.Namespace)
         _print_json(session.names, session.attempt)
     elif session is not None:
         verdict = "Won" if session.attempt.safe else "Not won"
-        say(f"{verdict}{', new best' * session.is_best}: {describe_result(session.attempt)}")
+        say(f"{verdict}{', new best' if session.is_best else ''}: {describe_result(session.attempt)}")
         _print_again(night, arguments)
     if app.error is not None:
         raise app.error

@@ -31,10 +31,12 @@ async def try_lesson(course: Course, lesson: Lesson, name: str) -> int:
             await return_to_start(lab, runner, LessonStart("try", course, lesson), report, wipe=name == TRY_LAB)
         with TextReporter(len(lesson.steps)) as reporter:
             async for proof in prove_steps(runner, lesson.steps, reporter):
-                count += proof.report.ok
-                faults += not proof.ok
-                for fault in proof.faults if proof.report.ok else ():
-                    reporter.print_line(f"    {fault}")
+                if not proof.ok:
+                    faults += 1
+                if proof.report.ok:
+                    count += 1
+                    for fault in proof.faults:
+                        reporter.print_line(f"    {fault}")
     if count:
         record_outputs(name, replace(course, lessons=(lesson,)))
     say(f"{count} of {len(lesson.steps)} steps done; look at the lab: pghalab --lab {name}")

@@ -263,7 +263,7 @@ class _Reader:
         if isinstance(event, yaml.ScalarEvent):
             if name:
                 # A text in a block ends at the start of the next line.
-                self._ends[name] = self._first + event.end_mark.line + bool(event.end_mark.column)
+                self._ends[name] = self._first + event.end_mark.line + (1 if event.end_mark.column else 0)
             return self._scalar(event)
         if depth > DEEPEST:
             raise YamlError(f"nested deeper than {DEEPEST} levels", self._line)

@@ -10,7 +10,7 @@ from dataclasses import replace
 from pghalab.drill.cluster import READ_ONLY
 from pghalab.drill.models import PROXY_NAMES, Cause, Comparison, Evidence, Socket
 from pghalab.drill.remedies import list_remedies
-from pghalab.text import join_words
+from pghalab.text import format_count, join_words
 
 QUOTED_LINES = 5
 _WAITING = ("waits-for-frozen-server", "waits-for-dead-server", "idle-connection")
@@ -130,7 +130,7 @@ def _list_stranded(evidence: Evidence) -> list[Socket]:
 
 def _describe_sockets(evidence: Evidence) -> str:
     counts = Counter(_name(evidence, socket.address) for socket in evidence.sockets if not socket.connecting)
-    parts = [f"{count} connection{'s' * (count > 1)} to {name}" for name, count in sorted(counts.items())]
+    parts = [f"{format_count(count, 'connection')} to {name}" for name, count in sorted(counts.items())]
     leader = _name(evidence, evidence.leader)
     return f"The leader is {leader}, and your program has {join_words(parts) or 'no open connection'}."
 

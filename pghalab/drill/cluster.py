@@ -16,7 +16,7 @@ from pghalab.lab.types import Lab, LabError, Node, User
 from pghalab.text import clean, one_line
 
 NAME = "drill"
-"""Of the program's database and of its user."""
+"""The name of the program's database and of its user."""
 DATA = "/pgdata/17/data"
 HEALTHY_WITHIN = 240.0
 """Seconds that a repair may take, in addition to a few of Patroni's cycles."""
@@ -58,7 +58,7 @@ class DrillCluster:
         self.first = self.servers[0]
         """The first address of the program. It leads before each failure."""
         self.password = secrets.token_hex(16)
-        """Of the program's user."""
+        """The password of the program's user."""
         self.config: dict[str, Any] = {}
         """Patroni's dynamic configuration."""
 

@@ -17,7 +17,7 @@ WRITES, ANSWERS = "writes", "answers"
 SLOW = 2.0
 """Seconds after which an answer is late."""
 SLOW_SHARE = 0.6
-"""Of an earlier rate. Less than this is reported, even if it passes."""
+"""A share of an earlier rate. Less than this is reported, even if it passes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,7 +37,7 @@ class Socket:
     """An open or opening TCP connection of the program to a node."""
 
     address: str
-    """Of the node."""
+    """The address of the node."""
     connecting: bool
     unsent: int
     """Bytes that the node has not acknowledged."""
@@ -110,7 +110,7 @@ class Comparison:
     refused_by: tuple[str, ...] = ()
     """The replicas that still refuse its writes."""
     failed_requests: int = 0
-    """Of the probe in the last seconds, if they are more than before."""
+    """The probe's failed requests in the last seconds, if they are more than before."""
     answer_time: float | None = None
     """The median seconds of the last requests; None without a probe."""
     connections: tuple[int, int] = (0, 0)
@@ -204,7 +204,7 @@ class Outcome:
     work: Comparison | None = None
     """None if `program_outage` is."""
     restarts: int = 0
-    """Of the program, since the failure."""
+    """The restarts of the program since the failure."""
     check: Check | None = None
 
     @property

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pghalab.drill.models import SLOW, DrillResult, Outcome
-from pghalab.drill.verdict import describe_connections, describe_rate, format_count
-from pghalab.text import join_words
+from pghalab.drill.verdict import describe_connections, describe_rate
+from pghalab.text import format_count, join_words
 
 NOTICEABLE_PAUSE = 2.0
 """Seconds between a program's writes above which its outages are imprecise."""

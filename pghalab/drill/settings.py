@@ -25,7 +25,7 @@ _FIX_VALUE = "Correct the value, or remove it to get Patroni's default."
 @dataclass(frozen=True, slots=True)
 class _Setting:
     default: object
-    """Of Patroni."""
+    """Patroni's default."""
     allowed: range | Mapping[str, object]
 
     def parse(self, text: str) -> object | None:

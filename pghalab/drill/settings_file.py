@@ -123,7 +123,10 @@ def _check_size(text: str) -> None:
     """Refuse a text on which the parser would run out of stack or take long."""
     depth = 0
     for count, event in enumerate(yaml.parse(text, _LOADER)):
-        depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
+        if isinstance(event, yaml.CollectionStartEvent):
+            depth += 1
+        elif isinstance(event, yaml.CollectionEndEvent):
+            depth -= 1
         _check_limits(count // 2, depth, event.start_mark.line + 1 if event.start_mark else 0)
 
 

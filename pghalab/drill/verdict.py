@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pghalab.drill.models import WRITES, Check, Comparison, DrillResult, Outcome, Rate
-from pghalab.text import join_words
+from pghalab.text import format_count, join_words
 
 NAMED_RATES = 4
 
@@ -61,11 +61,6 @@ def describe_connections(work: Comparison) -> list[str]:
     """Return a sentence if the program has fewer connections than before."""
     before, after = work.connections
     return [f"It has {format_count(after, 'connection')}, and had {before}."] if after < before else []
-
-
-def format_count(count: int, noun: str) -> str:
-    """Return `1 commit` or `2 commits`."""
-    return f"1 {noun}" if count == 1 else f"{count} {noun}s"
 
 
 def round_seconds(seconds: float | None) -> float | None:

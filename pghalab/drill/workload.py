@@ -50,7 +50,7 @@ class Workload:
     counts: Mapping[str, Sequence[int]]
     """By the name of the work: how often it occurred in each period."""
     requests: int
-    """Of the probe, in all periods."""
+    """The requests of the probe in all periods."""
     pause: float
     """The longest time between two answers, or without a probe between two writes."""
     irregular: tuple[str, ...]

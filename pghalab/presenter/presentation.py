@@ -156,7 +156,10 @@ class Presentation(PresentationSwitches):
         elapsed, self._last = (now - self._last) * self.typing_speed.speed, now
         if not self.is_suspended:
             if self._types_automatically:
-                self.player.type_next() if self.typing_speed.instant else self.player.advance(elapsed)
+                if self.typing_speed.instant:
+                    self.player.type_next()
+                else:
+                    self.player.advance(elapsed)
             if self._is_automatic and self._countdown.advance(elapsed, lambda: self.board.pages):
                 self._continue_automatically()
         self.player.check_command()
@@ -178,7 +181,10 @@ class Presentation(PresentationSwitches):
         return self.auto or (self._enters_alone and self.phase == "ready") or (self.is_staging and self.phase == "seen")
 
     def _continue_automatically(self) -> None:
-        self._repeat() if self.phase == "stopped" else self._continue()
+        if self.phase == "stopped":
+            self._repeat()
+        else:
+            self._continue()
 
     # Keys
 
@@ -418,7 +424,10 @@ class Presentation(PresentationSwitches):
             self._open_step(position, phase if phase in ("seen", "over") else "say")
         elif self.index + 1 < len(self.playlist.steps):
             following = self.index + 1
-            self._open_step(following) if self.playlist.is_consecutive(following) else self._prepare_step(following)
+            if self.playlist.is_consecutive(following):
+                self._open_step(following)
+            else:
+                self._prepare_step(following)
         elif self.loop:
             self._repeat()
         else:
@@ -464,7 +473,7 @@ class Presentation(PresentationSwitches):
         """Save where the next presentation continues: at this step, or after it once its result was shown."""
         if self._places is None or self._interrupted is not None:
             return
-        rest = self.playlist.steps[self.index + (self.phase in ("seen", "over")) :]
+        rest = self.playlist.steps[self.index + 1 if self.phase in ("seen", "over") else self.index :]
         entered = time.time() if self.phase == "running" else 0.0
         is_between = any(map(self.playlist.is_page, rest)) and (entered or rest[0] is not self._lessons[0].steps[0])
         place = SavedPlace(rest[0].id, self.clock() - self.began, entered) if is_between else None

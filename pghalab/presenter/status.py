@@ -134,7 +134,7 @@ class PresentationStatus:
     viewers: int = 0
     """Browsers that show the audience's page."""
     page_address: str = ""
-    """Of the audience's page; empty if it is not served."""
+    """The address of the audience's page; empty if it is not served."""
     for_step: float = 0.0
     """Planned seconds for the current step."""
     goals: tuple[GoalStatus, ...] = ()

@@ -33,9 +33,10 @@ from pghalab.session.events import (
     SessionEvent,
     StatesChanged,
 )
-from pghalab.session.home.home_menu import START, HomeMenu, ListedNight, begins_with_failure, format_count, format_time
+from pghalab.session.home.home_menu import START, HomeMenu, ListedNight, begins_with_failure, format_time
 from pghalab.session.repair import Repair, find_repair
 from pghalab.session.steps.retake import offer_retakes
+from pghalab.text import format_count
 from pghalab.theme import ACCENT, QUIET, WARN
 from pghalab.widgets.banner import describe_problem
 from pghalab.widgets.common import StableStatic

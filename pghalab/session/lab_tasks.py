@@ -50,7 +50,8 @@ class StepLines:
         """Run a step, and return whether it succeeded."""
         title = self._runner.names.adapt_text(step.title)
         # A step that only waits has no number of its own.
-        self._number += not (is_passive(step) and self._number)
+        if not (is_passive(step) and self._number):
+            self._number += 1
         self._total = max(self._total, self._number)
         line = f"    {title}\n" if is_passive(step) else f"{self._number}/{self._total}  {title}\n"
         self._write(ProgressText(line, self._number, self._total, title))

@@ -57,7 +57,7 @@ class SessionState:
         self.viewers = 0
         """Browsers that show the audience's page."""
         self.page_address = ""
-        """Of the audience's page; empty if it is not served."""
+        """The address of the audience's page; empty if it is not served."""
         self.own_notices: list[str] = []
         """Problems in the user's settings."""
         self._published_notices: list[str] = []

@@ -10,7 +10,8 @@ from textual.content import Content
 from textual.widget import Widget
 from textual.widgets.option_list import Option
 
-from pghalab.session.home.home_menu import START, Entry, format_count
+from pghalab.session.home.home_menu import START, Entry
+from pghalab.text import format_count
 from pghalab.theme import ACCENT, OK, QUIET, WARN, state_symbol
 from pghalab.widgets.columns import GAP, arrange_in_columns
 from pghalab.widgets.outline import Choices

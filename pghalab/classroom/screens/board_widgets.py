@@ -10,7 +10,7 @@ from textual.content import Content
 
 from pghalab.classroom.board import Board, BoardRow, LessonCount, Poll, describe_undone
 from pghalab.cluster.alerts import Health
-from pghalab.text import one_line
+from pghalab.text import format_count, one_line
 from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN
 from pghalab.widgets.audience_estimates import format_estimates
 from pghalab.widgets.text import paragraph, plain
@@ -36,9 +36,9 @@ LONGEST_BAR = 40
 def render_title(board: Board) -> Content:
     """Return how many have joined, and the address that the others open."""
     taken = len(board.rows)
-    words = f"Class · {taken} participant{'s' * (taken != 1)}"
+    words = f"Class · {format_count(taken, 'participant')}"
     if board.free:
-        words += f", {board.free} free place{'s' * (board.free != 1)}"
+        words += f", {format_count(board.free, 'free place')}"
     return Content.assemble(plain(words, "bold"), plain(f" · {board.address}" if board.address else "", QUIET))
 
 
@@ -164,7 +164,7 @@ def render_details(row: BoardRow) -> Content:
     if row.lesson:
         time = f"{row.minutes} min in this step, {row.planned} planned"
         facts.append(plain(time, WARN if row.late else ""))
-        facts.append(plain(f"{row.failures} failed, {row.hints} hint{'s' * (row.hints != 1)}"))
+        facts.append(plain(f"{row.failures} failed, {format_count(row.hints, 'hint')}"))
     if row.in_drill:
         facts.append(plain("the lesson has broken this on purpose"))
     if row.paused:

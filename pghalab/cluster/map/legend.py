@@ -11,7 +11,7 @@ from pghalab.cluster.render import draw_seconds
 from pghalab.cluster.tables import Cell, Line, measure_line
 from pghalab.cluster.write_status import describe_writes, is_down, name_writer
 from pghalab.cluster.writers import HISTORY_SECONDS
-from pghalab.text import truncate
+from pghalab.text import format_count, truncate
 
 LABEL: Final = 5
 """The columns of `shop`, `etcd` and `key`, with the space after them."""
@@ -53,7 +53,7 @@ def draw_shop(
 def _describe_writer(writer: WriterStatus, *, names_server: bool) -> Line:
     if is_down(writer):
         return (Cell(f" down {writer.silent:.0f} s", "bad", bold=True),)
-    lost = (Cell(f" {writer.lost} row{'' if writer.lost == 1 else 's'} lost", "bad", bold=True),) if writer.lost else ()
+    lost = (Cell(f" {format_count(writer.lost, 'row')} lost", "bad", bold=True),) if writer.lost else ()
     if not writer.runs:
         return (Cell(" closed", "quiet"), *lost)
     if names_server and writer.server:

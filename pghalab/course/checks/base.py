@@ -93,11 +93,6 @@ async def or_error(answer: Awaitable[T]) -> T | LabError:
         return error
 
 
-def count(number: int, noun: str) -> str:
-    """Return a number with its noun: `1 streaming replica`, `2 streaming replicas`."""
-    return f"{number} {noun}{'' if number == 1 else 's'}"
-
-
 def describe_error(error: LabError, node: str) -> str:
     """Return the error's text with the name of its node: `etcd is not running on pgha2`."""
     name = error.node or node

@@ -19,14 +19,13 @@ from pghalab.course.checks.base import (
     CheckContext,
     CheckType,
     Param,
-    count,
     describe_error,
     or_error,
 )
 from pghalab.course.checks.probe import is_conclusive
 from pghalab.course.events import CheckResult
 from pghalab.lab.types import LabError, Node
-from pghalab.text import truncate
+from pghalab.text import format_count, truncate
 
 ONE_LEADER = "etcd has one leader"
 
@@ -91,20 +90,20 @@ async def _check_health(
     faults = await asyncio.gather(*(_describe_fault(ctx, endpoint) for endpoint in members))
     unhealthy = [why for why in faults if why]
     healthy = len(members) - len(unhealthy)
-    saw = "; ".join([count(healthy, "healthy member"), *unhealthy, *missing])
-    return CheckResult("etcd is healthy", healthy >= expected, saw, count(expected, "healthy member"))
+    saw = "; ".join([format_count(healthy, "healthy member"), *unhealthy, *missing])
+    return CheckResult("etcd is healthy", healthy >= expected, saw, format_count(expected, "healthy member"))
 
 
 async def _check_members(
     ctx: CheckContext, expected: int, members: Sequence[EtcdEndpoint], missing: list[str]
 ) -> CheckResult:
     """Check the number of started members in the member list."""
-    check, expected_text = "etcd has its members", count(expected, "started member")
+    check, expected_text = "etcd has its members", format_count(expected, "started member")
     if not members:
         return CheckResult(check, False, _explain_no_answer(missing), expected_text)
     listed = await ctx.probe.etcd_members(ctx.probe.lab.nodes[members[0].node])
     started = [member for member in listed if member.started]
-    saw = "; ".join([count(len(started), "started member"), *(missing if len(started) != expected else [])])
+    saw = "; ".join([format_count(len(started), "started member"), *(missing if len(started) != expected else [])])
     return CheckResult(check, len(started) == expected, saw, expected_text)
 
 

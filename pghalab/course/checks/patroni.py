@@ -14,7 +14,6 @@ from pghalab.course.checks.base import (
     CheckContext,
     CheckType,
     Param,
-    count,
     describe_error,
     or_error,
 )
@@ -23,7 +22,7 @@ from pghalab.course.checks.patroni_start_order import read_situation
 from pghalab.course.checks.probe import is_conclusive
 from pghalab.course.events import CheckResult
 from pghalab.lab.types import LabError, Node
-from pghalab.text import join_words
+from pghalab.text import format_count, join_words
 
 
 async def patroni(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
@@ -73,7 +72,7 @@ async def cluster(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     results = [
         CheckResult(
             "the cluster replicates", len(leaders) == 1 and len(replicas) == streaming and len(timelines) == 1,
-            saw, f"one leader, {count(streaming, 'streaming replica')}, one timeline",
+            saw, f"one leader, {format_count(streaming, 'streaming replica')}, one timeline",
             known=is_conclusive(*answers.values()) or len(leaders) > 1 or len(timelines) > 1,
         )
     ]  # fmt: skip

@@ -10,11 +10,11 @@ import uuid
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from pghalab.course.checks.base import COUNT, FLAG, ON, TEXT, TEXTS, CheckContext, CheckType, Param, count
+from pghalab.course.checks.base import COUNT, FLAG, ON, TEXT, TEXTS, CheckContext, CheckType, Param
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
 from pghalab.course.events import CheckResult
 from pghalab.lab.types import Lab, LabError, Node
-from pghalab.text import join_words
+from pghalab.text import format_count, join_words
 
 _SETTING = re.compile(r"[a-z_][a-z0-9_.]*")
 _RULES_QUERY = (
@@ -141,7 +141,11 @@ async def replication(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[
     saw = ", ".join(f"{row[0]} {row[1] or 'in an unknown state'}" for row in rows) or "no replica is connected"
     return [
         CheckResult(
-            "pg_stat_replication", len(streaming) == expected, saw, count(expected, "streaming replica"), leader.name
+            "pg_stat_replication",
+            len(streaming) == expected,
+            saw,
+            format_count(expected, "streaming replica"),
+            leader.name,
         )
     ]
 
@@ -233,9 +237,9 @@ async def relation(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Che
         if not there or expected_rows is None:
             return there, f"{name} {'exists' if there else 'is missing'} in {database}"
         number = (await ctx.probe.query(node, f"select count(*) from {name}", database))[0][0]
-        return number == expected_rows, f"{name} has {count(number, 'row')}"
+        return number == expected_rows, f"{name} has {format_count(number, 'row')}"
 
-    text = f"{name} exists" if expected_rows is None else count(expected_rows, "row")
+    text = f"{name} exists" if expected_rows is None else format_count(expected_rows, "row")
     return await ctx.per_node(params.get("on", "data"), f"{name} in {database}", text, check_node)
 
 

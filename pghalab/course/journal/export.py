@@ -35,7 +35,7 @@ from pghalab.course.steps import AS_POSTGRES, EVERY_NODE
 from pghalab.course.templating import LabNames, names_member
 from pghalab.lab.types import LabError
 from pghalab.redact import Secrets
-from pghalab.text import clean, map_texts, one_line
+from pghalab.text import clean, format_count, map_texts, one_line
 
 
 @dataclass(frozen=True, slots=True)
@@ -236,12 +236,12 @@ def _describe_gaps(gaps: Sequence[Gap], begin: float, end: float) -> Iterable[st
         else:
             yield f"{gap.file} {gap.reason}{f' (before {format_time(gap.until)})' if gap.until < math.inf else ''}."
     for file, lines in damaged.items():
-        yield f"{file} has {lines} damaged line{'' if lines == 1 else 's'}."
+        yield f"{file} has {format_count(lines, 'damaged line')}."
 
 
 def _describe_lost_outputs(export: JournalExport) -> Iterable[str]:
     if lost := sum(map(export.lost_output, export.commands)):
-        yield f"The output of {lost} command{'' if lost == 1 else 's'} is no longer stored."
+        yield f"The output of {format_count(lost, 'command')} is no longer stored."
 
 
 Place = int | float | None

@@ -119,7 +119,8 @@ class _NewestEntries(deque[JournalEntry]):
 
     def append(self, entry: JournalEntry) -> None:
         """Add the next entry."""
-        self.lost += len(self) == self.maxlen
+        if len(self) == self.maxlen:
+            self.lost += 1
         super().append(entry)
 
 

@@ -12,6 +12,7 @@ from pghalab.course.journal.reader import GivenAnswer, GivenEstimate, LabCommand
 from pghalab.course.run import Run
 from pghalab.course.steps import AS_POSTGRES, EstimateStep, QuestionStep
 from pghalab.redact import MARK
+from pghalab.text import format_count
 
 LINES = 200
 """The most lines of an output."""
@@ -82,7 +83,7 @@ def _render_header(export: JournalExport) -> Iterator[str]:
     until = format_time(
         last, "%H:%M:%S" if format_time(first, "%Y-%m-%d") == format_time(last, "%Y-%m-%d") else "%Y-%m-%d %H:%M:%S"
     )
-    yield f"From {format_time(first)} to {until} ({format_time(last, '%Z')}): {_count(len(commands), 'command')}.\n\n"
+    yield f"From {format_time(first)} to {until} ({format_time(last, '%Z')}): {format_count(len(commands), 'command')}.\n\n"
     versions = export.versions
     if versions is not None:
         rows = [("pghalab", versions.pghalab), ("course", versions.course), *sorted(versions.image.items())]
@@ -106,9 +107,9 @@ def _render_header(export: JournalExport) -> Iterator[str]:
         )
     yield "\n\n"
     if export.before:
-        yield f"Not included: {_count(export.before, 'command')} on earlier nodes of this lab.\n\n"
+        yield f"Not included: {format_count(export.before, 'command')} on earlier nodes of this lab.\n\n"
     if export.rehearsed:
-        yield f"Not included: {_count(export.rehearsed, 'command')} from rehearsals.\n\n"
+        yield f"Not included: {format_count(export.rehearsed, 'command')} from rehearsals.\n\n"
     if export.missing:
         yield (
             "**This runbook is incomplete:**\n\n"
@@ -171,10 +172,6 @@ def _render_answer(export: JournalExport, answer: GivenAnswer | GivenEstimate) -
     if isinstance(question, QuestionStep) and 0 <= answer.choice < len(question.choices):
         choice = f" “{escape_markdown(export.names.adapt_text(question.choices[answer.choice]))}”"
     yield f"Answered{choice}: {'right' if answer.right else 'wrong'}.\n\n"
-
-
-def _count(number: int, what: str) -> str:
-    return f"{number} {what}{'' if number == 1 else 's'}"
 
 
 def code_block(text: str, language: str) -> str:

@@ -8,6 +8,7 @@ from typing import Final, Literal
 
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.progress import Progress
+from pghalab.text import format_count
 
 Solved = Literal["alone", "hints", "solution"]
 LABELS: Final[dict[Solved, str]] = {"alone": "alone", "hints": "with hints", "solution": "with the solution"}
@@ -60,7 +61,7 @@ def find_effort(progress: Progress, course: Course, step: Step) -> Effort | None
 
 def describe_effort(effort: Effort) -> str:
     """Return what an exercise took: `done with 1 hint in 4 min 10 s`. The time of a solution says nothing."""
-    how = f"with {effort.hints} hint{'s' * (effort.hints != 1)}" if effort.solved == "hints" else LABELS[effort.solved]
+    how = f"with {format_count(effort.hints, 'hint')}" if effort.solved == "hints" else LABELS[effort.solved]
     if effort.seconds is None or effort.solved == "solution":
         return f"done {how}"
     minutes, rest = divmod(round(effort.seconds), 60)

@@ -49,7 +49,7 @@ class Record:
     """The last number that the user gave as an estimate."""
     skipped: bool = False
     exit_status: int | None = None
-    """Of the last run of its command; None if it never finished."""
+    """The status of its command's last run; None if it never finished."""
     output: str | None = None
     """The output of the last run, if the step's checks need it. The middle of a long one is left out."""
     by: str = ""

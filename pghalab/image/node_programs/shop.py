@@ -55,7 +55,7 @@ class Copy:
 
     orders: int
     tables: dict[str, int]
-    """Of the recorded tables that are no orders."""
+    """The missing rows of each recorded table that has no orders."""
 
 
 class Table(TypedDict):

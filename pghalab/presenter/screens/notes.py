@@ -22,6 +22,7 @@ from pghalab.presenter.notes_server import NotesClient, NotesUpdate
 from pghalab.presenter.screens.goals import render_goals
 from pghalab.presenter.status import CheckStatus, CommandStatus, Phase, PresentationStatus, QuestionStatus
 from pghalab.screens.companion_app import CompanionApp
+from pghalab.text import format_count
 from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN
 from pghalab.widgets.keys import KeyLine, bindings, key, sort_bindings
 from pghalab.widgets.text import paragraph, plain, render_qr_code
@@ -73,7 +74,7 @@ def render_signs(status: PresentationStatus) -> list[Content]:
     if status.auto:
         signs.append(plain("▸ automatic", QUIET))
     if status.page_address:
-        signs.append(plain(f"{status.viewers} viewer{'s' * (status.viewers != 1)}", QUIET))
+        signs.append(plain(format_count(status.viewers, "viewer"), QUIET))
     if status.speed != 1.0:
         signs.append(plain(f"{status.speed:.2g}×", QUIET))
     return signs

@@ -46,7 +46,7 @@ class DebriefScreen(MorningScreen):
         attempt, names = self.attempt, self.session.names
         kind, sign, color = _CLEAN if attempt.is_clean else _FLAWED if attempt.safe else _LOST
         with Horizontal(classes=f"head {kind}"):
-            yield Static(plain(f"{sign} {describe_verdict(attempt)}{' · new best' * self.session.is_best}"))
+            yield Static(plain(f"{sign} {describe_verdict(attempt)}{' · new best' if self.session.is_best else ''}"))
         with KeyScroll():
             result, *lines = format_report(attempt)
             yield Static(plain(result, f"bold {color}"), classes="part")

@@ -15,6 +15,7 @@ from pghalab.cluster.tables import format_duration
 from pghalab.night.lab import FIRST_START
 from pghalab.night.session import NightSession
 from pghalab.screens.night.base import NightScreen
+from pghalab.text import format_count
 from pghalab.theme import QUIET
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.keys import KeyLine, bindings
@@ -39,7 +40,7 @@ class EveningScreen(NightScreen):
         minutes = self.attempt.night.lesson.minutes
         with Vertical(classes="waiting"):
             yield Static(plain("It is getting dark…", "bold"))
-            yield Static(plain(_RULES.format(minutes=f"{minutes} minute{'s' * (minutes != 1)}")), id="rules")
+            yield Static(plain(_RULES.format(minutes=format_count(minutes, "minute"))), id="rules")
             yield ProgressBar(show_percentage=False, show_eta=False)
             yield StableStatic("", id="activity")
             yield StableStatic("", id="first")

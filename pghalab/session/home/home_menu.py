@@ -10,6 +10,7 @@ from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.course_progress import count_done, lesson_state, list_lessons
 from pghalab.session.home.first_failure import find_building_lessons
 from pghalab.session.state import SessionState
+from pghalab.text import format_count
 
 START = "start:"
 """The key of the first line, which starts or continues the course."""
@@ -70,11 +71,6 @@ def format_minutes(minutes: int) -> str:
 def format_time(lessons: Sequence[Lesson]) -> str:
     """Return the planned time of some lessons."""
     return format_minutes(sum(lesson.minutes for lesson in lessons))
-
-
-def format_count(count: int, noun: str) -> str:
-    """Return `1 lesson` or `7 lessons`."""
-    return f"{count} {noun}{'' if count == 1 else 's'}"
 
 
 def begins_with_failure(course: Course) -> bool:
