@@ -19,7 +19,7 @@ PLACES: dict[str, Place] = {
             Action("lab", "L", "lab_menu", "Lab", in_footer=False),
             Action("doctor", "D", "doctor", "Doctor", in_footer=False),
             Action("repair", "B", "repair", "Start what has stopped, or prepare the lesson", in_footer=False),
-            Action("room", "V", "room", "Share the lesson", in_footer=False),
+            Action("room", "V", "share", "Share the lesson", in_footer=False),
             Action("paint", "ctrl+l", "refresh_screen", "Redraw", in_footer=False),
         ),
     ),

@@ -52,6 +52,7 @@ class BoardRow:
     activity: str = ""
     """What the server does with the lab, such as `moving to lesson 15`, or why that failed."""
     in_drill: bool = False
+    """The lesson has broken the cluster on purpose. `pghalab class --json` has this name."""
     """The lesson has broken the cluster on purpose."""
     failed_steps: tuple[str, ...] = ()
     """The steps of the class so far that the participant has left after a failure: `14 Restart the replicas`."""

@@ -78,8 +78,8 @@ class Step:
     silent: bool = False
     """It prints nothing if it succeeds."""
     checks: tuple[CheckSpec, ...] = ()
-    drill: bool = False
-    """It stops or restarts something on purpose. Later steps do not depend on it."""
+    disrupts: bool = False
+    """The key `drill`: it stops or restarts something on purpose. Later steps do not depend on it."""
     needs: tuple[str, ...] = ()
     """Ids of the earlier steps that must run before it; by default, all of them."""
     keeps: Mapping[str, str] = field(default_factory=dict)

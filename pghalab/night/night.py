@@ -27,8 +27,8 @@ class Night:
     """Its title and text are the alert."""
     solution: Step
     """One way to end the night well. Its hints are the advice of a colleague on the phone."""
-    proof: Step
-    """The ending, such as the death of the leader's machine. It succeeds if the shop sells afterwards."""
+    ending: Step
+    """The test of the cluster, such as the death of the leader's machine. It succeeds if the shop sells afterwards."""
     debrief: Step
     """Prints what was lost, the result in its first line. Its checks say whether the night ended well."""
 

@@ -39,8 +39,8 @@ async def play(runner: Runner, attempt: Attempt, act: Act, *, patience: float = 
     async with observer.watch():
         await _wake_player(attempt, act, observer, inspection)
         attempt.phase = "ending"
-        attempt.mark(f"{runner.names.adapt_text(night.proof.title).rstrip('.')}.")
-        ending = await run_night_step(runner, night.proof, _EndingReporter(attempt))
+        attempt.mark(f"{runner.names.adapt_text(night.ending.title).rstrip('.')}.")
+        ending = await run_night_step(runner, night.ending, _EndingReporter(attempt))
         await inspection.note_ending()
         if ending.ok:
             await observer.wait_for_orders()

@@ -101,7 +101,7 @@ class LabPreparation:
 async def _finish_interrupted_step(runner: Runner, step: Step, entered: float) -> bool:
     """Wait for the checks of a step whose command was entered at this time, and return whether they pass."""
     lesson = runner.course.lesson_of(step.id)
-    has_effect = bool(step.checks) and (step.drill or not step.reads_output)
+    has_effect = bool(step.checks) and (step.disrupts or not step.reads_output)
     if not has_effect or not can_continue(runner.progress, runner.course, lesson):
         return False
     output, waited = runner.get_output(step.id) or "", max(0.0, time.time() - entered)

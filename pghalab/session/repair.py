@@ -43,7 +43,7 @@ def find_repair(state: SessionState) -> Repair | None:
     problems = state.critical_problems()
     if not problems:
         return None
-    if state.in_drill:
+    if state.is_disrupted:
         return Repair(problems[0], "lesson")
     return Repair(problems[0], "start" if has_stopped(state.cluster) else "doctor")
 

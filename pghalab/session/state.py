@@ -162,14 +162,14 @@ class SessionState:
 
     def hides_checks(self, step: Step) -> bool:
         """Return whether the checks of a step name a fault that the user has not repaired yet."""
-        exercise = find_exercise(self.course, step) if self.course is not None and step.drill else None
+        exercise = find_exercise(self.course, step) if self.course is not None and step.disrupts else None
         if self.course is None or exercise is None or self.is_done(exercise.id):
             return False
         # The lesson's last step repairs what the user has left out.
         return self.is_due(self.course.lesson_of(step.id).end)
 
     def find_missing_cause(self, step: Step) -> Step | None:
-        """Return the drill or stage work that a step waits for; None if that is done, or if a check fails anyway."""
+        """Return the disruption or stage work that a step waits for; None if that is done, or if a check fails anyway."""
         cause = find_cause(self.course, step) if self.course is not None else None
         if cause is None or self.is_done(cause.id):
             return None
@@ -184,11 +184,11 @@ class SessionState:
         )
 
     @property
-    def in_drill(self) -> bool:
+    def is_disrupted(self) -> bool:
         """The open lesson has broken something on purpose, and is not complete yet."""
         steps = [step for step in self._open_lesson.steps if step.kind.acts] if self._open_lesson is not None else []
         attempted = (self.running_step, *self.judged_steps)
-        has_broken = any(step.drill and (self.is_done(step.id) or step.id in attempted) for step in steps)
+        has_broken = any(step.disrupts and (self.is_done(step.id) or step.id in attempted) for step in steps)
         return has_broken and any(self.is_due(step.id) and not step.optional for step in steps)
 
     @property

@@ -80,9 +80,9 @@ def type_lessons(settings, lessons, columns, rows):
     started = [entry for entry in read_journal(settings)[before:] if entry["event"] == "CommandStarted"]
     commands = [entry for entry in started if entry["step"] not in not_typed]
     assert commands and all(entry.get("typed") for entry in commands), "the console ran a command itself"
-    # A drill lasts as long as the failure that it causes.
-    drills = {step.id for step in steps_of(lessons) if step.drill}
-    assert max(seconds for step, seconds in typist.seconds.items() if step not in drills) < KEEPS_RUNNING
+    # A disruption lasts as long as the failure that it causes.
+    disruptions = {step.id for step in steps_of(lessons) if step.disrupts}
+    assert max(seconds for step, seconds in typist.seconds.items() if step not in disruptions) < KEEPS_RUNNING
     assert not typist.differs, "\n".join(f"{step}:\n{shown}" for step, shown in typist.differs.items())
 
 

@@ -16,7 +16,7 @@ PICTURES = {
     "participant": take_participant,
     "failover": film_failover,
     "notes": take_presentation,
-    "room": take_presentation,
+    "phone": take_presentation,
     "doctor": take_doctor,
     "map": take_map,
     "class": take_board,

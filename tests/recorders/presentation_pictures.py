@@ -83,7 +83,7 @@ async def take_presentation(lab):
         await until(lambda: any(writer.silent >= DOWN_FOR for writer in state.cluster.writes.value or ()), PATIENCE)
         notes = await take_notes(lab, presentation.step.title)
         await continue_to(presentation, "first-measure", "seen")
-        room = await take_page(pages[0])
+        phone = await take_page(pages[0])
         await app.page_process.stop()
         await continue_to(presentation, "first-onward", "say")
-    return {"notes.png": await to_png(notes), "room.png": shrink(room)}
+    return {"notes.png": await to_png(notes), "phone.png": shrink(phone)}

@@ -50,7 +50,7 @@ function showRow(row) {
   const mark = row.waiting !== null ? "? " : row.late || undone ? "! " : "";
   const kind = row.waiting !== null ? "help" : row.late || undone ? "late" : row.presence === "here" ? "" : "away";
   name.append(element("button", mark + row.name, kind));
-  const state = row.activity || (row.paused ? "‖ paused" : row.in_drill ? "◇ in a drill" : HEALTH[row.health]);
+  const state = row.activity || (row.paused ? "‖ paused" : row.in_drill ? "◇ on purpose" : HEALTH[row.health]);
   line.append(
     name,
     element("td", row.lesson ? `${row.lesson} › ${row.step} (${row.place})` : "has not begun"),

@@ -22,7 +22,7 @@ _HEALTH: dict[Health, tuple[str, str, str]] = {
     "unknown": ("?", "unknown", WARN),
     "empty": ("○", "no cluster", QUIET),
 }
-IN_DRILL = "◇ in a drill"
+ON_PURPOSE = "◇ on purpose"
 NAME_WIDTHS = 14, 28
 """The least and the most columns of a name."""
 WIDE = 130
@@ -116,7 +116,7 @@ def render_row(row: BoardRow, columns: Columns) -> Content:
     symbol, health, tone = _HEALTH[row.health]
     cluster = row.cluster if columns.full and row.cluster else f"{symbol} {health}"
     if row.in_drill:
-        cluster, tone = cluster if columns.full else IN_DRILL, QUIET
+        cluster, tone = cluster if columns.full else ON_PURPOSE, QUIET
     if row.activity or row.paused:
         cluster, tone = row.activity or "‖ paused", WARN
     line = _join(

@@ -208,7 +208,7 @@ class StatusReporter:
             title=state.text(step.title), at=lesson.steps.index(step) + 1, of=len(lesson.steps), since=visit.since,
             planned=self._plan(lesson)[step.id], settled=state.is_done(step.id), failures=visit.failures,
             hints=visit.hints, headline=headline, health=health, help_since=self.help_since,
-            answers=self._read_answers(lesson), in_drill=state.in_drill, undone=self._undone,
+            answers=self._read_answers(lesson), in_drill=state.is_disrupted, undone=self._undone,
         )  # fmt: skip
 
     def _list_undone(self, course: Course, open_step: Step) -> tuple[UndoneStep, ...]:

@@ -99,11 +99,11 @@ async def find_other_nodes(engine: Engine) -> list[SwarmNode]:
     return others
 
 
-def share_places(places: Sequence[Participant], rooms: Sequence[int]) -> list[tuple[Participant, ...]]:
-    """Return the places for each machine, which has room for the given number of labs. The emptiest gets the next."""
-    shares: list[list[Participant]] = [[] for _ in rooms]
+def share_places(places: Sequence[Participant], capacities: Sequence[int]) -> list[tuple[Participant, ...]]:
+    """Return the places for each machine, whose capacity is the given number of labs. The emptiest gets the next."""
+    shares: list[list[Participant]] = [[] for _ in capacities]
     for place in places:
-        most = max(range(len(rooms)), key=lambda index: rooms[index] - len(shares[index]))
+        most = max(range(len(capacities)), key=lambda index: capacities[index] - len(shares[index]))
         shares[most].append(place)
     return list(map(tuple, shares))
 

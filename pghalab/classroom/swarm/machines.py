@@ -42,10 +42,12 @@ async def share_places(classroom: Classroom, *, force: bool) -> Classroom:
     """Return the class with its places shared between all machines of the swarm; raises LabError."""
     with closing(await asyncio.to_thread(Engine.connect)) as engine:
         nodes = await global_service.find_other_nodes(engine)
-        local_room = measure_capacity(await engine.info()).labs
-        rooms = [local_room, *(estimate_capacity(node.info, free_memory=None, free_disk=None).labs for node in nodes)]
-        _require_room(["this machine", *(node.name for node in nodes)], rooms, len(classroom.participants), force)
-        first, *others = global_service.share_places(classroom.participants, rooms)
+        local = measure_capacity(await engine.info()).labs
+        capacities = [local, *(estimate_capacity(node.info, free_memory=None, free_disk=None).labs for node in nodes)]
+        _require_capacity(
+            ["this machine", *(node.name for node in nodes)], capacities, len(classroom.participants), force
+        )
+        first, *others = global_service.share_places(classroom.participants, capacities)
         machines = tuple(
             Machine(node.id, node.name, node.address, places)
             for node, places in zip(nodes, others, strict=True)
@@ -77,13 +79,15 @@ def _say_line(line: str) -> None:
         say(f"  {text}")
 
 
-def _require_room(names: Sequence[str], rooms: Sequence[int], count: int, force: bool) -> None:
+def _require_capacity(names: Sequence[str], capacities: Sequence[int], count: int, force: bool) -> None:
     """Print how many labs fit on each machine; raises LabError if there are too few."""
-    for name, room in zip(names, rooms, strict=True):
-        say(f"{room} labs fit on {name}.")
-    if count > sum(rooms) and not force:
+    for name, capacity in zip(names, capacities, strict=True):
+        say(f"{capacity} labs fit on {name}.")
+    if count > sum(capacities) and not force:
         raise LabError(
-            f"{count} labs do not fit.", todo=f"Start {sum(rooms)}, or add `--force` to try it anyway.", kind="no-space"
+            f"{count} labs do not fit.",
+            todo=f"Start {sum(capacities)}, or add `--force` to try it anyway.",
+            kind="no-space",
         )
 
 

@@ -1,4 +1,4 @@
-"""Mistakes in PostgreSQL's settings and pg_hba rules, rows that only one server has, and the drills' writer."""
+"""Mistakes in PostgreSQL's settings and pg_hba rules, rows that only one server has, and the lessons' writer."""
 
 from __future__ import annotations
 

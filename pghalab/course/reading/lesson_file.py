@@ -246,7 +246,7 @@ def _build_step(lesson_id: str, section: Section) -> Step:
         aliases=_read_names(block, "aliases"), answers=_read_names(block, "answers", "the name of an answer"),
         optional=data.get("optional", False), expect=data.get("expect", "").rstrip("\n"),
         match=_read_match_rules(block), silent=data.get("silent", False),
-        checks=checks, drill=data.get("drill", any(check.name == "etcd_key" for check in checks)),
+        checks=checks, disrupts=data.get("drill", any(check.name == "etcd_key" for check in checks)),
         needs=_read_names(block, "needs"), guard=tuple(_read_checks(block, "guard")),
         guard_reason=data.get("guard_reason", "").strip(),
         widget=cast(WidgetName | None, read_choice(block, "widget", WIDGETS) or None),

@@ -42,13 +42,13 @@ def find_goal(course: Course, place: str) -> Step:
 def find_building_steps(course: Course, lesson: Lesson) -> list[Step]:
     """Return the steps that build the cluster for a lesson: the steps of all lessons that it needs.
 
-    Optional steps and drills are left out.
+    Optional steps and disruptions are left out.
     """
     needed = set(lesson.needs)
     while more := {need for other in course.lessons if other.id in needed for need in other.needs} - needed:
         needed |= more
     steps = (step for other in course.lessons if other.id in needed for step in other.steps)
-    return [step for step in steps if step.kind.acts and not step.optional and not step.drill]
+    return [step for step in steps if step.kind.acts and not step.optional and not step.disrupts]
 
 
 def find_condition(course: Course, lesson: Lesson) -> ClusterCondition | None:
@@ -127,7 +127,7 @@ class Preparation:
     ) -> None:
         """`report_total` is called with the number of steps that change something, and `report_problem`, by default
         `report`, with the reason why the lab is not ready. `announce_repair` is called with the reason for a repair,
-        before the lab changes. With `keeps_failure`, the last drill's failure stays even if no later step needs it.
+        before the lab changes. With `keeps_failure`, the last disruption stays even if no later step needs it.
 
         The last step of an unfinished lesson of another course may delete data that the user needs, so it runs only
         with `ends_any`. `without` is as in `Runner.run`. Raises KeyError for an unknown place.
@@ -152,7 +152,7 @@ class Preparation:
             results = [result for step in needed for result in await _check_effect(runner, step)]
             is_intact = not any(result.verdict == "fails" for result in results)
             unknown = next((result for result in results if not result.known), None)
-            if is_intact and (any(step.drill for step in needed) or await self._has_failure(earlier)):
+            if is_intact and (any(step.disrupts for step in needed) or await self._has_failure(earlier)):
                 # What has stopped is the failure that the lesson is about.
                 if unknown is not None:
                     self._report(f"Nothing was started, because that could end this failure. {explain(unknown)}")
@@ -178,14 +178,14 @@ class Preparation:
             return False
 
     async def _has_failure(self, earlier: Sequence[Step]) -> bool:
-        """Return whether the last drill that was done is to be kept, and its checks still pass."""
-        runner, drills = self._runner, [step for step in earlier if step.drill and self._is_done(step)]
-        if not (self._keeps_failure and drills and can_continue(runner.progress, runner.course, self._lesson)):
+        """Return whether the last disruption that was done is to be kept, and its checks still pass."""
+        runner, disruptions = self._runner, [step for step in earlier if step.disrupts and self._is_done(step)]
+        if not (self._keeps_failure and disruptions and can_continue(runner.progress, runner.course, self._lesson)):
             return False
         # On a stopped lab, a check for a stopped service passes too.
         if not any(container.state == "running" for container in await runner.lab.containers()):
             return False
-        results = await _check_effect(runner, drills[-1])
+        results = await _check_effect(runner, disruptions[-1])
         return bool(results) and all(result.ok for result in results)
 
     async def _announce(self, is_intact: bool) -> None:

@@ -43,7 +43,7 @@ async def restart_cluster(runner: Runner, report: Callable[[str], object], witho
 
 
 def _find_lesson_with_fault(runner: Runner) -> Lesson | None:
-    """Return the unfinished lesson, or the one that ran last if it may not have repaired its drill."""
+    """Return the unfinished lesson, or the one that ran last if it may not have repaired its disruption."""
     if unfinished := runner.find_unfinished_lesson():
         return unfinished
     done = [step for step in runner.course.steps if step.kind.acts and runner.statuses[step.id].done]
@@ -51,18 +51,18 @@ def _find_lesson_with_fault(runner: Runner) -> Lesson | None:
     if latest is None or has_ended(runner.progress, lesson := runner.course.lesson_of(latest.id)):
         return None
     steps = [step for step in lesson.steps if step.kind.acts]
-    is_midway = latest is not steps[-1] and any(step.drill and step in done for step in steps)
-    return lesson if latest.drill or is_midway else None
+    is_midway = latest is not steps[-1] and any(step.disrupts and step in done for step in steps)
+    return lesson if latest.disrupts or is_midway else None
 
 
 async def _was_restarted(runner: Runner, lesson: Lesson) -> bool:
-    """Return whether no service runs on any node, and the last drill of the lesson is not the reason."""
+    """Return whether no service runs on any node, and the last disruption of the lesson is not the reason."""
     if any(
         result.verdict != "fails" for group in await runner.evaluator.wait_for_checks(_SERVICES) for result in group
     ):
         return False
-    drills = [step for step in lesson.steps if step.drill and runner.statuses[step.id].done]
-    return not drills or not await has_effect(runner, drills[-1])
+    disruptions = [step for step in lesson.steps if step.disrupts and runner.statuses[step.id].done]
+    return not disruptions or not await has_effect(runner, disruptions[-1])
 
 
 def _has_own_changes(runner: Runner) -> bool:

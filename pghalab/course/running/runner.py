@@ -327,7 +327,7 @@ class Runner:
         """
         step = self.course.step(step_id)
         # A command that is typed for its output leaves nothing to put back.
-        if step.drill or not step.reads_output:
+        if step.disrupts or not step.reads_output:
             self.tracker.resume_lesson(step, time.time() - waited)
         record = self.progress.record(step.id)
         proven = (record.output, record.values) if record.done else None
@@ -354,10 +354,10 @@ class Runner:
     async def find_lost_result(self, step_id: str) -> str:
         """Return which check of a finished step fails now; empty if none does.
 
-        The effect of a drill passes, and a lesson that has ended has put everything back: there, nothing is lost.
+        The effect of a disruption passes, and a lesson that has ended has put everything back: there, nothing is lost.
         """
         step = self.course.step(step_id)
-        if step.drill or has_ended(self.progress, self.course.lesson_of(step.id)):
+        if step.disrupts or has_ended(self.progress, self.course.lesson_of(step.id)):
             return ""
         results = (await self.check([step.id]))[step.id]
         return next((explain(result) for result in results if result.verdict == "fails"), "")

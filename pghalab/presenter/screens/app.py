@@ -77,8 +77,8 @@ class PresentingApp(BaseApp):
         if isinstance(lesson := self.screen, LessonScreen):
             self.present(playlist_from(lesson.course, lesson.step), start=lesson.step)
 
-    @work(group="room", exclusive=True, exit_on_error=False)
-    async def action_room(self) -> None:
+    @work(group="share", exclusive=True, exit_on_error=False)
+    async def action_share(self) -> None:
         """Start or stop the audience's page."""
         from pghalab.presenter.screens.audience_page import control_page
 

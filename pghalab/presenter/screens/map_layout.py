@@ -25,7 +25,7 @@ _COMMAND_FRAME = 5
 
 def has_map(step: Step) -> bool:
     """Return whether a step shows the map: it names the map, or causes a failure."""
-    return MAP in step.watch or step.drill
+    return MAP in step.watch or step.disrupts
 
 
 def count_work_rows(step: Step, command: str, width: int) -> int:

@@ -114,7 +114,7 @@ class DeskScreen(NightScreen):
 
     def _ring_again(self) -> None:
         self.query_one("#alert", StableStatic).set_text(plain("The phone rings again"))
-        title = self.session.names.adapt_prose(self.attempt.night.proof.title)
+        title = self.session.names.adapt_prose(self.attempt.night.ending.title)
         text = Content.assemble(
             plain("The phone rings again: the shop does not sell. You have a new shell and a new clock.\n", BAD),
             plain(f"{title.rstrip('.')}.\n", "bold"),

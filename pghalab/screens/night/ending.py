@@ -30,7 +30,7 @@ class EndingScreen(NightScreen):
 
     def compose(self) -> ComposeResult:
         """Create the parts."""
-        title = self.session.names.adapt_prose(self.attempt.night.proof.title)
+        title = self.session.names.adapt_prose(self.attempt.night.ending.title)
         with Horizontal(classes="head"):
             yield Static(plain("Your time is over." if self.attempt.time_ran_out else "You fall asleep…"))
         yield Static(plain(title, "bold"), id="title")

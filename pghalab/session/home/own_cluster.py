@@ -69,7 +69,7 @@ async def replace_lab(
     runner.tracker.reopen(lost)
     forget_results([step.id for step in lost])
     await prepare_lab(runner, lesson.id, report)
-    # A preparation leaves out drills, and steps that only print.
+    # A preparation leaves out disruptions, and steps that only print.
     for step in course.steps[: course.steps.index(lesson.steps[0])]:
         if progress.record(step.id).was_own and not progress.record(step.id).done:
             runner.tracker.mark_done(step.id)

@@ -69,12 +69,12 @@ def test_row_has_the_place_and_the_cluster():
     assert (row.presence, row.paused, row.activity) == ("here", True, "resetting")
 
 
-def test_drill_is_no_problem_of_the_cluster():
+def test_disruption_is_no_problem_of_the_cluster():
     for health, in_drill in (("broken", True), ("degraded", True), ("healthy", False), ("unknown", False)):
         (row,) = build_rows(classroom("Ada"), {"class-a1": replace(STATUS, health=health, in_drill=True)}, {}, NOW)
         assert row.in_drill is in_drill
         shown = render_row(row, Columns.fit([row], 78)).plain
-        assert ("in a drill" in shown) is in_drill and "broken" not in shown
+        assert ("on purpose" in shown) is in_drill and "broken" not in shown
 
 
 def test_participant_without_a_step_is_not_late():

@@ -124,7 +124,7 @@ async def test_orders_that_return_are_seen_before_the_count(game, monkeypatch):
 
     async def follow(watch):
         watch._publish(Reading((closed,), None, 0.0))
-        await until(lambda: game.runner.progress.record(game.night.proof.id).done and not game.runner.running)
+        await until(lambda: game.runner.progress.record(game.night.ending.id).done and not game.runner.running)
         watch._publish(Reading((selling,), None, 0.0))
 
     monkeypatch.setattr(observation.WriterWatch, "run", follow)

@@ -200,7 +200,7 @@ timeout() { shift; "$@"; }
 psql() { echo "1 libpq haproxy pgbouncer no-shutdown"; }
 writer() { [ "$1" = start ] || printf 'lost rows       0\\nlongest gap     0.1 s\\n'; }
 """
-"""The programs of the drills on nodes on which `iptables` does not work."""
+"""The programs of the disruptions on nodes on which `iptables` does not work."""
 
 
 def run_without_filter(step):
@@ -208,7 +208,7 @@ def run_without_filter(step):
     return subprocess.run(["bash", "-c", script], capture_output=True, text=True, timeout=60, check=False)
 
 
-async def test_drill_whose_firewall_rule_failed_is_not_done(lab, course):
+async def test_disruption_whose_firewall_rule_failed_is_not_done(lab, course):
     cuts = [step for step in course.steps if "iptables -I" in step.kind.target.command]
     unchecked = [step.id for step in cuts if not any("iptables -S" in str(check.params) for check in step.checks)]
     assert len(cuts) > 5 and unchecked == ["clients-power", "sites-lost"]

@@ -75,7 +75,7 @@ def test_lessons_that_build_the_cluster():
     lessons = {COURSE.lesson_of(step.id).id for step in steps}
     assert {"image", "deploy", "etcd-start", "leader", "replicas", "pg-hba"} <= lessons
     assert not {"folders", "switchover", "failover"} & lessons
-    assert all(step.kind.acts and not step.optional and not step.drill for step in steps)
+    assert all(step.kind.acts and not step.optional and not step.disrupts for step in steps)
     assert steps == sorted(steps, key=COURSE.steps.index)
 
 
