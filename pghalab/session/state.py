@@ -169,7 +169,7 @@ class SessionState:
         return self.is_due(self.course.lesson_of(step.id).end)
 
     def find_missing_cause(self, step: Step) -> Step | None:
-        """Return the disruption or stage work that a step waits for; None if that is done, or if a check fails anyway."""
+        """Return the disruption or stage work that a step waits for; None if that is done, or a check fails anyway."""
         cause = find_cause(self.course, step) if self.course is not None else None
         if cause is None or self.is_done(cause.id):
             return None

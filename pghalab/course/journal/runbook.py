@@ -83,7 +83,8 @@ def _render_header(export: JournalExport) -> Iterator[str]:
     until = format_time(
         last, "%H:%M:%S" if format_time(first, "%Y-%m-%d") == format_time(last, "%Y-%m-%d") else "%Y-%m-%d %H:%M:%S"
     )
-    yield f"From {format_time(first)} to {until} ({format_time(last, '%Z')}): {format_count(len(commands), 'command')}.\n\n"
+    count = format_count(len(commands), "command")
+    yield f"From {format_time(first)} to {until} ({format_time(last, '%Z')}): {count}.\n\n"
     versions = export.versions
     if versions is not None:
         rows = [("pghalab", versions.pghalab), ("course", versions.course), *sorted(versions.image.items())]

@@ -60,7 +60,7 @@ def find_exercise(course: Course, step: Step) -> Step | None:
 
 
 def find_cause(course: Course, step: Step) -> Step | None:
-    """Return the last disruption or stage work before a step of a lesson. Until then, the step may have nothing to do."""
+    """Return the last disruption or stage work before a step. Until then, the step may have nothing to do."""
     steps = course.lesson_of(step.id).steps
     earlier = reversed(steps[: steps.index(step)])
     return next((other for other in earlier if (other.disrupts or other.kind.stage_work) and not other.optional), None)

@@ -39,7 +39,7 @@ async def find_causes_while_preparing(runner: Runner, step_id: str) -> tuple[Dia
 
 
 def _find_left_out_step(runner: Runner, step: Step) -> tuple[Diagnosis, ...]:
-    """Name the first earlier command of the lesson that is not done. Disruptions leave nothing that a later step needs."""
+    """Name the first earlier command of the lesson that is not done. Later steps need no disruption."""
     steps = runner.course.lesson_of(step.id).steps
     for number, earlier in enumerate(steps[: steps.index(step)], 1):
         if earlier.kind.acts and not (earlier.optional or earlier.disrupts or runner.statuses[earlier.id].done):
