@@ -115,6 +115,10 @@ class RecordedRunner(Runner):
         """Return an empty string: the recorded cluster was ready."""
         return ""
 
+    async def list_stopped(self) -> list[str]:
+        """Return nothing: the recorded cluster was running."""
+        return []
+
     async def start_services(self, report: Callable[[str], object], without: Collection[str] = ()) -> bool:
         """Do nothing: the recorded cluster was running."""
         return False

@@ -11,7 +11,7 @@ from pghalab.course.events import CheckResult, explain
 from pghalab.course.models import ClusterCondition, Course, Lesson, Step
 from pghalab.course.progress.lesson_progress import can_continue, list_needed_steps
 from pghalab.course.running.runner import Runner
-from pghalab.course.running.service_start import ServiceError, list_stopped, remove_incomplete_cluster
+from pghalab.course.running.service_start import ServiceError, remove_incomplete_cluster
 from pghalab.course.running.waiting import (
     REBUILT,
     Lack,
@@ -197,7 +197,7 @@ class Preparation:
             self._announce_repair(self._describe_restart())
         elif unfinished is not None and unfinished.id != self._lesson.id:
             self._announce_repair(f"Lesson {unfinished.number} is unfinished, so its last step puts everything back.")
-        elif needs_lab(self._lesson) and (stopped := await list_stopped(self._runner.evaluator)):
+        elif needs_lab(self._lesson) and (stopped := await self._runner.list_stopped()):
             self._announce_repair(f"{join_words(stopped)} must be started again.")
 
     def _describe_restart(self) -> str:

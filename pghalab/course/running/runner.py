@@ -42,7 +42,7 @@ from pghalab.course.run import Run
 from pghalab.course.running.cluster_identity import ClusterIdentity
 from pghalab.course.running.conditions import CONDITIONS
 from pghalab.course.running.evaluator import StepEvaluator
-from pghalab.course.running.service_start import start_services
+from pghalab.course.running.service_start import list_stopped, start_services
 from pghalab.course.running.start_order_guard import StartOrderGuard
 from pghalab.course.running.step_execution import Confirm, StepExecution, fetch_target, fill_target
 from pghalab.course.steps import ActionStep, CommandTarget
@@ -153,6 +153,10 @@ class Runner:
         """Return the first cause for which a lesson that begins with this condition cannot begin; empty if it can."""
         groups = await self.evaluator.run_checks(CONDITIONS[condition])
         return next((explain(result) for result in chain.from_iterable(groups) if not result.ok), "")
+
+    async def list_stopped(self) -> list[str]:
+        """Return the nodes or services that `start_services` would start; raises LabError."""
+        return await list_stopped(self.evaluator)
 
     async def start_services(self, report: Callable[[str], object], without: Collection[str] = ()) -> bool:
         """Start what has data but no process, and return whether anything had stopped; raises LabError.

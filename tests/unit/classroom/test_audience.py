@@ -13,7 +13,7 @@ from pghalab.classroom.status.messages import Answer, ParticipantStatus
 from pghalab.lab.host import json_lines
 from pghalab.session.events import EstimatesReceived, QuestionHidden, QuestionShown, VotesCounted
 from tests.fake_lab.backend import Bench
-from tests.unit.classroom.status.test_messages import ASKS
+from tests.unit.classroom.status.test_status import ASKS
 from tests.unit.course.test_estimates import GUESS, MEASURES
 from tests.unit.presenter.audience.test_feed import serve_page
 from tests.unit.session.test_session import opened

@@ -76,9 +76,9 @@ def test_junit_report_is_utf8_in_any_locale(tmp_path):
 def test_interrupted_run_reports_the_finished_steps(end, tmp_path, monkeypatch):
     real, first = reporting.run_step, ids("welcome")[0]
 
-    async def run_step(runner, step, reporter, without):
+    async def run_step(runner, step, reporter, without, again):
         if step.id == first:
-            return await real(runner, step, reporter, without)
+            return await real(runner, step, reporter, without, again=again)
         if end == "error":
             raise LabError("the disk is full")
         os.kill(os.getpid(), signal.SIGTERM)

@@ -1,10 +1,9 @@
 """The questions that every night asks about the leader and the replicas."""
 
-from pathlib import Path
 
 import pytest
 
-import pghalab
+from pghalab.image.node_programs import power_off
 from pghalab.night import inspection
 from pghalab.night.debrief import describe_result, describe_verdict
 from tests.unit.night.test_play import Game
@@ -108,8 +107,7 @@ async def test_server_without_power_is_left_out_only_if_the_night_cut_it(game, b
 
 
 def test_power_off_leaves_the_rule_that_marks_a_dead_node():
-    program = Path(pghalab.__file__).with_name("image") / "rootfs/usr/local/bin/power-off"
-    assert f"iptables -I {inspection.POWER_OFF_RULE}" in program.read_text(encoding="utf-8")
+    assert f"iptables -I {inspection.POWER_OFF_RULE}" in power_off.CUT
 
 
 async def test_server_without_an_answer_is_no_clean_win(game):

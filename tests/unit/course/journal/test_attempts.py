@@ -21,7 +21,7 @@ from pghalab.lab.types import CommandResult
 from tests.fake_lab.backend import Bench
 from tests.shipped import shipped_course
 from tests.substitution import substitute
-from tests.unit.classroom.status.test_messages import ASKS
+from tests.unit.classroom.status.test_status import ASKS
 from tests.unit.session.shells.test_open_shells import PRINTS, shell_tester
 from tests.unit.session.test_session import START
 
