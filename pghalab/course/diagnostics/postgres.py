@@ -100,9 +100,10 @@ LOG = "/var/log/patroni/patroni.out"
 SERVER_LOGS = f"{PGDATA}/log/postgresql-*.log"
 _LOG_OPENED = "Future log output will appear"
 _STARTED = "starting PostgreSQL"
+_READY = "database system is ready to accept"
 _FATAL = re.compile(
     r"^(?!.*\buser=[^,]).*\b(?:FATAL|PANIC):  "
-    r"(?!terminating |the database system is |could not connect to the primary|could not [^\n:]* WAL stream)(.*)$",
+    r"(?!terminating |the database system is |could not [^\n:]*(?:primary|WAL stream))(.*)$",
     re.MULTILINE,
 )
 """An error that ends the server. Errors of its clients name their user, and those of replication do not end it."""
@@ -137,7 +138,8 @@ async def _read_failed_start(probe: ClusterProbe, node: Node) -> str:
     if _FATAL.search(early):
         return early
     _, started, late = (await read_logs(probe, node, SERVER_LOGS, lines=200)).rpartition(_STARTED)
-    return late if started and "shutdown request" not in late else ""
+    # The server has survived the errors before it was ready.
+    return late.rpartition(_READY)[2] if started and "shutdown request" not in late else ""
 
 
 async def _find_repair(probe: ClusterProbe, reason: str, log: str) -> str:

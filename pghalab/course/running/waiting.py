@@ -58,7 +58,7 @@ class Lack:
 
 def describe_causes(causes: Sequence[Diagnosis]) -> str:
     """Return the problem and the fix of each cause, for a lab whose services were just started."""
-    return " ".join(f"{cause.problem} {cause.todo}" for cause in map(without_restart, causes))
+    return " ".join(f"{cause.problem.removesuffix('.')}. {cause.todo}" for cause in map(without_restart, causes))
 
 
 def without_restart(diagnosis: Diagnosis) -> Diagnosis:
