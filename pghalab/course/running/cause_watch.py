@@ -32,7 +32,6 @@ async def watch_causes(
 
     async def watch() -> None:
         shown: Diagnosis | None = None
-        earlier: Diagnosis | None = None
         while True:
             activity = get_activity()
             await asyncio.sleep(STALL_SECONDS)
@@ -42,10 +41,8 @@ async def watch_causes(
                 cause = select_obstacle(lab, effects)
                 if (cause is None and lab.unchecked) or get_activity() != activity:
                     continue  # This check proves nothing.
-            # Only a second sight counts, because Patroni corrects some mistakes by itself.
-            confirmed, earlier = cause if cause == earlier else None, cause
-            if confirmed != shown:
-                shown = confirmed
+            if cause != shown:
+                shown = cause
                 show(shown)
 
     task = asyncio.create_task(watch(), name="the search for causes")

@@ -33,9 +33,9 @@ def test_stages_of_a_start_are_no_obstacle():
     assert select_obstacle(LabDiagnosis((PASSWORD,)), STOPS_LEADER) is None
 
 
-async def test_cause_is_shown_once_from_its_second_sight_until_its_end():
+async def test_cause_is_shown_once_and_until_its_end():
     shown = []
-    async with watch_causes(runner_with((PASSWORD,), (), (LOCK,), None, (LOCK,), None), lambda: "", shown.append):
+    async with watch_causes(runner_with((WAITS,), (LOCK,), None, (LOCK,), None), lambda: "", shown.append):
         await until(lambda: len(shown) == 2)
         assert shown == [LOCK, None]
 
