@@ -142,7 +142,7 @@ async def _ask_server(probe: ClusterProbe, node: Node) -> _Server:
     role, activity = get_role(status), get_state(status)
     if (role, activity) == ("leader", "running"):
         return _Server("leads")
-    return _Server("streams") if activity == "streaming" else _Server("waits", f"its state is `{activity}`")
+    return _Server("streams") if activity == "streaming" else _Server("waits", f"Patroni reports `{activity}`")
 
 
 def _find_faults(servers: dict[str, _Server], *, is_past: bool = False) -> dict[str, _Fault]:

@@ -53,7 +53,7 @@ async def test_stopped_replicas_spoil_the_win_at_once(game):
 
 async def test_replica_that_does_not_come_back_is_listed(game):
     attempt = await play(game, lambda: game.sources.patronis.update(pgha3=STARTING))
-    assert attempt.still_broken == ["pgha3 does not stream: its state is `starting`."]
+    assert attempt.still_broken == ["pgha3 does not stream: Patroni reports `starting`."]
 
 
 async def test_replica_can_come_back_after_the_ending(game, monkeypatch):
@@ -69,7 +69,7 @@ async def test_replica_can_come_back_after_the_ending(game, monkeypatch):
 async def test_closed_shop_is_counted_without_a_wait(game):
     game.prints["ending"] = "closed"
     attempt = await play(game, lambda: game.sources.patronis.update(pgha1=STARTING), patience=3600.0)
-    assert attempt.still_broken == ["The cluster has no leader.", "pgha1 does not stream: its state is `starting`."]
+    assert attempt.still_broken == ["The cluster has no leader.", "pgha1 does not stream: Patroni reports `starting`."]
 
 
 async def test_two_leaders_are_listed_even_if_the_ending_kills_both(game):
