@@ -353,7 +353,7 @@ class Presentation(PresentationSwitches):
         position = self._add_to_playlist(step or self._lessons[0].steps[0])
         self.history = PresentationHistory(filter(self.playlist.is_page, self.playlist.steps[:position]))
         self.player.commands.clear()
-        self._prepare_step(position, keeps_failure=True, entered=entered)
+        self._prepare_step(position, keeps_failure=not self.session.state.recorded, entered=entered)
 
     def _add_to_playlist(self, step: Step) -> int:
         """Return the index of a step, after adding its lesson if that is not presented yet."""

@@ -16,7 +16,7 @@ from pghalab.cluster.patroni import SCOPE
 from pghalab.course.checks.patroni_start_order import read_situation
 from pghalab.course.running.evaluator import CONNECT_TIMEOUT, StepEvaluator
 from pghalab.course.running.start_order_guard import ANSWER_TIMEOUT, LEADER_TIMEOUT, RETRY_EVERY, StartOrderGuard
-from pghalab.lab.types import LabError, Node, Report
+from pghalab.lab.types import LabError, Node, Report, report_nothing
 from pghalab.text import join_words
 
 _COMMAND_SECONDS: Final = 20.0
@@ -97,6 +97,9 @@ async def list_stopped(evaluator: StepEvaluator) -> list[str]:
     containers = await evaluator.lab.containers()
     if nodes := [container.name for container in containers if container.state != "running"]:
         return nodes if await evaluator.lab.data_created() else []
+    # A probe does not wait for a node that is still connecting.
+    connecting = [node for node in evaluator.lab.nodes.values() if node.link == "connecting"]
+    await _run_on_all(connecting, "true", report_nothing)
     stopped = {
         "etcd": [name for name, runs in (await _check_etcd(evaluator)).items() if runs is False],
         "Patroni": [node.name for node in await _find_stopped_servers(evaluator)],
