@@ -32,6 +32,7 @@ from pghalab.text import GLYPHS, to_ascii
 from tests.children import limited
 from tests.fake_lab.course import write_course
 from tests.fake_lab.lab import FakeLab
+from tests.paths import MODULES
 from tests.terminal import Terminal
 
 PACKAGE = Path(pghalab.__file__).parent
@@ -47,7 +48,7 @@ def state(tmp_path, monkeypatch):
 
 def test_only_the_output_module_writes_to_a_terminal():
     ways = []
-    for path in sorted(PACKAGE.rglob("*.py")):
+    for path in MODULES:
         for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
             stream = (
                 isinstance(node, ast.Attribute)

@@ -13,7 +13,7 @@ from pathlib import Path
 import flit_core
 import pytest
 
-ROOT = Path(__file__).parents[2]
+from tests.paths import MODULES, ROOT
 
 
 @pytest.fixture(scope="module")
@@ -105,7 +105,7 @@ def test_imported_libraries_are_declared():
         declared = {re.split(r"[^a-z0-9_]", line)[0] for line in tomllib.load(file)["project"]["dependencies"]}
     imported = {
         name.partition(".")[0]
-        for path in (ROOT / "pghalab").rglob("*.py")
+        for path in MODULES
         for node in ast.walk(ast.parse(path.read_text(encoding="utf-8")))
         for name in (
             [alias.name for alias in node.names]

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import json
 from contextlib import asynccontextmanager
 from functools import partial
 
 from pghalab.commands import night_access
+from pghalab.course import figures
 from pghalab.course.checks import probe
 from pghalab.course.reading.loader import load_course
 from pghalab.lab.types import CommandResult, Output, ProgressText
@@ -79,6 +81,7 @@ class Player:
         self.ending = asyncio.Queue()
         """The lines of the ending; None ends it."""
         self.count = "0 orders lost, 31 s without the shop"
+        self.node.answers[figures.READ] = json.dumps({self.count: {"outage": 31, "lost": 0}})
         self._limits = []
         stop, timeout = self.lab.stop, asyncio.timeout
 

@@ -120,9 +120,9 @@ def test_run_without_a_node_applies_to_every_step(monkeypatch):
 def test_silent_run_shows_its_activity(monkeypatch):
     out, run_step = io.StringIO(), reporting.run_step
 
-    async def run_after_line(*arguments):
+    async def run_after_line(*arguments, **options):
         await until(lambda: " s: Waiting for the lab\n" in out.getvalue())
-        return await run_step(*arguments)
+        return await run_step(*arguments, **options)
 
     monkeypatch.setattr(sys, "stdout", out)
     monkeypatch.setattr(activity, "LONGEST_SILENCE", 0.01)

@@ -1,6 +1,5 @@
 """The questions that every night asks about the leader and the replicas."""
 
-
 import pytest
 
 from pghalab.image.node_programs import power_off
