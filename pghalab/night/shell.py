@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from pghalab.course.run import Run
 from pghalab.lab.types import LabError, Listener, Node, Terminal
-from pghalab.session.member_table import MemberTableFilter
+from pghalab.night.member_table import MemberTableFilter
 from pghalab.session.shells.open_shells import LEFT_BEHIND, MAX_UNSENT
 from pghalab.session.shells.shell_commands import ShellCommand, ShellCommandParser
 from pghalab.text import one_line
