@@ -22,14 +22,20 @@ async def wait_on_node(node, condition, limit=120.0):
             await rest_after(began, 0.3)
 
 
-async def start_cluster(lab):
-    """Start everything, and wait until both replicas stream."""
+async def start_etcd(lab):
+    """Start etcd, and wait until all members are healthy."""
     nodes = list(lab.nodes.values())
     start = f"/etcdSetup.sh -y && {{ {START_ETCD} }}"
     await asyncio.gather(*(node.run(start, user="postgres", timeout=60) for node in nodes))
     await wait_on_node(
         nodes[0], f"test $(etcdctl endpoint health --cluster 2>&1 | grep -c 'is healthy') = {len(nodes)}"
     )
+
+
+async def start_cluster(lab):
+    """Start everything, and wait until both replicas stream."""
+    await start_etcd(lab)
+    nodes = list(lab.nodes.values())
     for node in nodes[:3]:
         await node.run(f"{PREPARE} && {{ {START_PATRONI} }}", user="postgres", timeout=60)
         if node is nodes[0]:

@@ -6,7 +6,7 @@ import pytest
 
 from pghalab.course.reading.loader import load_course
 from pghalab.course.running.runner import Runner
-from tests.live.cluster import start_cluster, wait_on_node
+from tests.live.cluster import start_etcd, wait_on_node
 from tests.live.prose import find_command, read_answer, read_lesson
 
 CONFIGURE = """
@@ -43,7 +43,7 @@ ARCHIVED = "psql -h /tmp -Atc 'select archived_count > 0, failed_count from pg_s
 @pytest.mark.parametrize("forgotten", [False, True])
 async def test_wal_is_archived_after_the_upgrade(lab, state, forgotten):
     await lab.up()
-    await start_cluster(lab)
+    await start_etcd(lab)
     runner = Runner.open(lab, state, course=load_course())
     leader, repository = list(lab.nodes.values())[3:]
 
