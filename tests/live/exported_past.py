@@ -96,7 +96,7 @@ class ExportedPast(Past):
 
     async def find_leader(self):
         await self.wait_until("select true")
-        return await self.query(r"\echo :HOST")
+        return await self.query(r"\echo :HOST", self.leader_address)
 
     async def wait_for_replicas(self):
         await self.wait_until("select count(*) = 2 from pg_stat_replication where application_name ~ '^db'")

@@ -42,19 +42,23 @@ class Past(Reader):
         return f"host={self.partner} port={PARTNER_PORT} user=postgres dbname=postgres"
 
     async def wait(self, name, condition):
-        """Wait until a command succeeds. The loop runs on the node, which is cheaper than a login for each try."""
+        """Wait until a command succeeds, and return its output. A loop on the node is cheaper than a login a try."""
         loop = f"""until output=$({{ {condition}; }} 2>&1); do
           ((SECONDS < {WAIT_SECONDS})) || {{ echo "$output"; exit 1; }}
           sleep 1
-        done"""
+        done
+        printf %s "$output\""""
         done = await self._find_node(name).run(
             self.runner.names.adapt_command(loop), user="postgres", timeout=WAIT_SECONDS + 60
         )
         assert done.exit_status == 0, f"{name}: waited in vain for {condition}\n{done.stdout}{done.stderr}"
+        return done.stdout
 
     async def query(self, sql, address=None):
         """Run statements on the leader or at an address, and return the rows."""
-        psql = f"psql -qAt -v ON_ERROR_STOP=1 '{address or self.leader_address}'"
+        # libpq does not try the next host if a server stops during the login, so the leader is asked alone.
+        address = address or f"{self.leader_address} host={await self.find_leader()}"
+        psql = f"psql -qAt -v ON_ERROR_STOP=1 '{address}'"
         return await self.run(self.partner, f"{psql} <<< {shlex.quote(sql)}")
 
     async def wait_until(self, sql, address=None):
@@ -63,8 +67,7 @@ class Past(Reader):
 
     async def find_leader(self):
         """Wait until a server accepts writes, and return its name."""
-        await self.wait_until("select true")
-        host = await self.query(r"\echo :HOST")
+        host = await self.wait(self.partner, rf"psql -At '{self.leader_address}' -c '\echo :HOST'")
         return next(server for server in self.servers if self.runner.names.adapt_text(server) == host)
 
     async def wait_for_replicas(self):
