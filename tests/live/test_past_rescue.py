@@ -56,7 +56,8 @@ async def diverge(cluster):
     await cluster.wait_for_invoices(3)
     await cluster.run(OLD_LEADER, "sudo systemctl start patroni")
     await cluster.wait(OLD_LEADER, "grep 'could not find previous WAL record' /var/log/patroni/patroni.log")
-    await cluster.wait(OLD_LEADER, "psql -Atc 'select pg_is_in_recovery()' | grep -x t")
+    # It may be a replica for only a moment: Patroni stops it to copy the logical slot, and then it no longer starts.
+    await cluster.wait(OLD_LEADER, f"grep -r 'forked off' {cluster.data_dir}/log")
 
 
 async def follow(cluster, recipe):
