@@ -166,6 +166,8 @@ class ShellSession(asyncssh.SSHClientSession[bytes]):
             await asyncio.shield(self._ended)
             while self._processing is not None:
                 await self._processing
+                # Awaiting a finished future does not yield, so its callback could never clear `_processing`.
+                await asyncio.sleep(0)
         finally:
             self._listener = None
 
