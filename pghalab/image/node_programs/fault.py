@@ -364,7 +364,7 @@ def repair_override(before: dict[str, Any]) -> None:
 
 
 NIGHT = 40
-"""Seconds for which the leader's machine stands still: longer than its lease."""
+"""Seconds for which the leader's machine is frozen: longer than its lease."""
 
 
 def pass_night() -> None:
