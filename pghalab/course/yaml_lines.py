@@ -40,6 +40,7 @@ _EXPLAINED = {
     "could not find expected ':'": "write `key: value`, with a space after the colon",
     "block sequence entries are not allowed in this context": "begin a list on the next line",
     "did not find expected comment or line break": "begin the text on the next line",
+    "exceeded maximum nesting depth": f"nested deeper than {DEEPEST} levels",
 }
 """Clearer texts for messages of the parser about common mistakes."""
 _INDENTATION = re.compile(r"^\t+", re.MULTILINE)

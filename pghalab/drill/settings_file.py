@@ -29,6 +29,7 @@ DEEPEST = 20
 """Levels of nested lists and mappings."""
 USE_SHOW_CONFIG = "Save the output of `patronictl show-config` to a file, and use that."
 
+_TOO_DEEP = f"the values are nested deeper than {DEEPEST} levels"
 _LOADER: Any = getattr(yaml, "CBaseLoader", yaml.BaseLoader)
 _FENCE = re.compile(r" {0,3}(?:```|~~~)")
 _KEY = re.compile(r"""\s*["']?[\w.<-]+["']?\s*:(?:\s|$)""")
@@ -134,7 +135,7 @@ def _check_limits(count: int, depth: int, line: int) -> None:
     if count > MOST_VALUES:
         raise SettingsError(f"the file has more than {MOST_VALUES} values, including those of aliases", line)
     if depth > DEEPEST:
-        raise SettingsError(f"the values are nested deeper than {DEEPEST} levels", line)
+        raise SettingsError(_TOO_DEEP, line)
 
 
 def _explain(error: yaml.YAMLError, text: str) -> SettingsError:
@@ -147,6 +148,9 @@ def _explain(error: yaml.YAMLError, text: str) -> SettingsError:
     number = min(mark.line + 1, len(lines)) if mark else 0
     if "undefined alias" in str(error):
         problem = "this alias has no anchor"
+    elif "maximum nesting depth" in str(error):
+        # libyaml reads ahead, so a release with a limit of its own can reach that one first.
+        problem = _TOO_DEEP
     elif number and lines[number - 1].lstrip(" ").startswith("\t"):
         problem = "this line is indented with a tab; use spaces"
     else:
