@@ -1,10 +1,9 @@
 # Built by pghalab/lab/image/build.py, which adds the labels with the versions in a step of its own.
+# The label pghalab.image comes from the base image.
 #
-# Some storage drivers read the whole file system for each instruction. So all that can, come before the packages.
+# Some storage drivers read the whole file system for each instruction. So there are few, most before the packages.
 FROM pghalab-base:trixie
-LABEL pghalab.image=1
 ENV LANG=C.UTF-8
-EXPOSE 22
 ENTRYPOINT ["tini", "--", "/usr/local/sbin/node-start"]
 
 # Keeps documentation, except for the copyright files, and translations out of every later layer, and services from
