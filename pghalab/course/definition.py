@@ -11,7 +11,7 @@ from typing import Any, Final
 from pghalab.cluster.models import DATA_NODES
 from pghalab.course.known_names import suggest
 from pghalab.course.templating import LabNames, replace_node_names
-from pghalab.course.yaml_lines import SPACES, LessonError, LocatedMapping, YamlError, parse_yaml
+from pghalab.course.yaml_lines import LessonError, LocatedMapping, YamlError, normalize_spaces, parse_yaml
 from pghalab.lab.host.files import read_text
 from pghalab.lab.settings import DEFAULT_NODES, MAX_NODES, NODE_PREFIX
 
@@ -159,7 +159,7 @@ def find_packaged_course(folder: Path) -> Path | None:
 
 def read_definition(path: Path) -> CourseDefinition:
     """Read a `course.yaml`; raises LessonError, OSError or UnusableFile."""
-    text = read_text(path, LARGEST).translate(SPACES)
+    text = normalize_spaces(read_text(path, LARGEST))
     try:
         block = parse_yaml(text, 1).with_known_keys(_READERS)
         if isinstance(prefix := block.data.get("node_prefix"), str) and prefix:

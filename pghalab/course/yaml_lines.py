@@ -24,8 +24,14 @@ class LessonError(Exception):
         self.message = message
 
 
-SPACES = dict.fromkeys(map(ord, "\u00a0\u2007\u202f"), " ")
-"""No-break spaces, which some keyboards type with Option+space. They look like spaces, but YAML and shells differ."""
+def normalize_spaces(text: str) -> str:
+    """Replace no-break spaces, which some keyboards type with Option+space. YAML and shells take them for letters."""
+    # `translate` is slow for text that is not ASCII, and the first screen waits for all lesson files.
+    for space in "\u00a0\u2007\u202f":
+        text = text.replace(space, " ")
+    return text
+
+
 _QUOTES = "put the whole text in quotes, and check the indentation"
 _EXPLAINED = {
     "mapping values are not allowed in this context": "put a text with a colon in quotes, and check the indentation",

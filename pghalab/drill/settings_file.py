@@ -16,7 +16,7 @@ from typing import Any
 
 import yaml
 
-from pghalab.course.yaml_lines import SPACES
+from pghalab.course.yaml_lines import normalize_spaces
 from pghalab.lab.host.files import UnusableFile, read_stream, read_text
 from pghalab.lab.types import LabError
 from pghalab.text import SEQUENCE, one_line, remove_control_characters
@@ -93,7 +93,7 @@ def _read(name: str) -> str:
 
 def _remove_surroundings(text: str) -> str:
     """Remove Markdown and prompts around the settings. All lines keep their numbers."""
-    lines = [remove_control_characters(line).rstrip() for line in SEQUENCE.sub("", text).translate(SPACES).splitlines()]
+    lines = [remove_control_characters(line).rstrip() for line in normalize_spaces(SEQUENCE.sub("", text)).splitlines()]
     if any(map(_FENCE.match, lines)):
         inside = False
         for index, line in enumerate(lines):

@@ -27,7 +27,7 @@ from pghalab.course.steps.base import (
     read_choice,
 )
 from pghalab.course.templating import replace_node_names
-from pghalab.course.yaml_lines import SPACES, LessonError, LocatedMapping, YamlError, parse_yaml
+from pghalab.course.yaml_lines import LessonError, LocatedMapping, YamlError, normalize_spaces, parse_yaml
 from pghalab.lab.host.files import read_text
 from pghalab.text import join_words
 
@@ -54,7 +54,7 @@ def read_number(path: Path) -> int:
 
 def read_lines(path: Path) -> list[str]:
     """Return the lines of a lesson file; raises OSError, UnusableFile."""
-    return read_text(path, LARGEST).translate(SPACES).splitlines()
+    return normalize_spaces(read_text(path, LARGEST)).splitlines()
 
 
 DEFAULT_WITHIN = 15.0
