@@ -1,4 +1,4 @@
-"""The base classes of the screens, and the session's events as Textual messages."""
+"""The base class of the screens, and the session's events as Textual messages."""
 
 from __future__ import annotations
 
@@ -11,20 +11,15 @@ from textual.content import Content
 from textual.events import Key
 from textual.message import Message
 from textual.screen import Screen
-from textual.widget import Widget
 from textual.widgets import Static
 from textual.worker import Worker
 
-from pghalab.cluster.models import ClusterState
 from pghalab.cluster.tables import Line
 from pghalab.keymap import format_key
 from pghalab.session.events import ClusterSeen, LabCommandProgressed, RunProgressed, SessionEvent, TaskStarted
 from pghalab.theme import WARN
 from pghalab.widgets.banner import RecordedMark
-from pghalab.widgets.cluster_map import MapStrip
 from pghalab.widgets.keys import format_keys, sort_bindings
-from pghalab.widgets.live_pane import LivePane, PaneColumn
-from pghalab.widgets.outline import Outline
 from pghalab.widgets.text import plain
 
 if TYPE_CHECKING:
@@ -178,109 +173,6 @@ class ConsoleScreen(Screen[None]):
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Enable Stop only while a command is running."""
         return self.console.session.task_runner.busy if action == "stop" else True
-
-
-class PaneScreen(ConsoleScreen):
-    """A screen with live panes. Hidden panes are hidden on all of these screens; each remembers its enlarged pane."""
-
-    NAME: ClassVar[str] = ""
-    """The name of the screen in the layout file."""
-    ALLOW_IN_MAXIMIZED_VIEW = "KeyLine"
-    """The line of keys stays visible, since it names the key that leaves this view."""
-
-    def on_mount(self) -> None:
-        """Restore the saved layout, and show what is known, even if the panes are paused."""
-        self.apply_layout()
-        self._show_panes(self.console.session.state.cluster)
-        zoomed = self.console.pane_layout.zoomed.get(self.NAME, "")
-        for widget in self.query(f"#{zoomed}") if zoomed and zoomed not in self.console.pane_layout.hidden else ():
-            self.call_after_refresh(self.maximize, widget, container=False)
-
-    def on_screen_resume(self) -> None:
-        """Apply changes that were made on another screen."""
-        self.apply_layout()
-        self._update_panes(self.console.session.state.cluster)
-
-    @on_session_event(ClusterSeen)
-    def _cluster_seen(self, message: SessionMessage[ClusterSeen]) -> None:
-        self._update_panes(message.event.cluster)
-
-    def _update_panes(self, cluster: ClusterState) -> None:
-        paused = self.console.session.state.paused
-        self.query_one(PaneColumn).pause(paused)
-        if not paused:
-            self._show_panes(cluster)
-
-    def _show_panes(self, cluster: ClusterState) -> None:
-        self.query_one(PaneColumn).show(cluster)
-        for strip in self.query(MapStrip):
-            strip.show(cluster)
-        self.set_class(cluster.nodes.value is not None, "-live")
-
-    def action_pause(self) -> None:
-        """Pause or resume the panes."""
-        session = self.console.session
-        session.cluster_watcher.pause(not session.state.paused)
-
-    def watch_maximized(self, maximized: Widget | None) -> None:
-        """Save which pane is enlarged."""
-        if self.is_mounted:
-            self.console.pane_layout.zoom(self.NAME, (maximized.id or "") if maximized is not None else "")
-
-    def apply_layout(self) -> None:
-        """Hide the panes that the layout hides."""
-        hidden = self.console.pane_layout.hidden
-        panes = self.query_one(PaneColumn)
-        panes.hide(hidden, self.console.pane_layout.added)
-        self.update_classes(
-            {"-no-live": panes.first is None, "-no-map": "map" in hidden, "-no-outline": "outline" in hidden}
-        )
-
-    def action_pane(self, name: str) -> None:
-        """Focus a live pane, and show it if it was hidden."""
-        self.reveal(name)
-        pane = self.query_one(f"#{name}", LivePane)
-        if not pane.available:
-            self.show_notice(f"The {pane.TITLE} pane appears while a writer runs.")
-            return
-        if self.maximized not in (None, pane):
-            self.minimize()
-        self.focus_pane(pane)
-
-    def reveal(self, name: str) -> None:
-        """Show a hidden pane."""
-        self.console.pane_layout.show(name)
-        self.apply_layout()
-
-    def focus_pane(self, pane: LivePane) -> None:
-        """Focus a pane."""
-        self.call_after_refresh(pane.focus)
-
-    def action_hide(self) -> None:
-        """Hide the focused pane until the user selects it again."""
-        around = self.focused.ancestors_with_self if self.focused is not None else ()
-        pane = next((widget for widget in around if isinstance(widget, (LivePane, Outline)) and widget.id), None)
-        if pane is None or not self.can_hide(pane):
-            self.report_not_hidden()
-            return
-        if self.maximized is not None:
-            self.minimize()
-        self.console.pane_layout.hide(str(pane.id))
-        self.apply_layout()
-        self.focus_after_hiding(pane)
-
-    def can_hide(self, widget: Widget) -> bool:
-        """Return whether the screen still shows something after this widget is hidden."""
-        return self.query_one(PaneColumn).visible_count > 1
-
-    def report_not_hidden(self) -> None:
-        """Handle the Hide key when the focused pane cannot be hidden."""
-        self.show_notice("The last pane cannot be hidden.")
-
-    def focus_after_hiding(self, widget: Widget) -> None:
-        """Move the focus after a pane was hidden."""
-        if (pane := self.query_one(PaneColumn).first) is not None:
-            self.focus_pane(pane)
 
 
 def describe_activity(screen: ConsoleScreen, work: TaskRunner) -> str:

@@ -7,7 +7,8 @@ from typing import ClassVar
 from textual.app import ComposeResult
 from textual.binding import BindingType
 
-from pghalab.screens.base import ActivityLine, PaneScreen, on_session_event
+from pghalab.screens.base import ActivityLine, on_session_event
+from pghalab.screens.pane_screen import PaneScreen
 from pghalab.session.events import ClusterSeen, LabErrorChanged, LabOpened
 from pghalab.widgets.headline import Headline
 from pghalab.widgets.keys import KeyLine, bindings

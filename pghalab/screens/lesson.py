@@ -15,7 +15,7 @@ from textual.widgets import OptionList
 from pghalab.course.goals import list_goals
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.steps import ReadStep, is_page
-from pghalab.screens.base import ActivityLine, PaneScreen, SessionMessage, on_session_event
+from pghalab.screens.base import ActivityLine, SessionMessage, on_session_event
 from pghalab.screens.hints import HintController
 from pghalab.screens.lesson_details import DetailController
 from pghalab.screens.lesson_layout import FocusManager, LessonHead
@@ -23,6 +23,7 @@ from pghalab.screens.lesson_navigation import Navigator
 from pghalab.screens.lesson_shells import ShellArea
 from pghalab.screens.lesson_step import StepController
 from pghalab.screens.own_cluster import offer_own_cluster
+from pghalab.screens.pane_screen import PaneScreen
 from pghalab.session.events import (
     ClusterSeen,
     CommandTyped,

@@ -72,6 +72,10 @@ def test_first_screen_imports_only_textual():
     assert HEAVY & loaded("import pghalab.commands.console, pghalab.app") == {"textual", "rich", "platformdirs"}
 
 
+def test_first_screen_imports_neither_the_panes_nor_the_map():
+    assert not {"pghalab.widgets.live_pane", "pghalab.cluster.map.drawing"} & loaded("import pghalab.app")
+
+
 def test_presenter_notes_import_no_lab_access():
     modules = loaded("import pghalab.commands.notes")
     assert HEAVY & modules == {"textual", "rich", "platformdirs"}
