@@ -231,11 +231,15 @@ class _FileLock:
                 with file:
                     return self._read_holder(file)
             time.sleep(0.001)
+        try:
+            file.truncate(0)
+            file.write(this_process(doing).to_json())
+            file.flush()
+        except OSError:
+            # On a full disk, the text stays in the buffer, and Python would print an error about it at its exit.
+            file.close()
+            raise
         self._file = file
-        file.seek(0)
-        file.truncate()
-        file.write(this_process(doing).to_json())
-        file.flush()
         return None
 
     def holder(self) -> ProcessIdentity | None:

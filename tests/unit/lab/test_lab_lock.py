@@ -326,3 +326,22 @@ async def test_cancelled_wait_leaves_no_lock(docker):
         with pytest.raises(asyncio.CancelledError):
             await task
         assert len(docker.vols) == 1
+
+
+ON_A_FULL_DISK = """
+import resource
+from pghalab.lab.lab_lock import LabLock
+lock = LabLock("pgha")
+limits = resource.getrlimit(resource.RLIMIT_FSIZE)
+resource.setrlimit(resource.RLIMIT_FSIZE, (0, limits[1]))
+try:
+    lock.acquire()
+except OSError:
+    resource.setrlimit(resource.RLIMIT_FSIZE, limits)
+    print(LabLock("pgha").acquire())
+"""
+
+
+def test_lock_that_cannot_be_written_stays_free():
+    done = subprocess.run([sys.executable, "-c", ON_A_FULL_DISK], capture_output=True, text=True, cwd=ROOT)
+    assert (done.stdout, done.stderr) == ("None\n", "")
