@@ -6,14 +6,12 @@ import asyncio
 import logging
 import time
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Literal, NamedTuple, TypeVar
 
 from textual import constants, on, work
-from textual.app import App
 from textual.events import Event, Key, MouseDown, Paste
-from textual.filter import LineFilter
 from textual.message import Message
 from textual.screen import ModalScreen, Screen
 from textual.worker import Worker, WorkerState
@@ -25,13 +23,13 @@ from pghalab.lab.host.paths import lab_folder, layout_file
 from pghalab.lab.types import LabError
 from pghalab.policy import UNRESTRICTED, ConsolePolicy
 from pghalab.screens.base import ConsoleScreen, to_message
+from pghalab.screens.root_app import RootApp
 from pghalab.screens.shutdown import ConsoleDriver
 from pghalab.session.backend import Connect, RecordingInfo
 from pghalab.session.events import SessionEvent
 from pghalab.session.layout import Layout
 from pghalab.session.session import Session
 from pghalab.text import clean
-from pghalab.widgets.text import CONTROL_CHARACTER_FILTER
 
 log = logging.getLogger(__name__)
 
@@ -60,7 +58,7 @@ class KeyHandled(Message):
     """Follows a key through the widgets and back to the app."""
 
 
-class BaseApp(App[int]):
+class BaseApp(RootApp):
     """The app that the screens use: the session, navigation, confirmations and the clipboard."""
 
     def __init__(
@@ -164,10 +162,6 @@ class BaseApp(App[int]):
             self.switch_screen(screen)
         else:
             self.push_screen(screen)
-
-    def get_line_filters(self) -> Sequence[LineFilter]:
-        """Add the filter that removes control characters."""
-        return [*super().get_line_filters(), CONTROL_CHARACTER_FILTER]
 
     async def on_event(self, event: Event) -> None:
         """Dispatch keys and pastes one after the other: each may move the focus to where the next one belongs."""

@@ -3,20 +3,16 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
-
-from textual.app import App
-from textual.filter import LineFilter
 
 from pghalab import keymap
 from pghalab.keymap import Keymap
 from pghalab.screens import shutdown
+from pghalab.screens.root_app import RootApp
 from pghalab.screens.shutdown import ConsoleDriver
 from pghalab.theme import DARK, LIGHT
-from pghalab.widgets.text import CONTROL_CHARACTER_FILTER
 
 
-class CompanionApp(App[int]):
+class CompanionApp(RootApp):
     """An app with the console's themes and the user's keys."""
 
     ENABLE_COMMAND_PALETTE = False
@@ -30,10 +26,6 @@ class CompanionApp(App[int]):
         self.animation_level = "none"
         theme_name = os.environ.get("TEXTUAL_THEME", "")
         self.theme = theme_name if theme_name in self.available_themes else DARK.name
-
-    def get_line_filters(self) -> Sequence[LineFilter]:
-        """Add the filter that removes control characters."""
-        return [*super().get_line_filters(), CONTROL_CHARACTER_FILTER]
 
     def on_load(self) -> None:
         """Load the user's keys."""
