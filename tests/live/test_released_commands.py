@@ -112,6 +112,7 @@ async def make_user(make_settings, engine, request, tmp_path):
         settings = await shorten_names(replace(settings, image=tags[-1]), engine)
         save_settings(settings)
         names = {"pgha": settings.prefix, "pghanet": settings.network, "192.168.50": settings.subnet}
+        names["pgon"] = settings.name
         user = LabUser(request.node.name, tmp_path, settings.name, names)
         user.engine = engine
         return user
@@ -167,6 +168,7 @@ def build_cluster(user):
     assert json.loads(user.type("pghalab status [options]", "--json"))["status"] == HEALTHY
     # The status also depends on the machine's free memory and disk.
     assert "no common mistakes found" in user.type("pghalab doctor --lab", status=(0, 1))
+    assert "no common mistakes found" in user.type("pghalab doctor --lab pgon", status=(0, 1))
     with user.watch("pghalab status --watch") as wait_for:
         wait_for("streaming")
 
@@ -181,6 +183,7 @@ def export_journal(user, folder):
     user.type("pghalab journal export --from etcd-config --to replicas runbook.md")
     part = (folder / "runbook.md").read_text()
     assert "etcd --config-file" in part and "edit-config" not in part
+    assert "# What each failure cost" in user.type("pghalab journal export --format failures")
     user.type("pghalab journal export --format html FILE", "handout.html")
     assert "<html" in (folder / "handout.html").read_text()
     user.type("pghalab journal export --format recording my-lab.gz")
@@ -293,6 +296,7 @@ async def test_operator_keeps_and_removes_data(make_user, engine, tmp_path):
     name = user.node().name
     user.shell("echo first > /pgha/note")
     assert name in user.type("pghalab --lab class-a3 status", status=EMPTY)
+    assert name in user.type("pghalab --lab pgon status", status=EMPTY)
     assert all(name in user.type(line) for line in ("pghalab ls --all", "pghalab ls [options]"))
     user.type("pghalab export [options]", "--compose compose.yaml --script lab.sh")
     assert all(name in (tmp_path / file).read_text() for file in ("compose.yaml", "lab.sh"))
@@ -335,6 +339,7 @@ def use_snapshots(user):
         assert user.shell("cat /pgha/note") == note
     user.type("pghalab snapshot [options] [NAME]", "--force", "third")
     assert re.search(r"(?s)first.*third", user.type("pghalab snapshots"))
+    assert re.search(r"(?s)first.*third", user.type("pghalab snapshot list"))
     user.type("pghalab snapshot --remove NAME", "first")
     names = [snapshot["name"] for snapshot in json.loads(user.type("pghalab snapshots [options]", "--json"))]
     assert len(names) == 2 and "first" not in names
@@ -353,3 +358,4 @@ def remove_data(user):
     user.type("pghalab --lab NAME down -f", "mine")
     assert (user.containers(), user.volumes()) == ({}, [])
     user.type("pghalab --lab pgon down -f")
+    user.type("pghalab --lab pgdr down -f")
