@@ -1,7 +1,7 @@
 # Built by pghalab/lab/image/build.py, which adds the labels with the versions in a step of its own.
 # The label pghalab.image comes from the base image.
 #
-# Some storage drivers read the whole file system for each instruction. So there are few, most before the packages.
+# Some storage drivers read the whole file system for each instruction. So put new ones before the packages.
 FROM pghalab-base:trixie
 ENV LANG=C.UTF-8
 ENTRYPOINT ["tini", "--", "/usr/local/sbin/node-start"]
