@@ -146,6 +146,20 @@ async def test_learner_builds_the_cluster_and_gets_it_back(make_user, engine, tm
     user.check_all_typed()
 
 
+def wait_for_verdict(user, line):
+    """Return the doctor's first complete report. On a busy machine, a node can answer too late to be checked."""
+    reports = []
+
+    def is_complete():
+        # The status also depends on the machine's free memory and disk.
+        reports.append(user.type(line, status=(0, 1)))
+        print(reports[-1])
+        return "not checked:" not in reports[-1]
+
+    wait(is_complete, "a complete report of the doctor", limit=180)
+    return reports[-1]
+
+
 def build_cluster(user):
     user.type("pghalab goto 8")
     assert user.shell("ls /pgha/config/etcd.yaml; pgrep -x etcd", 5) == "/pgha/config/etcd.yaml"
@@ -166,9 +180,8 @@ def build_cluster(user):
     assert "replication-create" in user.done()
     assert user.type("pghalab status", status=HEALTHY).count("streaming") >= 2
     assert json.loads(user.type("pghalab status [options]", "--json"))["status"] == HEALTHY
-    # The status also depends on the machine's free memory and disk.
-    assert "no common mistakes found" in user.type("pghalab doctor --lab", status=(0, 1))
-    assert "no common mistakes found" in user.type("pghalab doctor --lab pgon", status=(0, 1))
+    for line in ("pghalab doctor --lab", "pghalab doctor --lab pgon"):
+        assert "no common mistakes found" in wait_for_verdict(user, line)
     with user.watch("pghalab status --watch") as wait_for:
         wait_for("streaming")
 
