@@ -149,7 +149,7 @@ def _explain(error: yaml.YAMLError, text: str) -> SettingsError:
     if "undefined alias" in str(error):
         problem = "this alias has no anchor"
     elif "maximum nesting depth" in str(error):
-        # libyaml reads ahead, so a release with a limit of its own can reach that one first.
+        # Newer releases of libyaml have their own limit. They read ahead, so they can reach it before ours.
         problem = _TOO_DEEP
     elif number and lines[number - 1].lstrip(" ").startswith("\t"):
         problem = "this line is indented with a tab; use spaces"

@@ -21,7 +21,7 @@ class RootApp(App[int]):
     def on_load(self) -> None:
         """Turn off eager tasks, which Textual uses with Python 3.12 and newer.
 
-        An eager task can end before `create_task` returns. Many of ours remove themselves at their end from the place
-        where their creator stores them, so they would count as running for ever.
+        An eager task can end before `create_task` returns. `NodePoller`, for example, would then store a finished
+        poll as pending, and never poll that node again.
         """
         asyncio.get_running_loop().set_task_factory(None)

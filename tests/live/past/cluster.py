@@ -42,7 +42,7 @@ class Past(Reader):
         return f"host={self.partner} port={PARTNER_PORT} user=postgres dbname=postgres"
 
     async def wait(self, name, condition):
-        """Wait until a command succeeds, and return its output. A loop on the node is cheaper than a login a try."""
+        """Wait until a command succeeds, and return its output. The loop runs on the node, to save logins."""
         loop = f"""until output=$({{ {condition}; }} 2>&1); do
           ((SECONDS < {WAIT_SECONDS})) || {{ echo "$output"; exit 1; }}
           sleep 1
