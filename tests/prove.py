@@ -17,7 +17,7 @@ from tests.paths import ROOT
 LIVE = "tests/live"
 TUTORIAL_FILE = f"{LIVE}/test_tutorial.py"
 LABS = min(8, 2 * (os.cpu_count() or 1) + 1)
-"""Labs at the same time. They often wait for Patroni; five keep two cores busy."""
+"""The most labs at the same time. On a slow machine, `tests.live.capacity` lets fewer run."""
 MOST_REPEATS = 4
 """More failures are no accident, and repeating them would take too long."""
 

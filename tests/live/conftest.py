@@ -23,6 +23,7 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import DEFAULT_IMAGE, LabSettings, default_settings, load_settings, save_settings
 from pghalab.lab.types import LabError
 from pghalab.session.snapshots import DISABLE_VARIABLE
+from tests.live.capacity import reserve_capacity
 from tests.live.course_lab import CourseLab
 from tests.live.gate import Gate
 from tests.live.past import Past, add_past
@@ -109,6 +110,13 @@ def image(engine, shared_folder):
 
 
 @pytest.fixture(autouse=True)
+def capacity(shared_folder):
+    """Begin a test only when the machine can carry another lab."""
+    with reserve_capacity(shared_folder):
+        yield
+
+
+@pytest.fixture(autouse=True)
 def state(tmp_path, monkeypatch):
     """Use a state folder for each test, without automatic snapshots. The default lab is the user's."""
     folder = tmp_path / "state"
@@ -173,7 +181,8 @@ def cluster_snapshot(engine, image, shared_folder):
         fcntl.flock(users, fcntl.LOCK_SH)
         source = SnapshotSource(engine, folder)
         if not folder.exists():
-            source.create(asyncio.run(free_settings(engine, image, 5)))
+            with reserve_capacity(shared_folder):
+                source.create(asyncio.run(free_settings(engine, image, 5)))
         fcntl.flock(lock, fcntl.LOCK_UN)
         yield source.read_snapshot()
         fcntl.flock(lock, fcntl.LOCK_EX)

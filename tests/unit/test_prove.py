@@ -1,10 +1,11 @@
-"""`make prove` finds every proof by itself, and repeats a failed one once."""
+"""`make prove` finds every proof by itself, does not overload the machine, and repeats a failed one once."""
 
 import subprocess
 import sys
 
 import pytest
 
+from tests.live.capacity import has_capacity, list_ages, reserve_capacity
 from tests.live.subjects import COURSE, EXAMPLES, NIGHT_COURSE, NIGHTS
 from tests.paths import ROOT
 from tests.prove import MOST_REPEATS, list_proofs
@@ -38,3 +39,23 @@ def test_failed_proofs_are_repeated_once_and_named(tmp_path, failures, status, r
     done = subprocess.run([sys.executable, "-c", script, tmp_path], cwd=ROOT, capture_output=True, text=True)
     assert (done.returncode, done.stdout.count("REPEATED")) == (status, repeated), done.stdout
     assert "FAILED in call after" in done.stdout
+
+
+@pytest.mark.parametrize(
+    ("ages", "load", "begins"),
+    [
+        pytest.param([90, 90, 90, 90], 10, True, id="fast machine"),
+        pytest.param([90, 90, 90], 20, False, id="slow machine"),
+        pytest.param([1, 1, 1], 0, False, id="the load does not show the others yet"),
+        pytest.param([1, 1], 100, True, id="load of other programs"),
+    ],
+)
+def test_proof_waits_on_a_busy_machine(ages, load, begins):
+    assert has_capacity(ages, load, cores=2) == begins
+
+
+def test_failed_proof_frees_its_capacity(tmp_path):
+    with pytest.raises(TimeoutError), reserve_capacity(tmp_path):
+        assert len(list_ages(tmp_path)) == 1
+        raise TimeoutError
+    assert list_ages(tmp_path) == []
