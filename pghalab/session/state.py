@@ -140,7 +140,7 @@ class SessionState:
 
     def headline(self, trouble: str, *, has_name: bool = True) -> Line:
         """Return the lab's condition in one line, or why it is unknown; with `has_name`, after the name of the lab."""
-        nothing = "nothing recorded yet" if self.recorded else "reading…"
+        nothing = "nothing played yet" if self.recorded else "reading…"
         return build_headline(self.lab_name if has_name else "", self.cluster, trouble, self.paused, nothing)
 
     @property
