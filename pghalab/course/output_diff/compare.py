@@ -54,6 +54,8 @@ class Line:
     cells: tuple[str, ...] = ()
     is_border: bool = False
     """Whether the line is only a border, or the dashes below headings."""
+    headings: tuple[str, ...] = ()
+    """The names of the columns, if this is the line of a table that has them."""
 
     @property
     def table(self) -> str:
@@ -79,7 +81,7 @@ def parse_lines(texts: Sequence[str]) -> Iterator[Line]:
             yield Line(text, section, _MEMBER_COLUMNS, _split_cells(text, len(_MEMBER_COLUMNS), ", "))
         elif text.startswith(" " if columns else (" ", "|")) and separators == len(headings) - 1:
             columns = headings
-            yield Line(text, section)
+            yield Line(text, section, headings=headings)
         elif _DASHES.fullmatch(text.strip()) and (columns or text.startswith("+")):
             columns = columns if text.startswith("-") or following.startswith("|") else ()
             yield Line(text, section, is_border=True)
@@ -140,6 +142,8 @@ class _Comparer:
             return "row", line.section + self._mask(line.name, types).shape
         if optional := self._rules.find_free_rule(line.text):
             return "optional", optional
+        if line.headings and self._rules.more_columns:
+            return "headings", line.section + line.headings[0]
         text = normalize_spacing(line.text)
         if line.is_border:
             return "border", text
@@ -216,6 +220,8 @@ class _Comparer:
             return row
         if len(expected.cells) == len(printed.cells) > 0:
             differences = self._compare_cells(expected, printed)
+        elif self._rules.more_columns and _has_more_columns(expected, printed):
+            differences = [*self._compare_cells(expected, printed), *_list_extra_cells(expected, printed)]
         elif self._rules.find_free_rule(expected_text) and self._rules.find_free_rule(printed_text):
             differences = [Difference("free", expected.text, printed.text)]
         else:
@@ -253,7 +259,7 @@ class _Comparer:
 
     def _compare_cells(self, expected: Line, printed: Line) -> list[Difference]:
         differences: list[Difference] = []
-        for column, expected_cell, printed_cell in zip(expected.columns, expected.cells, printed.cells, strict=True):
+        for column, expected_cell, printed_cell in zip(expected.columns, expected.cells, printed.cells, strict=False):
             if expected_cell != printed_cell:
                 differences += self._compare_cell(column, expected_cell, printed_cell, (expected.text, printed.text))
         if any(difference.type == "elected" for difference in differences):
@@ -276,6 +282,18 @@ class _Comparer:
         if kind in self._rules.types(lines[0], column) and not {expected, printed}.isdisjoint(("", "unknown")):
             return [Difference(kind, expected, printed, column)]
         return self._compare_values(expected, printed, lines, column) or [Difference("", expected, printed, column)]
+
+
+def _has_more_columns(expected: Line, printed: Line) -> bool:
+    """Return whether a printed row or line of headings has the expected columns, and others after them."""
+    pairs = (expected.columns, printed.columns), (expected.headings, printed.headings)
+    return any(0 < len(fewer) < len(more) and more[: len(fewer)] == fewer for fewer, more in pairs)
+
+
+def _list_extra_cells(expected: Line, printed: Line) -> list[Difference]:
+    """Return the cells or headings after the expected ones, as allowed differences."""
+    extra = printed.cells[len(expected.cells) :] or printed.headings[len(expected.headings) :]
+    return [Difference("free", "", cell) for cell in extra if cell]
 
 
 def _get_cells(lines: Iterable[Line], column: str) -> list[str]:

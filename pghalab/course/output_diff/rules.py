@@ -8,6 +8,7 @@ match:
   - free in lines with INFO                 lines with this text may differ, be missing or be extra
   - free order                              the lines may be in any order
   - free more lines                         there may be extra lines
+  - free more columns                       a table may have extra columns after the expected ones
 """
 
 from __future__ import annotations
@@ -91,7 +92,7 @@ TRIED_AGAIN = re.compile(r'"retrying of unary invoker failed".*etcdserver: leade
 _RULE = re.compile(r"(equal|typed) ([a-z]+(?:, ?[a-z]+)*)(?: in (lines with|column) (\S.*))?")
 _FORMS = (
     "equal TYPE", "typed TYPE", "typed TYPE in lines with TEXT", "typed TYPE in column HEADING",
-    "free in column HEADING", "free in lines with TEXT", "free order", "free more lines",
+    "free in column HEADING", "free in lines with TEXT", "free order", "free more lines", "free more columns",
 )  # fmt: skip
 _FREE = re.compile(r"free in (lines with|column) (\S.*)")
 
@@ -125,6 +126,7 @@ class Rules:
     all: tuple[Rule, ...] = ()
     any_order: bool = False
     more_lines: bool = False
+    more_columns: bool = False
 
     def adapt_to(self, names: LabNames) -> Rules:
         """Return the rules with the names of a lab."""
@@ -157,7 +159,7 @@ NONE = Rules()
 def read_rules(lines: Iterable[object]) -> Rules:
     """Read the rules of a lesson; raises RuleError."""
     rules: list[Rule] = []
-    any_order = more_lines = False
+    any_order = more_lines = more_columns = False
     for number, line in enumerate(lines):
         if number >= MOST_RULES:
             raise RuleError(f"more than {MOST_RULES} rules")
@@ -167,9 +169,11 @@ def read_rules(lines: Iterable[object]) -> Rules:
             any_order = True
         elif line == "free more lines":
             more_lines = True
+        elif line == "free more columns":
+            more_columns = True
         else:
             rules.append(_parse_rule(line))
-    return Rules(tuple(rules), any_order, more_lines)
+    return Rules(tuple(rules), any_order, more_lines, more_columns)
 
 
 def _parse_rule(line: str) -> Rule:

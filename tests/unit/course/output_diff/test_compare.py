@@ -57,6 +57,31 @@ def test_lessons_accept_any_leader(step, order):
     assert describe_differences(compare(expected, printed, STEPS[step].match, LabNames())) == []
 
 
+def add_pending_restart(table):
+    """Add the two columns that patronictl prints in lesson 24."""
+    recorded = next(step.expect for step in STEPS.values() if "Pending restart reason" in step.expect).splitlines()
+    start = recorded[1].index(" Pending restart")
+    title, headings, border, member = (line[start:] for line in recorded[:4])
+    lines = table.splitlines()
+    ends = [title, headings, border, *[member] * (len(lines) - 4), border]
+    return "\n".join(line + end for line, end in zip(lines, ends, strict=True))
+
+
+@pytest.mark.parametrize("step", ["sites-promote", "sites-demote", "sites-back"])
+@pytest.mark.parametrize("pending_restart", [False, True])
+def test_tables_of_a_changing_site_compare_each_member(step, pending_restart):
+    def fits(printed):
+        return compare(STEPS[step].expect, printed, STEPS[step].match, LabNames()).fits
+
+    table = add_pending_restart(STEPS[step].expect) if pending_restart else STEPS[step].expect
+    assert fits(table)
+    assert fits(table.replace("streaming", "starting "))
+    assert not fits(table.replace("Replica", "Leader "))
+    assert not fits(re.sub("(Standby )?Leader", "Replica", table))
+    for member in table.splitlines(keepends=True)[3:-1]:
+        assert not fits(table.replace(member, "")), member
+
+
 def test_recorded_outputs_are_as_expected():
     for step, printed in PRINTED.items():
         comparison = compare(STEPS[step].expect, printed, STEPS[step].match, LAB)
@@ -137,6 +162,11 @@ def test_only_some_types_may_differ(expected, printed, verdict):
         ([], "a\nb", "b\na", False),
         (["free more lines"], "a\nb", "a\nx\nb\ny", True),
         (["free more lines"], "a\nb", "a\nx", False),
+        (["free more columns"], " a\n---\n x", " a | b | c | d\n---+---+---+---\n x | y | y | y", True),
+        (["free more columns"], " a | b\n---+---\n x | y", " a | b | c\n---+---+---\n x | z | y", False),
+        (["free more columns"], " a | b\n---+---\n x | y", " a | c | d\n---+---+---\n x | y | z", False),
+        (["free more columns"], " a | b\n---+---\n x | y", " a\n---\n x", False),
+        ([], " a\n---\n x", " a | b\n---+---\n x | y", False),
         (["free in lines with warn"], "a\nwarn: x", "a", True),
         (["free in lines with warn"], "a\nwarn: x", "warn: 1\nwarn: 2\na", True),
         (["free in lines with warn"], "a\nwarn: x", "a\nerror", False),
