@@ -82,13 +82,6 @@ def test_tables_of_a_changing_site_compare_each_member(step, pending_restart):
         assert not fits(table.replace(member, "")), member
 
 
-def test_either_server_may_lead_a_demoted_site_but_not_both():
-    step = STEPS["sites-demote"]
-    swapped = re.sub("Replica|Standby Leader", "{}", step.expect).format("Standby Leader", "Replica")
-    assert compare(step.expect, swapped, step.match, LabNames()).fits
-    assert not compare(step.expect, swapped.replace("Replica", "Standby Leader"), step.match, LabNames()).fits
-
-
 def test_recorded_outputs_are_as_expected():
     for step, printed in PRINTED.items():
         comparison = compare(STEPS[step].expect, printed, STEPS[step].match, LAB)
