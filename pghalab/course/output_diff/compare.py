@@ -55,7 +55,7 @@ class Line:
     is_border: bool = False
     """Whether the line is only a border, or the dashes below headings."""
     headings: tuple[str, ...] = ()
-    """The names of the columns, if this is the line of a table that has them."""
+    """The names of the columns, if this line is a table's header."""
 
     @property
     def table(self) -> str:
@@ -259,7 +259,8 @@ class _Comparer:
 
     def _compare_cells(self, expected: Line, printed: Line) -> list[Difference]:
         differences: list[Difference] = []
-        for column, expected_cell, printed_cell in zip(expected.columns, expected.cells, printed.cells, strict=False):
+        printed_cells = printed.cells[: len(expected.cells)]
+        for column, expected_cell, printed_cell in zip(expected.columns, expected.cells, printed_cells, strict=True):
             if expected_cell != printed_cell:
                 differences += self._compare_cell(column, expected_cell, printed_cell, (expected.text, printed.text))
         if any(difference.type == "elected" for difference in differences):
@@ -285,7 +286,7 @@ class _Comparer:
 
 
 def _has_more_columns(expected: Line, printed: Line) -> bool:
-    """Return whether a printed row or line of headings has the expected columns, and others after them."""
+    """Return whether a printed row or header has the expected columns, and others after them."""
     pairs = (expected.columns, printed.columns), (expected.headings, printed.headings)
     return any(0 < len(fewer) < len(more) and more[: len(fewer)] == fewer for fewer, more in pairs)
 
