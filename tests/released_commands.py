@@ -19,7 +19,7 @@ from pathlib import Path
 
 from tests.paths import ROOT
 
-RELEASES = ("6865ad4", "0898047", "1a2d8377", "ca722ed4", "cb596354")
+RELEASES = ("6865ad4", "0898047", "1a2d8377", "ca722ed4", "cb596354", "fead2b0d")
 LIST = ROOT / "tests/recordings/released-commands.txt"
 RUN_BY, COVERED_BY, NOT_RUN, MENTION = KINDS = ("run by ", "covered by ", "not run: ", "only the name of a command")
 """How the headings of the list begin."""
@@ -27,7 +27,7 @@ SECONDS = 900
 """The limit for a command that hangs."""
 
 _COMMAND = re.compile(r"(?:\$ )?((?:[A-Z_]+=\S+ )*pghalab(?: .*)?)")
-_PLACEHOLDER = re.compile(r"(?<!\S)(?:\[[^]]+]|[A-Z][A-Z|]*|…)(?!\S)")
+_PLACEHOLDER = re.compile(r"(?<!\S)(?:\[[^]]+]|[A-Z][A-Z|]*(?:\.\.\.)?|…)(?!\S)")
 
 
 def collect(commit: str) -> set[str]:

@@ -135,6 +135,7 @@ async def test_learner_builds_the_cluster_and_gets_it_back(make_user, engine, tm
     export_journal(user, tmp_path)
     restore_rows(user)
     restart_cluster(user)
+    export_sheet(user, tmp_path)
 
     for line, values in (("pghalab reset etcd-start", ()), ("pghalab reset LESSON", ("8",))):
         user.type(line, *values, status=1)
@@ -171,6 +172,7 @@ def build_cluster(user):
     user.type("pghalab goto 14")
     assert "hba-accepted" not in user.done(), "a step that only prints is left out"
     for line, values, step in (
+        ("pghalab goto first-failure", [], "first-"),
         ("pghalab goto LESSON", ["failover"], "failover-"),
         ("pghalab goto LESSON|STEP", ["switchover"], "switchover-"),
         ("pghalab goto [options] LESSON|STEP", ["--auto", "replication-create"], "replication-create"),
@@ -205,6 +207,14 @@ def export_journal(user, folder):
         b"replication-create" in gzip.decompress((folder / name).read_bytes()) for name in ("my-lab.gz", "other.gz")
     )
     assert json.loads(user.type("pghalab journal [options] [export] [FILE]", "--format json", "export"))
+
+
+def export_sheet(user, folder):
+    # The sheet has no commands of earlier lessons.
+    user.run("run", "--to", "switchover-replicas")
+    user.type("pghalab journal export --format sheet sheet.html")
+    for sheet in ((folder / "sheet.html").read_text(), user.type("pghalab journal export --format sheet")):
+        assert "<html" in sheet and "patronictl" in sheet
 
 
 def restore_rows(user):

@@ -1,5 +1,6 @@
 """The command lines of the released manuals that need no lab have their documented effect."""
 
+import json
 import re
 
 import pytest
@@ -49,6 +50,11 @@ def test_user_reads_and_exports_without_a_lab(user, tmp_path):
     nights = ("gitlab", "password", "wrong-data", "old-leader", "power-cut", "full-disk")
     for printed in (user.type("pghalab night"), user.type("pghalab night [options] [NAME]", "--json")):
         assert all(night in printed for night in nights)
+
+    question = "Why does pg_wal fill the disk"
+    assert question in user.type('pghalab ask "pg_wal fills the disk"').splitlines()[0]
+    printed = user.type("pghalab ask [options] QUESTION...", "--json", "pg_wal fills the disk")
+    assert json.loads(printed)["answers"][0]["question"].startswith(question)
 
     for options, lesson in (("", 36), (" --lesson 8", 8), (" --start 9:00 --lesson 8", 8)):
         assert re.match(rf"TIME +MIN +LESSON\n9:00 +\d+ +{lesson} ", user.type(f"pghalab class plan{options}"))

@@ -24,12 +24,13 @@ LINES = read_list()
 VALUES = {
     "options": "", "COMMAND": "status", "COURSE": "acme", "FILE": "my-lab.gz", "FOLDER": "acme", "LESSON": "8",
     "N": "2", "NAME": "mine", "NODE": "pgha1", "STEP": "etcd-status", "…": "status",
+    "IMAGE": "shop:dev", "OPTION": "--json", "QUESTION": "quorum",
 }  # fmt: skip
 
 
 def fill(line):
     """Return the line with values for its placeholders, once for each of their alternatives."""
-    match = re.search(r"(?<!\S)(?:\[([^].]+)(?:\.\.\.)?]|([A-Z][A-Z|]*|…))(?!\S)", line)
+    match = re.search(r"(?<!\S)(?:\[([^].]+?)(?: ?\.\.\.)?]|([A-Z][A-Z|]*|…)(?:\.\.\.)?)(?!\S)", line)
     if match is None:
         return [line]
     values = [VALUES.get(word, word) for word in (match[1] or match[2]).split("|")]

@@ -66,6 +66,7 @@ def test_progress(state):
         ("1a2d8377", 30, {1, *range(14, 26), *range(28, 31)}),
         ("ca722ed4", 36, set()),
         ("cb596354", 41, set()),
+        ("fead2b0d", 41, set()),
     ],
 )
 async def test_finished_course_is_still_the_users_work(tmp_path, lab, sources, release, lessons, grown):
