@@ -14,6 +14,7 @@ from pghalab.course.running.reporting import SilentReporter
 from pghalab.course.running.runner import Runner
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.local_lab import LocalLab
+from tests.live.figures import assert_figures
 from tests.live.lost_files import find_lost_files
 from tests.live.subjects import COURSE, TUTORIAL
 
@@ -45,6 +46,7 @@ async def test_tutorial_is_proven(lab, engine, tmp_path):
             print(to_tap(proofs, proof))
             assert proof.ok, proof.faults
     assert proofs == len(course.steps)
+    assert_figures(runner, course.steps)
     recorded = output_recorder.read_recorded_outputs(course, runner.journal, runner.names, lab.password)
     assert len(recorded) == sum(bool(step.kind.target.command) for step in course.steps)
     assert [str(problem) for problem in output_recorder.find_outdated_outputs(recorded)] == []

@@ -37,8 +37,10 @@ MEMBER_LINE = re.compile(r"[0-9a-f]{8,16}, (?:un)?started, ")
 _MEMBER_COLUMNS = ("ID", "STATUS", "NAME", "PEER ADDRS", "CLIENT ADDRS", "IS LEARNER")
 _TABLES = {"ENDPOINT": "etcd", "ID": "members", "Member": "patroni"}
 """Known tables by their first column."""
-_LEADER_COLUMNS = {"IS LEADER": ("true", "false"), "Role": ("Leader", "Replica")}
+_LEADER_COLUMNS = (("IS LEADER", "true", "false"), ("Role", "Leader", "Replica"))
 """Columns that show the leader, with the values of the leader and of the others."""
+_STANDBY_LEADER_COLUMN = ("Role", "Standby Leader", "Replica")
+"""Counts as one of them in a step that allows other nodes."""
 _WORD = re.compile(r"[\w./-]+|\0\w+\0")
 _PART = re.compile(r"\w+|\s+|[^\w\s]")
 
@@ -116,16 +118,19 @@ class _Comparer:
     def __init__(self, rules: Rules, names: LabNames) -> None:
         self._rules = rules
         self._mask = cache(lambda text, types: mask_values(text, types, names))
-        self._reelected_columns: set[str] = set()
-        """Columns in which both outputs have the same number of leaders."""
+        self._elections: list[tuple[str, set[str]]] = []
+        """Columns in which both outputs have the same number of leaders, with the two values that may swap."""
 
     def compare(self, expected: Sequence[Line], printed: Sequence[Line]) -> Iterator[Row]:
         """Yield the lines of both outputs side by side."""
-        self._reelected_columns = {
-            column
-            for column, (leader, _) in _LEADER_COLUMNS.items()
+        leader_columns = list(_LEADER_COLUMNS)
+        if "node" in self._rules.types("", "Member"):
+            leader_columns.append(_STANDBY_LEADER_COLUMN)
+        self._elections = [
+            (column, {leader, other})
+            for column, leader, other in leader_columns
             if _get_cells(expected, column).count(leader) == _get_cells(printed, column).count(leader)
-        }
+        ]
         for expected_line, printed_line in self._align(expected, self._sort(expected, printed)):
             if expected_line and printed_line:
                 yield self._compare_pair(expected_line, printed_line)
@@ -277,7 +282,7 @@ class _Comparer:
     def _compare_cell(self, column: str, expected: str, printed: str, lines: tuple[str, str]) -> list[Difference]:
         if self._rules.is_free_column(column):
             return [Difference("free", expected, printed, column)]
-        if column in self._reelected_columns and {expected, printed} == set(_LEADER_COLUMNS[column]):
+        if (column, {expected, printed}) in self._elections:
             return [Difference("elected", expected, printed, column)]
         kind = VOLATILE_COLUMNS.get(column, "")
         if kind in self._rules.types(lines[0], column) and not {expected, printed}.isdisjoint(("", "unknown")):

@@ -326,6 +326,9 @@ def find_unused_rules(expected: str, rules: Rules) -> list[str]:
 def _explain_unused(rule: Rule, lines: list[str], columns: set[str]) -> str:
     if rule.column:
         return "" if rule.column in columns else f"`match`: no table has the column `{rule.column}`"
+    if rule.kind == "free":
+        # It can allow a line that only some runs print.
+        return ""
     covered = [line for line in lines if rule.text in line]
     if not covered:
         return f"`match`: no line contains `{rule.text}`"

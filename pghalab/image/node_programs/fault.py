@@ -367,9 +367,18 @@ NIGHT = 40
 """Seconds for which the leader's machine is frozen: longer than its lease."""
 
 
+def wait_for_end_of_loop(node: str) -> None:
+    """Wait until Patroni has logged the end of another loop."""
+    count = "grep -c 'no action' /var/log/patroni/patroni.log"
+    before = run(node, count, check=False)
+    wait_for(f"the next loop of Patroni on {node}", lambda: run(node, count, check=False) != before)
+
+
 def pass_night() -> None:
     """Freeze the leader's Patroni and PostgreSQL until another server leads, and wait until all of them are fine."""
     old = read_leader()["node"]
+    # Frozen during a request, Patroni could later blame etcd, and its log would point to the wrong cause.
+    wait_for_end_of_loop(old)
     # The programs continue even if this command is interrupted.
     pause = f"pkill -STOP -x 'patroni|postgres'; sleep {NIGHT}; pkill -CONT -x 'patroni|postgres'"
     run(old, f"setsid -f bash -c {shlex.quote(pause)} > /dev/null 2>&1")

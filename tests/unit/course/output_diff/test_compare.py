@@ -82,6 +82,24 @@ def test_tables_of_a_changing_site_compare_each_member(step, pending_restart):
         assert not fits(table.replace(member, "")), member
 
 
+def has_fitting_roles(step, *roles, pending_restart=False):
+    table = re.sub("Replica|Standby Leader", "{}", STEPS[step].expect).format(*roles)
+    if pending_restart:
+        table = add_pending_restart(table)
+    return compare(STEPS[step].expect, table, STEPS[step].match, LabNames()).fits
+
+
+def test_either_server_may_lead_a_demoted_site_but_not_both():
+    assert has_fitting_roles("sites-demote", "Standby Leader", "Replica")
+    assert has_fitting_roles("sites-demote", "Standby Leader", "Replica", pending_restart=True)
+    assert not has_fitting_roles("sites-demote", "Standby Leader", "Standby Leader")
+    assert not has_fitting_roles("sites-demote", "Leader", "Replica")
+
+
+def test_new_site_must_have_the_standby_leader_whose_link_is_cut_later():
+    assert not has_fitting_roles("sites-list", "Standby Leader", "Replica")
+
+
 def test_recorded_outputs_are_as_expected():
     for step, printed in PRINTED.items():
         comparison = compare(STEPS[step].expect, printed, STEPS[step].match, LAB)
@@ -208,6 +226,7 @@ def test_invalid_rule_is_reported(rule, words):
         ("typed number in lines with sum", "no line contains `sum`"),
         ("typed lsn in lines with Leader", "has the type `lsn`"),
         ("typed state in column State", ""),
+        ("free in lines with Maintenance mode", ""),
         ("typed number in lines with Leader", ""),
     ],
 )
