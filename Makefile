@@ -4,6 +4,7 @@
 #   make unit                     run only tests/unit, without engine and browser
 #   make prove                    prove each lesson, night and example course, and the rest of tests/live, on real labs
 #   make prove ARGS=backup        prove one of them (ARGS=--help lists the names)
+#   make prove ARGS=--continue    continue an interrupted run (ARGS=--failed repeats the failed proofs)
 #   make soak                     kill runs, disturb labs, load shells, and take the lessons in any order, for hours
 #                                 (PGHALAB_SOAK_SEED=N repeats a run, PGHALAB_SOAK_MINUTES=N limits the shells)
 #   make bench                    measure performance (ARGS="--json" prints JSON)

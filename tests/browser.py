@@ -11,11 +11,14 @@ NAMES = ("chromium-headless-shell", "chromium", "google-chrome", "chromium-brows
 
 
 def chromium():
-    """Return the path of a Chromium, or skip the test."""
+    """Return the path of a Chromium. Without one, skip the test, or fail if PGHALAB_REQUIRE_BROWSER is set."""
     for name in (os.environ.get("PGHALAB_CHROMIUM", ""), *NAMES):
         if name and (found := shutil.which(name)):
             return found
-    pytest.skip("NO BROWSER: install a Chromium (scripts/browser.sh does) or name one in PGHALAB_CHROMIUM")
+    message = "Chromium was not found. Install it, or set PGHALAB_CHROMIUM to its path."
+    if os.environ.get("PGHALAB_REQUIRE_BROWSER"):
+        pytest.fail(message, pytrace=False)
+    pytest.skip(message)
 
 
 class Browser:

@@ -12,6 +12,8 @@ from pghalab.lab.host.environment import prepare_grpc
 QUICK = {("tests", name) for name in ("unit", "ui", "ssh", "programs", "pages")}
 """Folders whose tests start no lab."""
 LONGEST_NAME = 200
+MAX_LABS = 3
+"""With more labs at once, two cores are so busy that the leases of Patroni expire."""
 
 
 def pytest_configure():
@@ -49,7 +51,7 @@ def pytest_xdist_auto_num_workers(config):
     cores = os.cpu_count() or 1
     without_live = any(Path(path).parts[-2:] == ("tests", "live") for path in config.getoption("ignore") or ())
     quick = without_live or all(Path(word.split("::")[0]).parts[:2] in QUICK for word in config.args)
-    return 2 * cores if quick else min(4, max(2, cores))
+    return 2 * cores if quick else min(MAX_LABS, max(2, cores))
 
 
 def pytest_make_parametrize_id(val):

@@ -1,34 +1,47 @@
 """Run the live proofs: `python -m tests.prove [NAME ...]`.
 
-A name is a lesson, a night, an example course, or a file of `tests/live` without `test_`. Without a name, all proofs
-run except the tutorial, which is part of `make test`. A proof that fails is repeated once on a new lab, and named.
+A name is a lesson, a night, an example course, a file of `tests/live` without `test_`, or `core`. Without a name, all
+proofs run. The latest result of each proof is saved, for `--continue` and `--failed`.
 """
 
 import argparse
-import os
+import signal
+import subprocess
 import sys
-from collections import defaultdict
+from collections import Counter, defaultdict
 
 import pytest
 
+from tests.conftest import MAX_LABS
 from tests.live.subjects import EXAMPLES, LATER_LESSONS, NIGHTS, TUTORIAL
 from tests.paths import ROOT
+from tests.results import Outcome, Result, append_results, describe_commit, read_results, summarize
 
 LIVE = "tests/live"
-TUTORIAL_FILE = f"{LIVE}/test_tutorial.py"
-LABS = min(8, 2 * (os.cpu_count() or 1) + 1)
-"""The most labs at the same time. On a slow machine, `tests.live.capacity` lets fewer run."""
-MOST_REPEATS = 4
-"""More failures are no accident, and repeating them would take too long."""
+RESULTS = ROOT / "build/proofs.jsonl"
+PYTEST = [sys.executable, "-m", "pytest"]
+CORE = {
+    "first start": f"{LIVE}/test_first_start.py::test_console_shows_the_cluster_that_it_has_built",
+    "snapshot": f"{LIVE}/test_released_commands.py::test_learner_builds_the_cluster_and_gets_it_back",
+    "failure lesson": f"{LIVE}/test_lessons.py::test_lesson_is_proven[lost-rows]",
+    "presentation": f"{LIVE}/test_terminal.py::test_lessons_are_typed_and_presented",
+    "class": f"{LIVE}/test_class.py::test_participants_have_labs_of_their_own_and_get_handouts",
+    "night": f"{LIVE}/test_nights.py::test_night_is_proven[password]",
+    "drill": f"{LIVE}/test_drill.py::test_examples_pass_and_fail_as_the_manual_says",
+}
+"""The proofs of `.ci/run`: one for each thing that a user starts."""
+WITH_SEVERAL_LABS = {CORE["class"]}
+"""These run alone after the others, so that at most `MAX_LABS` labs are running."""
 
 
 def list_proofs():
-    """Return the tests of each name."""
+    """Return the arguments of pytest for each name."""
     proofs = defaultdict(list)
+    proofs["core"].extend(CORE.values())
     for path in sorted((ROOT / LIVE).glob("test_*.py")):
         proofs[path.stem.removeprefix("test_").replace("_", "-")].append(f"{LIVE}/{path.name}")
     for lesson in TUTORIAL:
-        proofs[lesson.id].append(TUTORIAL_FILE)
+        proofs[lesson.id].append(f"{LIVE}/test_tutorial.py")
     for lesson in LATER_LESSONS:
         proofs[lesson.id].append(f"{LIVE}/test_lessons.py::test_lesson_is_proven[{lesson.id}]")
     for name in NIGHTS:
@@ -38,48 +51,112 @@ def list_proofs():
     return proofs
 
 
-class Results:
-    """A plugin of pytest that prints each result at once, and collects the repeated tests.
-
-    pytest prints failures at its end, so a run that exceeds a time limit would not name them.
-    """
-
-    def __init__(self):
-        self.repeated = {}
-
-    def pytest_runtest_logreport(self, report):
-        # xdist appends the name of a group.
-        test = report.nodeid.partition("@")[0]
-        if report.outcome == "rerun":
-            self.repeated[test] = None
-        if report.outcome in ("failed", "rerun"):
-            print(f"\nFAILED in {report.when} after {report.duration:.0f} s: {test}\n{report.longreprtext}", flush=True)
-        elif report.when == "call":
-            print(f"\n{report.outcome} in {report.duration:.0f} s: {test}", flush=True)
+def collect_tests():
+    """Return the ids of all proofs."""
+    done = subprocess.run([*PYTEST, "--collect-only", "-q", LIVE], cwd=ROOT, capture_output=True, text=True)
+    if done.returncode:
+        sys.exit(f"{done.stdout}{done.stderr}Cannot collect the proofs.")
+    return done.stdout.partition("\n\n")[0].splitlines()
 
 
-def prove(tests, labs):
-    """Run tests, and return pytest's status. A failed one is repeated at once, beside the others."""
-    results = Results()
-    parallel = ["-n", str(labs), "--dist", "loadgroup", "--no-loadscope-reorder"]
-    repeats = ["--reruns", "1", "--max-suite-reruns", str(MOST_REPEATS)]
-    status = pytest.main([*parallel, *repeats, "--durations", "0", "--durations-min", "20", *tests], plugins=[results])
-    for test in results.repeated:
-        print(f"REPEATED, so find the cause of its first failure above: {test}")
-    return status
-
-
-def main():
+def select_named(tests, names):
+    """Return the tests of some names, and keep their order."""
     proofs = list_proofs()
-    parser = argparse.ArgumentParser(prog="make prove", usage='make prove [ARGS="NAME ..."]')
+    selected = set()
+    for name in names:
+        matching = {test for test in tests if test in proofs[name] or test.partition("::")[0] in proofs[name]}
+        if not matching:
+            sys.exit(f"{name} has only soak tests. Run: make soak ARGS='-k {name.replace('-', '_')}'")
+        selected |= matching
+    return [test for test in tests if test in selected]
+
+
+def read_latest(tests):
+    """Return the latest result of each of these tests."""
+    saved = read_results(RESULTS)
+    return [saved.get(test, Result(test)) for test in tests]
+
+
+def run_pytest(tests, labs):
+    """Run tests side by side, and return pytest's status."""
+    options = [f"-n{min(labs, len(tests))}", "--dist=loadgroup", "--no-loadscope-reorder"]
+    options += [f"--results={RESULTS}", "--print-results"]
+    # pytest gets Ctrl+C as well, and needs time to remove its labs.
+    handler = signal.signal(signal.SIGINT, lambda *_: None)
+    try:
+        return subprocess.run([*PYTEST, *options, *tests], cwd=ROOT).returncode
+    finally:
+        signal.signal(signal.SIGINT, handler)
+
+
+def run_proofs(tests):
+    """Run tests, save their results, and return whether pytest has succeeded."""
+    append_results(RESULTS, map(Result, tests))
+    if any(test.startswith(f"{LIVE}/test_podman.py") for test in tests):
+        subprocess.run(["sh", "scripts/podman.sh"], cwd=ROOT, check=True)
+    together = [test for test in tests if test not in WITH_SEVERAL_LABS]
+    alone = [test for test in tests if test in WITH_SEVERAL_LABS]
+    status = pytest.ExitCode.OK
+    if together:
+        status = run_pytest(together, MAX_LABS)
+    if alone and status in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED):
+        status = run_pytest(alone, 1) or status
+    return status == pytest.ExitCode.OK
+
+
+def print_summary(results, names):
+    """Print the counts, and the commands that run the rest."""
+    print("", *summarize(results), sep="\n")
+    passes_by_commit = Counter(result.commit for result in results if result.outcome is Outcome.PASSED)
+    del passes_by_commit[describe_commit()]
+    for commit, count in passes_by_commit.items():
+        print(f"{count} of them passed on other code: {commit}")
+    outcomes = {result.outcome for result in results}
+    if Outcome.FAILED in outcomes:
+        print(f"To repeat the failed proofs: {format_command('--failed', *names)}")
+    if outcomes & {Outcome.NOT_RUN, Outcome.SKIPPED}:
+        print(f"To run the rest: {format_command('--continue', *names)}")
+
+
+def format_command(*words):
+    arguments = " ".join(words)
+    return f'make prove ARGS="{arguments}"'
+
+
+def parse_arguments(words):
+    proofs = list_proofs()
+    parser = argparse.ArgumentParser(prog="make prove", usage=format_command("[--continue] [--failed] [NAME ...]"))
     parser.add_argument("names", nargs="*", metavar="NAME", help=", ".join(sorted(proofs)))
-    names = parser.parse_args().names
-    if unknown := sorted(set(names) - set(proofs)):
+    parser.add_argument("--continue", dest="resume", action="store_true", help="run only proofs that have not run yet")
+    parser.add_argument("--failed", action="store_true", help="run only proofs that have failed")
+    arguments = parser.parse_args(words)
+    if unknown := sorted(set(arguments.names) - set(proofs)):
         parser.error(f"there is no proof {', '.join(unknown)}; to list the names: make prove ARGS=--help")
-    tests = list(dict.fromkeys(test for name in names for test in proofs[name])) or [LIVE, "--ignore", TUTORIAL_FILE]
-    is_single = len(tests) == 1 and ("::" in tests[0] or tests == [TUTORIAL_FILE])
-    return prove(tests, 1 if is_single else LABS)
+    return arguments
+
+
+def list_due_outcomes(arguments):
+    """Return the earlier outcomes with which a proof runs now."""
+    outcomes = []
+    if arguments.resume:
+        outcomes += [Outcome.NOT_RUN, Outcome.SKIPPED]
+    if arguments.failed:
+        outcomes.append(Outcome.FAILED)
+    return outcomes or list(Outcome)
+
+
+def main(words):
+    """Return 0 only if each selected proof has passed."""
+    arguments = parse_arguments(words)
+    tests = collect_tests()
+    if arguments.names:
+        tests = select_named(tests, arguments.names)
+    due_outcomes = list_due_outcomes(arguments)
+    succeeded = run_proofs([result.test for result in read_latest(tests) if result.outcome in due_outcomes])
+    results = read_latest(tests)
+    print_summary(results, arguments.names)
+    return 0 if succeeded and all(result.outcome is Outcome.PASSED for result in results) else 1
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(sys.argv[1:]))

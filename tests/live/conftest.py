@@ -23,15 +23,19 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import DEFAULT_IMAGE, LabSettings, default_settings, load_settings, save_settings
 from pghalab.lab.types import LabError
 from pghalab.session.snapshots import DISABLE_VARIABLE
-from tests.live.capacity import reserve_capacity
 from tests.live.course_lab import CourseLab
 from tests.live.gate import Gate
 from tests.live.past import Past, add_past
+from tests.live.set_up import retry_set_up
 from tests.live.snapshot_source import SnapshotSource
 
 # Of the processes that test side by side: which one this is, and how many there are.
 WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
 WORKERS = int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
+
+MAX_PROOF_SECONDS = 30 * 60
+"""This includes the fixtures, and the first proof also builds the image and the snapshot of the cluster."""
+MAX_SOAK_SECONDS = 6 * 3600
 
 # Each of these builds images and lists the builds of the engine, so they run one after the other.
 BUILDING = ("test_recovery", "test_faults_console", "test_image")
@@ -40,10 +44,10 @@ LONGEST = (
     *BUILDING,
     "test_drill",
     "test_diagnoses",
+    "test_tutorial",
     "test_lessons",
     "test_released_commands",
     "test_exercises",
-    "test_class",
     "test_past_rescue",
     "test_drill_workloads",
     "test_nights",
@@ -63,11 +67,13 @@ LONGEST = (
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items):
-    """Mark the tests in this folder, and order them."""
+    """Mark the tests in this folder, limit their time, and order them."""
     here = Path(__file__).parent
     for item in items:
         if here in item.path.parents:
             item.add_marker(pytest.mark.live)
+            seconds = MAX_SOAK_SECONDS if item.get_closest_marker("soak") else MAX_PROOF_SECONDS
+            item.add_marker(pytest.mark.timeout(seconds))
             if item.path.stem in BUILDING:
                 item.add_marker(pytest.mark.xdist_group("images"))
     items.sort(key=lambda item: LONGEST.index(item.path.stem) if item.path.stem in LONGEST else len(LONGEST))
@@ -79,9 +85,9 @@ def engine():
     try:
         connected = Engine.connect()
     except LabError as error:
-        message = f"NO CONTAINER ENGINE, LIVE TESTS DID NOT RUN: {error.what}"
+        message = f"{error.what} To see what to install: .venv/bin/pghalab doctor"
         if os.environ.get("PGHALAB_REQUIRE_ENGINE"):
-            pytest.fail(message)
+            pytest.fail(message, pytrace=False)
         pytest.skip(message)
     yield connected
     connected.close()
@@ -105,15 +111,8 @@ def image(engine, shared_folder):
     # Tests that run side by side have one engine; the first of them builds.
     with (shared_folder / "image.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        asyncio.run(build_image(engine, DEFAULT_IMAGE, lambda line: print(line, end="")))
+        asyncio.run(retry_set_up(build_image, engine, DEFAULT_IMAGE, lambda line: print(line, end="")))
     return DEFAULT_IMAGE
-
-
-@pytest.fixture(autouse=True)
-def capacity(shared_folder):
-    """Begin a test only when the machine can carry another lab."""
-    with reserve_capacity(shared_folder):
-        yield
 
 
 @pytest.fixture(autouse=True)
@@ -181,8 +180,7 @@ def cluster_snapshot(engine, image, shared_folder):
         fcntl.flock(users, fcntl.LOCK_SH)
         source = SnapshotSource(engine, folder)
         if not folder.exists():
-            with reserve_capacity(shared_folder):
-                source.create(asyncio.run(free_settings(engine, image, 5)))
+            asyncio.run(retry_set_up(create_snapshot, source, engine, image))
         fcntl.flock(lock, fcntl.LOCK_UN)
         yield source.read_snapshot()
         fcntl.flock(lock, fcntl.LOCK_EX)
@@ -190,6 +188,10 @@ def cluster_snapshot(engine, image, shared_folder):
         with contextlib.suppress(BlockingIOError):
             fcntl.flock(users, fcntl.LOCK_EX | fcntl.LOCK_NB)
             source.remove()
+
+
+async def create_snapshot(source, engine, image):
+    source.create(await free_settings(engine, image, 5))
 
 
 @pytest.fixture
@@ -203,7 +205,7 @@ async def restore_cluster(engine, settings, snapshot):
     # The nodes keep the names that they have in the snapshot.
     save_settings(replace(settings, containers=settings.prefix))
     async with clones.open_lab(settings.name) as opened:
-        await clones.restore_lab(opened, snapshot, print)
+        await retry_set_up(clones.restore_lab, opened, snapshot, print)
     return CourseLab(load_settings(settings.name), engine)
 
 

@@ -11,8 +11,9 @@ from pathlib import Path
 import pytest
 
 from pghalab.course.running.preparation import RECOVERY_SECONDS
-from tests.live.conftest import free_settings, remove_lab, restore_cluster
+from tests.live.conftest import MAX_PROOF_SECONDS, free_settings, remove_lab, restore_cluster
 from tests.live.course_lab import CourseLab
+from tests.live.figures import assert_figures
 from tests.live.lost_files import find_lost_files
 from tests.live.subjects import LATER_LESSONS
 
@@ -73,11 +74,12 @@ def has_next_lesson(request, group):
 async def test_lesson_is_proven(group_lab, lesson, engine):
     cluster = group_lab.lab
     cluster.pghalab("goto", lesson.id)
-    printed = cluster.pghalab("run", "--prove", "--lesson", lesson.id, timeout=1800)
+    printed = cluster.pghalab("run", "--prove", "--lesson", lesson.id, timeout=MAX_PROOF_SECONDS)
     print(printed)
     assert f"# {len(lesson.steps)} of {len(lesson.steps)} proven" in printed
     assert await find_lost_files(engine, cluster.name) == []
     async with cluster.open_runner() as runner, asyncio.timeout(RECOVERY_SECONDS):
+        assert_figures(runner, lesson.steps)
         assert runner.find_unfinished_lesson() is None
         while missing := await runner.find_missing("free"):
             print(f"the next lesson cannot begin: {missing}")

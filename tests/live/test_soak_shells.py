@@ -22,6 +22,7 @@ from pghalab.lab.settings import save_settings
 from pghalab.screens.lesson_shells import ShellArea
 from pghalab.session.events import CommandTyped, Noticed
 from tests.live.cluster import START_PATRONI, start_cluster
+from tests.live.conftest import MAX_PROOF_SECONDS
 from tests.waiting import until
 
 MINUTES = float(os.environ.get("PGHALAB_SOAK_MINUTES", "60"))
@@ -154,6 +155,7 @@ def shell_tasks():
 
 
 @pytest.mark.soak
+@pytest.mark.timeout(60 * MINUTES + MAX_PROOF_SECONDS)
 async def test_shells_bear_everything_for_long(make_settings, engine, chance, caplog):
     caplog.set_level(logging.ERROR)
     async with open_console(await make_settings(3), engine) as tester:

@@ -1,0 +1,1 @@
+"""Plugins of pytest, which `addopts` in pyproject.toml loads."""

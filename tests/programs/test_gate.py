@@ -1,0 +1,150 @@
+"""`make test` and `make prove` report failed, skipped, hanging and unfinished tests as what they are."""
+
+import shutil
+import subprocess
+from textwrap import dedent
+
+import pytest
+
+from tests import prove
+from tests.browser import chromium
+from tests.paths import ROOT
+from tests.results import read_results, summarize
+
+PREAMBLE = """
+import asyncio, contextlib, os, signal, threading
+from pathlib import Path
+import pytest
+from tests.live.set_up import retry_set_up
+
+def count(name):
+    with open("calls", "a") as file:
+        print(name, file=file)
+    return Path("calls").read_text().split().count(name)
+"""
+SAMPLE = "tests/live/test_sample.py"
+
+
+@pytest.fixture
+def write_proofs(tmp_path, monkeypatch):
+    """Return a function that writes the only proofs of a project with our settings."""
+    shutil.copy(ROOT / "pyproject.toml", tmp_path)
+    (tmp_path / SAMPLE).parent.mkdir(parents=True)
+    monkeypatch.setattr(prove, "ROOT", tmp_path)
+    monkeypatch.setattr(prove, "RESULTS", tmp_path / "results.jsonl")
+    monkeypatch.setattr(prove, "MAX_LABS", 1)
+    monkeypatch.setenv("PYTHONPATH", str(ROOT))
+    # It takes longer to load than these proofs take to run.
+    monkeypatch.setenv("PYTEST_ADDOPTS", "-p no:textual-snapshot")
+    return lambda source: (tmp_path / SAMPLE).write_text(PREAMBLE + dedent(source))
+
+
+def read_summary():
+    return summarize(read_results(prove.RESULTS).values())
+
+
+def test_each_proof_of_the_core_exists():
+    assert sorted(prove.select_named(prove.collect_tests(), ["core"])) == sorted(prove.CORE.values())
+
+
+def test_killed_run_continues_and_repeats_a_failure_only_on_request(write_proofs, tmp_path):
+    write_proofs("""
+        @pytest.mark.xdist_group("group")
+        def test_good():
+            count("good")
+
+        def test_flaky():
+            assert count("flaky") > 1
+
+        def test_killed():
+            if count("killed") == 1:
+                while '"failed"' not in Path("results.jsonl").read_text():
+                    os.sched_yield()
+                os.kill(os.getppid(), signal.SIGKILL)
+                os._exit(1)
+    """)
+    assert prove.main([]) == 1
+    assert read_summary() == [f"FAILED: {SAMPLE}::test_flaky", "1 passed, 1 failed, 0 skipped, 1 not run"]
+    assert prove.main(["--continue"]) == 1
+    assert read_summary()[-1] == "2 passed, 1 failed, 0 skipped, 0 not run"
+    assert prove.main(["--failed"]) == 0
+    assert (tmp_path / "calls").read_text().split() == ["good", "flaky", "killed", "killed", "flaky"]
+
+
+def test_proof_that_has_not_run_or_was_skipped_has_not_passed(write_proofs):
+    write_proofs("def test_skipped(): pytest.skip('Podman is missing')")
+    assert prove.main(["--failed"]) == 1
+    assert prove.main([]) == 1
+    assert read_summary() == [
+        "SKIPPED 1: Podman is missing",
+        f'  To run: make test ARGS="{SAMPLE}"',
+        "0 passed, 0 failed, 1 skipped, 0 not run",
+    ]
+
+
+def test_set_up_is_repeated_once_and_a_failed_teardown_counts(write_proofs):
+    write_proofs("""
+        async def fail(times):
+            if count(str(times)) <= times:
+                raise OSError("no download")
+
+        @pytest.fixture
+        async def lab(failures):
+            await retry_set_up(fail, failures)
+            yield
+            assert failures, "the teardown fails"
+
+        @pytest.mark.parametrize("failures", [0, 1, 2])
+        def test_lab(lab): ...
+    """)
+    assert prove.main([]) == 1
+    results = [(result.outcome, result.repeated_set_up) for result in read_results(prove.RESULTS).values()]
+    assert results == [("failed", False), ("passed", True), ("failed", True)]
+    assert sum(line.startswith("SET UP TWICE") for line in read_summary()) == 2
+
+
+HANGS = {
+    "in the test": """
+        async def test_hang():
+            await asyncio.Event().wait()
+    """,
+    "despite the exception": """
+        def test_hang():
+            with contextlib.suppress(BaseException):
+                threading.Event().wait()
+            threading.Event().wait()
+    """,
+    "in the teardown after a failure": """
+        def test_hang(request):
+            request.addfinalizer(threading.Event().wait)
+            assert False
+    """,
+}
+
+
+@pytest.mark.parametrize("source", HANGS.values(), ids=HANGS)
+def test_hanging_test_fails_by_name(write_proofs, monkeypatch, capfd, source):
+    write_proofs(source)
+    monkeypatch.setenv("PYTEST_TIMEOUT", "1")
+    assert not prove.run_proofs([f"{SAMPLE}::test_hang"])
+    assert read_summary() == [f"FAILED: {SAMPLE}::test_hang", "0 passed, 1 failed, 0 skipped, 0 not run"]
+    assert "Timeout" in "".join(capfd.readouterr())
+
+
+@pytest.mark.parametrize(("required", "outcome"), [("", "skipped"), ("1", "failed")])
+def test_tutorial_does_not_pass_without_an_engine(tmp_path, monkeypatch, no_engine, required, outcome):
+    monkeypatch.setenv("PGHALAB_REQUIRE_ENGINE", required)
+    path = tmp_path / "results.jsonl"
+    options = [f"--results={path}", f"--basetemp={tmp_path / 'temp'}", "-p", "no:cacheprovider"]
+    subprocess.run([*prove.PYTEST, *options, "tests/live/test_tutorial.py"], cwd=ROOT, check=False)
+    assert {result.outcome for result in read_results(path).values()} == {outcome}
+
+
+@pytest.mark.parametrize(("required", "expected"), [("", pytest.skip.Exception), ("1", pytest.fail.Exception)])
+def test_missing_browser_fails_if_it_is_required(tmp_path, monkeypatch, required, expected):
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setenv("PGHALAB_CHROMIUM", "")
+    monkeypatch.setenv("PGHALAB_REQUIRE_BROWSER", required)
+    with pytest.raises((pytest.skip.Exception, pytest.fail.Exception)) as raised:
+        chromium()
+    assert raised.type is expected

@@ -1,0 +1,93 @@
+"""The results of tests, in a file with one line of JSON each. `python -m tests.results FILE` prints their summary."""
+
+import json
+import subprocess
+import sys
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable
+from dataclasses import asdict, dataclass
+from enum import StrEnum
+from pathlib import Path
+
+from tests.paths import ROOT
+
+
+class Outcome(StrEnum):
+    PASSED = "passed"
+    FAILED = "failed"
+    SKIPPED = "skipped"
+    NOT_RUN = "not run"
+
+
+class RepeatedSetUp(UserWarning):
+    """The first attempt to set up a lab has failed."""
+
+
+@dataclass
+class Result:
+    test: str
+    outcome: Outcome = Outcome.NOT_RUN
+    reason: str = ""
+    """Why the test was skipped."""
+    commit: str = ""
+    seconds: float = 0.0
+    repeated_set_up: bool = False
+
+
+def describe_commit() -> str:
+    """Return the commit under test, with `-dirty` if files have changed since."""
+    if not (ROOT / ".git").exists():
+        return "unknown"
+    done = subprocess.run(["git", "describe", "--always", "--dirty"], cwd=ROOT, capture_output=True, text=True)
+    return done.stdout.strip() or "unknown"
+
+
+def append_results(path: Path, results: Iterable[Result]) -> None:
+    """Append results in one write, because several runs can share the file."""
+    lines = "".join(f"{json.dumps(asdict(result))}\n" for result in results)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with path.open("ab", buffering=0) as file:
+        file.write(lines.encode())
+
+
+def read_results(path: Path) -> dict[str, Result]:
+    """Return the latest result of each test."""
+    if not path.exists():
+        return {}
+    results = {}
+    for line in path.read_text(encoding="utf-8").splitlines():
+        result = Result(**json.loads(line))
+        result.outcome = Outcome(result.outcome)
+        results[result.test] = result
+    return results
+
+
+def summarize(results: Collection[Result]) -> list[str]:
+    """Return the last lines of a run: the skipped tests, the failed ones, and the counts."""
+    lines = describe_skipped(results)
+    for result in results:
+        if result.repeated_set_up:
+            lines.append(f"SET UP TWICE (its warning has the first error): {result.test}")
+        if result.outcome is Outcome.FAILED:
+            lines.append(f"FAILED: {result.test}")
+    counts = Counter(result.outcome for result in results)
+    lines.append(", ".join(f"{counts[outcome]} {outcome}" for outcome in Outcome))
+    return lines
+
+
+def describe_skipped(results: Iterable[Result]) -> list[str]:
+    """Return each reason for skipping, with the command that runs these tests."""
+    files_by_reason = defaultdict(list)
+    for result in results:
+        if result.outcome is Outcome.SKIPPED:
+            files_by_reason[result.reason].append(result.test.partition("::")[0])
+    lines = []
+    for reason, files in files_by_reason.items():
+        arguments = " ".join(sorted(set(files)))
+        lines.append(f"SKIPPED {len(files)}: {reason}")
+        lines.append(f'  To run: make test ARGS="{arguments}"')
+    return lines
+
+
+if __name__ == "__main__":
+    print(*summarize(read_results(Path(sys.argv[1])).values()), sep="\n")
