@@ -50,6 +50,7 @@ LONGEST = (
     "test_exercises",
     "test_past_rescue",
     "test_drill_workloads",
+    "test_first_start",  # Short, but in the core, xdist queues the proof in this place behind the long drill.
     "test_nights",
     "test_podman",
     "test_advice",
