@@ -68,6 +68,15 @@ def no_engine(monkeypatch):
 
 
 @pytest.fixture
+def no_garbage():
+    """Collect the garbage of earlier tests, for a test that expects no log record or no warning.
+
+    asyncio reports an unfinished task when it is collected, which can be many tests later.
+    """
+    gc.collect()
+
+
+@pytest.fixture
 def own_state(tmp_path, monkeypatch):
     """Use an own state folder, and ignore the user's terminal settings."""
     monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path / "state"))

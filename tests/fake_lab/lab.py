@@ -104,6 +104,8 @@ class FakeLab:
 
     async def close(self) -> None:
         """Close the lab."""
+        for node in self.nodes.values():
+            await node.close()
         self.closed = True
 
     async def configure(self, settings: LabSettings) -> None:

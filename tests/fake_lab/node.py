@@ -112,6 +112,10 @@ class FakeNode:
             raise LabError(self.link_reason, node=self.name)
         return await self._tunnels.open(host, port, tls=tls)
 
+    async def close(self) -> None:
+        """Close the tunnels."""
+        await self._tunnels.close()
+
     async def _connect(self, host: str, port: int) -> Connection:
         self.connected.append((host, port))
         if port in self.failures:

@@ -156,6 +156,7 @@ def shell_tasks():
 
 @pytest.mark.soak
 @pytest.mark.timeout(60 * MINUTES + MAX_PROOF_SECONDS)
+@pytest.mark.usefixtures("no_garbage")
 async def test_shells_bear_everything_for_long(make_settings, engine, chance, caplog):
     caplog.set_level(logging.ERROR)
     async with open_console(await make_settings(3), engine) as tester:

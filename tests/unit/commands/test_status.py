@@ -170,6 +170,7 @@ def lab(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("as_json", [False, True])
+@pytest.mark.usefixtures("no_garbage")
 def test_status_with_diagnoses(lab, as_json, capsys, tmp_path):
     assert cli.main(["status", "--lab", "demo", *(["--json"] if as_json else [])]) == 0
     assert not (tmp_path / "state").exists()

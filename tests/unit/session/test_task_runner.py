@@ -24,14 +24,13 @@ from tests.unit.session.test_session import READ, START, opened
 from tests.waiting import until
 
 
+@pytest.mark.usefixtures("no_garbage")
 async def test_task_cancelled_before_its_start_gives_no_warning():
     background = Background(Bus())
 
     async def never():
         raise AssertionError("it was ended before it began")
 
-    # Objects of other tests must not cause warnings here.
-    gc.collect()
     with warnings.catch_warnings(record=True) as said:
         warnings.simplefilter("always", RuntimeWarning)
         background.spawn(never(), "never")
@@ -116,6 +115,7 @@ async def test_task_stopped_before_its_start_publishes_its_end(bench):
         assert LabCommandFinished() in events.events and session.task_runner.lab_result.how == "stopped"
 
 
+@pytest.mark.usefixtures("no_garbage")
 async def test_full_disk_is_reported_as_such(bench, caplog):
     async def full(backend, report):
         report("writing\n")

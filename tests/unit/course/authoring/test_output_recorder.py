@@ -124,6 +124,7 @@ def test_recorded_output_keeps_the_system_id(tmp_path):
     assert load_course(tmp_path, strict=False).step("look").expect == written.text
 
 
+@pytest.mark.usefixtures("no_garbage")
 def test_lint_command_compares_and_records(course, tmp_path, monkeypatch, capsys):
     monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path / "state"))
     folder = str(course.lessons[0].path.parent)

@@ -85,6 +85,7 @@ def test_huge_file_is_read_in_lines(tmp_path):
     assert names(kept)[-1] == "third" and kept.path.stat().st_size < 1000, "later lines go to a new file"
 
 
+@pytest.mark.usefixtures("no_garbage")
 def test_writing_continues_after_a_full_disk(tmp_path, monkeypatch, caplog):
     kept, write = JsonLinesFile(tmp_path / "x.jsonl"), os.write
     add(kept, "first", 1.0)
