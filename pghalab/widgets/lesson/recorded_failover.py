@@ -67,11 +67,11 @@ def draw(moments: list[Moment]) -> Content:
     now = moments[-1]
     outage = sum(not moment.accepts_writes for moment in moments)
     if not outage:
-        text = "The application writes."
+        text = "The application is writing."
     elif not now.accepts_writes:
         text = f"No server has accepted writes for {outage} s."
     else:
-        text = f"The application writes again, after {outage} s."
+        text = f"The application is writing again, after {outage} s."
     return Content("\n").join(
         [
             *(Content.assemble(f"{name}  ", _LOOKS[role]) for name, role in now.roles.items()),
@@ -96,10 +96,12 @@ class RecordedFailover(Vertical):
         self._moments: list[Moment] = []
         self._shown = 0
         self._timer: Timer | None = None
+        self._picture = Static()
+        """It is removed before this widget, whose timer can still fire."""
 
     def compose(self) -> ComposeResult:
         """Create the picture and the button."""
-        yield Static()
+        yield self._picture
         yield Button("Play again", compact=True)
 
     @work(exit_on_error=False)
@@ -108,7 +110,7 @@ class RecordedFailover(Vertical):
         try:
             self._moments = await asyncio.to_thread(lambda: list(find_moments(read_recording(SHIPPED))))
         except LabError as error:
-            self.query_one(Static).update(plain(str(error), BAD))
+            self._picture.update(plain(str(error), BAD))
             return
         self._timer = self.set_interval(1 / SPEED, self._advance, pause=True)
         self._play()
@@ -127,6 +129,6 @@ class RecordedFailover(Vertical):
 
     def _advance(self) -> None:
         self._shown += 1
-        self.query_one(Static).update(draw(self._moments[: self._shown]), layout=False)
+        self._picture.update(draw(self._moments[: self._shown]), layout=False)
         if self._shown >= len(self._moments) and self._timer is not None:
             self._timer.pause()
