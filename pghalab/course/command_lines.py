@@ -13,6 +13,8 @@ _NESTED = re.compile(r"\$[(']|[`#\\]|<<")
 _WORD = re.compile(r"""(?:"[^"]*"|'[^']*'|\S)+\s*|\s+""")
 _QUOTED_WORD = re.compile(r"""(?:'[^']*'|\S)+\s*""")
 _BREAK = "\\\n"
+NODE_LOOP = re.compile(r"for \w+ in (?P<nodes>[\w -]+); do\s+(?P<body>[^\n]+?)\s*[;\n]\s*done")
+"""A loop that runs one line for each of some nodes."""
 
 
 def split_commands(text: str) -> list[str]:

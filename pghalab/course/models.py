@@ -12,7 +12,7 @@ from typing import Any, Literal
 
 from pghalab.course.definition import CourseDefinition, get_course_id
 from pghalab.course.output_diff.rules import NONE, Rules
-from pghalab.course.steps import StepType
+from pghalab.course.steps import StepType, is_page
 
 WidgetName = Literal["quorum-table", "failover"]
 PaneName = Literal["map", "nodes", "writes", "etcd", "patroni", "events"]
@@ -43,6 +43,15 @@ class CheckSpec:
     def max_wait(self, *, failed: bool) -> float:
         """Return how many seconds to wait for the check after the step's command has ended."""
         return min(self.within, MAX_WAIT_AFTER_FAILURE) if failed else self.within
+
+
+@dataclass(frozen=True, slots=True)
+class CommandCondition:
+    """A check that must pass for pghalab to run a part of a step's command."""
+
+    check: CheckSpec
+    words: str = ""
+    """It applies to the commands that contain this text; by default, to all."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,6 +102,10 @@ class Step:
     guard: tuple[CheckSpec, ...] = ()
     """The step is refused unless these checks pass."""
     guard_reason: str = ""
+    only_if: tuple[CommandCondition, ...] = ()
+    """pghalab leaves out the commands whose condition fails, so that an interrupted step can run again."""
+    mark: tuple[str, ...] = ()
+    """Texts in the lines, or heads of the columns, that its output highlights and never folds."""
     widget: WidgetName | None = None
     watch: tuple[PaneName, ...] = ()
     """The live panes that show its effect."""
@@ -161,6 +174,15 @@ class Lesson:
     """For a night: the events of its timeline."""
     still_broken: tuple[Finding, ...] = ()
     """For a night: the faults that may be left in the morning."""
+
+    @property
+    def pages(self) -> tuple[Step, ...]:
+        """The steps that the learner sees and counts. The first one always has the introduction."""
+        return (*self.steps[:1], *filter(is_page, self.steps[1:]))
+
+    def number_page(self, step: Step) -> int:
+        """Return the number of a step's page, from 1. Stage work counts as the page that it follows."""
+        return 1 + sum(map(is_page, self.steps[1 : self.steps.index(step) + 1]))
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,7 +9,16 @@ from typing import Final, cast, get_args
 
 from pghalab.course.definition import ID, WIDGETS
 from pghalab.course.known_names import suggest
-from pghalab.course.models import CheckSpec, ClusterCondition, Finding, Lesson, PaneName, Step, WidgetName
+from pghalab.course.models import (
+    CheckSpec,
+    ClusterCondition,
+    CommandCondition,
+    Finding,
+    Lesson,
+    PaneName,
+    Step,
+    WidgetName,
+)
 from pghalab.course.output_diff.rules import RuleError, Rules, read_rules
 from pghalab.course.reading.lesson_sections import Section, split_sections
 from pghalab.course.reading.timing import LONGEST
@@ -85,6 +94,7 @@ _STEP_KEYS: Mapping[str, Types] = {
     "drill": FLAG, "guard": LIST, "guard_reason": TEXT, "needs": TEXTS, "correction": TEXT, "errata": LIST,
     "hints": LIST, "diagnoses": TEXTS, "notes": TEXT, "pause": WHOLE, "optional": FLAG, "widget": TEXT, "watch": TEXTS,
     "keeps": MAPPING, "needed_until": TEXT, "added": FLAG, "page": FLAG, "answers": TEXTS,
+    "only_if": LIST, "mark": TEXTS,
     **{key: types for kind in KINDS.values() for key, types in kind.keys.items()},
     **_EARLIER_KEYS,
 }  # fmt: skip
@@ -248,7 +258,8 @@ def _build_step(lesson_id: str, section: Section) -> Step:
         match=_read_match_rules(block), silent=data.get("silent", False),
         checks=checks, disrupts=data.get("drill", any(check.name == "etcd_key" for check in checks)),
         needs=_read_names(block, "needs"), guard=tuple(_read_checks(block, "guard")),
-        guard_reason=data.get("guard_reason", "").strip(),
+        guard_reason=data.get("guard_reason", "").strip(), only_if=tuple(_read_conditions(block)),
+        mark=_read_names(block, "mark", "a text"),
         widget=cast(WidgetName | None, read_choice(block, "widget", WIDGETS) or None),
         watch=_read_panes(block), keeps=_read_keeps(block), needed_until=data.get("needed_until", ""),
         added=data.get("added", False), page=data.get("page", True),
@@ -299,6 +310,16 @@ def _read_checks(block: LocatedMapping, key: str) -> Iterator[CheckSpec]:
     optional_keys = ("otherwise",) if key == "guard" else ("goal", "within", "otherwise")
     for index, entry in enumerate(block.data.get(key, [])):
         yield _read_check(entry, block.entry(key, index), optional_keys)
+
+
+def _read_conditions(block: LocatedMapping) -> Iterator[CommandCondition]:
+    for index, entry in enumerate(block.data.get("only_if", [])):
+        line = block.entry("only_if", index)
+        check = _read_check(entry, line, ("for",))
+        words = entry.get("for", "")
+        if not isinstance(words, str):
+            raise LessonError(line, "`for` must be text: some words of the command that the check is for")
+        yield CommandCondition(check, words)
 
 
 def _read_check(entry: object, line: int, optional_keys: Sequence[str]) -> CheckSpec:

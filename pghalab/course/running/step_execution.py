@@ -36,6 +36,7 @@ from pghalab.course.progress.lesson_progress import describe_unfinished_lesson, 
 from pghalab.course.progress.progress import Record
 from pghalab.course.run import Run
 from pghalab.course.running.evaluator import CONNECT_TIMEOUT, RETRY_EVERY, StepEvaluator, is_node_slow
+from pghalab.course.running.needed_commands import keep_needed_commands
 from pghalab.course.running.start_order_guard import StartOrderGuard
 from pghalab.course.steps import EVERY_NODE, ActionStep, CommandStep, CommandTarget, EditStep
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, LabNames, fill_placeholders, find_placeholders
@@ -247,6 +248,10 @@ class StepExecution:
                 source = stream_lab_command(up if action == "up" else getattr(self.lab, action))
             case CommandStep(node=node, timeout=timeout):
                 target = await self._fetch_target()
+                if self._command is None:
+                    target = await keep_needed_commands(self.step, target, self._evaluator)
+                if not target.command:
+                    return
                 source = (
                     run_on_all([*self.lab.nodes.values()], target.command, user=target.user, timeout=timeout)
                     if node == EVERY_NODE

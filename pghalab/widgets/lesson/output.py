@@ -80,7 +80,9 @@ class OutputView(ScrollView, ScrollKeys, can_focus=True):
     OutputView { height: auto; max-height: 16; overflow: auto auto; scrollbar-size-vertical: 1;
         scrollbar-size-horizontal: 1; background: $boost; color: $foreground; padding: 0 1; }
     OutputView:focus { background-tint: $foreground 4%; }
+    OutputView > .output--marked { background: $accent 25%; text-style: bold; }
     """
+    COMPONENT_CLASSES: ClassVar[set[str]] = {"output--marked"}
     ALLOW_SELECT = True
     BINDINGS: ClassVar[list[BindingType]] = bindings("output")
 
@@ -158,6 +160,12 @@ class OutputView(ScrollView, ScrollKeys, can_focus=True):
             self.scroll_to(y=begins[min(line, len(begins) - 1)], animate=False, immediate=True)
 
     @property
+    def first_named_row(self) -> int:
+        """The number of the first row that the step names; 0 if it names none."""
+        named = {mention.line for mention in self._mentions}
+        return next((at for at, row in enumerate(self._rows) if row.line in named), 0)
+
+    @property
     def too_wide(self) -> bool:
         """Whether some lines are cut off at the right."""
         return self.virtual_size.width > self._text_width > 0
@@ -214,6 +222,8 @@ class OutputView(ScrollView, ScrollKeys, can_focus=True):
         if line >= len(self._rows):
             return Strip.blank(width, style)
         text = self._rows[line].text
+        if self._rows[line].is_marked:
+            style = self.get_component_rich_style("output--marked")
         segments = [Segment(text, style)]
         if (selection := self.text_selection) is not None and (span := selection.get_span(line)) is not None:
             start, end = span

@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
-from itertools import pairwise
+from itertools import pairwise, takewhile
 
 from rich.cells import cell_len, set_cell_size
 
@@ -35,6 +35,8 @@ class Mention:
     line: int
     start: int
     end: int
+    is_marked: bool = False
+    """The step's `mark` names its line, which is highlighted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,9 +47,13 @@ class OutputWords:
     patterns: tuple[str, ...] = ()
     text: str = ""
     """The words of its text, in small letters. It names the line `lost rows   0` if it contains `lost rows`."""
+    marks: tuple[str, ...] = ()
+    """Its `mark`. If the output has one of these, the rest is not searched for."""
 
     def find(self, lines: Sequence[str]) -> tuple[Mention, ...]:
         """Return the parts of an output that the step names."""
+        if marked := tuple(self._find_marks(lines)):
+            return (*marked, *_find_headings(lines))
         return (
             *self._find_words(lines),
             *self._find_patterns(lines),
@@ -55,6 +61,17 @@ class OutputWords:
             *self.find_columns(lines),
             *_find_headings(lines),
         )
+
+    def _find_marks(self, lines: Sequence[str]) -> Iterator[Mention]:
+        """Find the columns that have a mark as their head, and for any other mark the lines that contain it."""
+        heads = list(_list_column_heads(lines))
+        for mark in self.marks:
+            if columns := [head for name, head in heads if name == mark]:
+                yield from columns
+                continue
+            for at, line in enumerate(lines):
+                if (start := line.find(mark)) >= 0:
+                    yield Mention(at, start, start + len(mark), is_marked=True)
 
     def _find_words(self, lines: Sequence[str]) -> Iterator[Mention]:
         for word in self.words:
@@ -96,10 +113,16 @@ class OutputWords:
         Single words, such as “state”, are in most texts without pointing at a column. If not all columns fit, these
         yield to the other mentions.
         """
-        for at, (line, below) in enumerate(pairwise(lines)):
-            for cell in _CELL.finditer(line) if _BORDER.fullmatch(below) else ():
-                if " " in cell[0] and f" {cell[0].lower()} " in self.text:
-                    yield Mention(at, *cell.span())
+        for name, head in _list_column_heads(lines):
+            if " " in name and f" {name.lower()} " in self.text:
+                yield head
+
+
+def _list_column_heads(lines: Sequence[str]) -> Iterator[tuple[str, Mention]]:
+    """Yield the name and the place of each column's head."""
+    for at, (line, below) in enumerate(pairwise(lines)):
+        if _BORDER.fullmatch(below):
+            yield from ((cell[0], Mention(at, *cell.span())) for cell in _CELL.finditer(line))
 
 
 def _find_headings(lines: Sequence[str]) -> list[Mention]:
@@ -124,6 +147,7 @@ def find_output_words(lesson: Lesson, step: Step, text: Callable[[str], str] = s
         tuple(sorted(words - {""})),
         tuple(text(pattern) for pattern in patterns),
         f" {' '.join(_WORD.findall(clean(prose).lower()))} ",
+        tuple(map(text, step.mark)),
     )
 
 
@@ -138,6 +162,7 @@ class OutputRow:
     """The number of its line; -1 for a row that replaces others."""
     start: int = 0
     """The column of the line at which it begins."""
+    is_marked: bool = False
 
 
 def lay_out(
@@ -148,11 +173,12 @@ def lay_out(
     Beyond `height`, if it is not 0, rows without a mention are folded; `key` names the key that shows all.
     """
     tables = _fold_tables(lines, width, mentions)
+    marked = {mention.line for mention in mentions if mention.is_marked}
     rows = []
     for number, line in enumerate(lines):
         start = 0
         for text in (tables[number],) if number in tables else wrap_line(line, width):
-            rows.append(OutputRow(text, start > 0, number, start))
+            rows.append(OutputRow(text, start > 0, number, start, number in marked))
             start += len(text)
     if not height or len(rows) <= height:
         return rows
@@ -162,7 +188,17 @@ def lay_out(
         for at, row in enumerate(rows)
         if row.line in mentioned and (row.line in tables or any(_is_in_row(mention, row) for mention in mentions))
     ]
+    # A table makes no sense without its head.
+    named += [at for at, row in enumerate(rows) if not row.continues and _is_head(lines, row.line, mentioned)]
     return _fold_rows(rows, height, named, key)
+
+
+def _is_head(lines: Sequence[str], at: int, mentioned: Collection[int]) -> bool:
+    """Return whether a line is the head of a table in which a line is mentioned."""
+    if at + 1 == len(lines) or not _BORDER.fullmatch(lines[at + 1]):
+        return False
+    body = takewhile(lambda number: "|" in lines[number], range(at + 2, len(lines)))
+    return any(number in mentioned for number in body)
 
 
 def _is_in_row(mention: Mention, row: OutputRow) -> bool:
@@ -170,22 +206,29 @@ def _is_in_row(mention: Mention, row: OutputRow) -> bool:
 
 
 def _fold_rows(rows: Sequence[OutputRow], height: int, named: Collection[int], key: str) -> list[OutputRow]:
-    """Keep the named rows and, as far as there is room, the first and the last ones."""
+    """Keep the named rows. As far as there is room, add those around marked ones, or else the first and last ones."""
     last = len(rows) - 1
-    visible = {*named, 0, last}
-    for at in range(1, last):
+    marked = [at for at in named if rows[at].is_marked]
+    if marked:
+        visible = set(named)
+        # In a file, the lines below a key are its values.
+        others = sorted(range(len(rows)), key=lambda at: min((at < mark, abs(at - mark)) for mark in marked))
+    else:
+        visible = {*named, 0, last}
+        others = [at // 2 + 1 if at % 2 else last - at // 2 for at in range(1, last)]
+    for at in others:
         # One more row can also need a row for the gap behind it.
         if len(visible) + _count_gaps(visible, last) >= height:
             break
-        visible.add(at // 2 + 1 if at % 2 else last - at // 2)
+        visible.add(at)
     result: list[OutputRow] = []
-    for before, at in pairwise([-1, *sorted(visible)]):
+    for before, at in pairwise([-1, *sorted(visible), len(rows)]):
         gap = at - before - 1
         if gap > SMALL_GAP:
             result.append(OutputRow(f"{FOLD} {gap} more lines{key} {FOLD}"))
         else:
             result += rows[before + 1 : at]
-        result.append(rows[at])
+        result += rows[at : at + 1]
     return result
 
 
