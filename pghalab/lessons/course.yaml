@@ -8,6 +8,11 @@ parts:
   diagnose: Diagnose it
   migrate: Migrate and recover
 routes:
+  build:
+    title: Build it yourself
+    summary: From empty machines to a failover
+    lessons: [welcome, quorum, image, deploy, names, folders, etcd-config, etcd-start, patroni-config, leader, replicas,
+      pg-hba, replication, switchover, failover, member, looking-back]
   evening:
     title: One evening
     summary: The lessons that matter most

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from functools import cache
+from pathlib import Path
 from typing import Final
 
 from pghalab.course.command_lines import split_commands
 from pghalab.course.models import Course, Step
 from pghalab.course.templating import PLACEHOLDER, LabNames
+from pghalab.course.yaml_lines import parse_yaml
 
+FORMER_COMMANDS: Final = Path(__file__).with_name("former_commands.yaml")
 GAP: Final = "…"
 """Stands for any text, in a reference and in a message."""
 _NODE: Final = re.compile(rf"\b{LabNames().prefix}(\d+)\b")
@@ -22,29 +26,50 @@ class UnknownCommand(Exception):
 def find_command(course: Course, reference: str) -> tuple[Step, str]:
     """Return the step and the command for `STEP`, `STEP: first words` or `STEP: first words … last words`.
 
-    Raises UnknownCommand.
+    Another course may also refer to a command that a built-in step had in an earlier release. Raises UnknownCommand.
     """
     name, _, words = (part.strip() for part in reference.partition(":"))
     try:
         step = course.step(course.get_full_id(name))
     except KeyError:
         raise UnknownCommand(f"the course has no step `{name}`") from None
-    text = step.kind.target.command.strip()
+    former = read_former_commands() if course.definition.extends else {}
+    if name in step.aliases and name in former:
+        # The step was removed, so the command of its successor is about something else.
+        return step, _select_command(name, former[name], words)
+    try:
+        return step, _select_command(name, step.kind.target.command, words)
+    except UnknownCommand:
+        if step.id not in former:
+            raise
+        return step, _select_command(name, former[step.id], words)
+
+
+@cache
+def read_former_commands() -> Mapping[str, str]:
+    """Return the released commands that built-in steps no longer have, by the id that each step had then."""
+    commands: Mapping[str, str] = parse_yaml(FORMER_COMMANDS.read_text(encoding="utf-8"), 1).data
+    return commands
+
+
+def _select_command(name: str, text: str, words: str) -> str:
+    """Return the part of a step's command that some words select, by default all of it; raises UnknownCommand."""
+    text = text.strip()
     if not text:
         raise UnknownCommand(f"the step `{name}` has no command")
     if not words:
-        return step, text
+        return text
     first, _, last = (part.strip() for part in words.partition(GAP))
     start = re.search(rf"^{re.escape(first)}", text, re.MULTILINE)
     if start is None:
         raise UnknownCommand(f"no line of the step `{name}` begins with `{first}`")
     command = split_commands(text[start.start() :])[0]
     if not last:
-        return step, command
+        return command
     end = command.find(last, len(first))
     if end < 0:
         raise UnknownCommand(f"the command `{first}` of the step `{name}` does not contain `{last}`")
-    return step, command[: end + len(last)]
+    return command[: end + len(last)]
 
 
 def replace_lab_values(command: str, names: Mapping[str, str]) -> str:

@@ -200,6 +200,9 @@ class Progress:
         if self.last in step.aliases:
             self.last = step.id
         old = [self._records.pop(alias) for alias in step.aliases if alias in self._records]
+        if step.kind.acts:
+            # Reading a page that was merged into this step has not run its command.
+            old = [earlier for earlier in old if not earlier.read and earlier.choice is None]
         if not old or step.id in self._records:
             return
         outputs = [earlier.output for earlier in old if earlier.output is not None]

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from pghalab.course.answers.commands import UnknownCommand, find_command, replace_lab_values
+from pghalab.course.answers.commands import UnknownCommand, find_command, read_former_commands, replace_lab_values
 from pghalab.course.command_lines import split_commands
 from pghalab.course.definition import get_course_id, to_local_id
 from pghalab.course.known_names import suggest
@@ -26,7 +26,10 @@ _PROGRAM: Final = re.compile(r"^(?:sudo )?([a-z][\w.-]*) ", re.MULTILINE)
 
 def check_answers(course: Course) -> Iterator[Problem]:
     """Yield the problems of a course's own answers, of the steps that show them, and of its sheet."""
-    commands = [step.kind.target.command.replace("\\\n", " ") for step in course.steps]
+    commands = [step.kind.target.command for step in course.steps]
+    if course.definition.extends:
+        commands += read_former_commands().values()
+    commands = [command.replace("\\\n", " ") for command in commands]
     names = course.definition.answer_names
     proven = [_WORD.findall(line) for line in replace_lab_values("\n".join(commands), names).splitlines()]
     programs = {program for command in commands for program in _PROGRAM.findall(command)}

@@ -26,7 +26,7 @@ from pghalab.course.reading.file_changes import check_file_change
 from pghalab.course.reading.lesson_file import find_key_line, is_lesson_file
 from pghalab.course.reading.loader import LESSONS_FOLDER, load_nights, read_titles
 from pghalab.course.reading.plain_commands import find_script_parts
-from pghalab.course.steps import EVERY_NODE, EstimateStep, QuestionStep, is_page
+from pghalab.course.steps import EVERY_NODE, CommandStep, EstimateStep, QuestionStep, is_page
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, PLACEHOLDERS, LabNames, find_placeholders, list_lesson_nodes
 from pghalab.lab.types import LabError
 
@@ -38,8 +38,8 @@ LONG_LESSON, NOTED_STEPS = 6, 3
 """A lesson with at least `LONG_LESSON` steps needs presenter's notes in at least `NOTED_STEPS` of them."""
 ASKED = "Asked: "
 """The start of a paragraph in the notes with a question that audiences often ask, and its answer."""
-FIRST_PLAIN_LESSON = 14
-"""The lessons before it keep the commands of the tutorial."""
+LAST_BUILDING_LESSON = 13
+"""Up to this lesson, a command may reach other nodes with `ssh` and a loop, as the tutorial does."""
 _ETCD_MEMBERS = 5
 _WAITS_FOR_ALL = re.compile(r"(?:^|[;&|])[ \t]*wait[ \t]*(?:$|[;&|])", re.MULTILINE)
 _IN_CHECKS = ("node", "address")
@@ -59,7 +59,8 @@ def lint(course: Course) -> list[Problem]:
     problems += _check_node_files(course)
     problems += check_by_heart(course)
     problems += check_answers(course)
-    order = {step.id: number for number, step in enumerate(course.steps)}
+    ids = {step.id for step in course.steps}
+    order = {name: number for number, step in enumerate(course.steps) for name in (*step.aliases, step.id)}
     lessons = [lesson.id for lesson in course.lessons]
     # An unknown id may be in a lesson that could not be loaded.
     ids_known = not any(is_lesson_file(problem.path) for problem in course.problems)
@@ -72,7 +73,7 @@ def lint(course: Course) -> list[Problem]:
             *_check_needs(lesson, lessons[:number], lessons, definition, ids_known=ids_known),
             *_check_order(lesson, order, ids_known=ids_known),
         ]
-        messages += [*_check_aliases(lesson, order, aliases), *_check_estimates(lesson)]
+        messages += [*_check_aliases(lesson, ids, aliases), *_check_estimates(lesson)]
         messages += _check_kept_values(lesson, course)
         messages += _check_repeats(lesson, course) if ids_known else ()
         messages += _check_condition(lesson, definition)
@@ -88,8 +89,7 @@ def lint(course: Course) -> list[Problem]:
         # Other authors decide themselves whether their lessons are presented.
         if course.definition.id == BUILTIN:
             messages += _check_notes(lesson)
-            if lesson.number >= FIRST_PLAIN_LESSON:
-                messages += _check_plain_commands(lesson)
+            messages += _check_plain_commands(lesson)
             messages += [(step.line, message) for step in lesson.steps for message in check_file_change(step)]
             messages += [(step.line, message) for step in lesson.steps for message in _check_diagnoses(step)]
         problems += (Problem(lesson.path, line, definition.to_author_names(message)) for line, message in messages)
@@ -163,8 +163,10 @@ def find_faults(lesson: Lesson, definition: CourseDefinition) -> Iterator[tuple[
 
 def _check_plain_commands(lesson: Lesson) -> Iterator[tuple[int, str]]:
     """Check that the lesson shows only commands that a DBA would type."""
+    allows_ssh = lesson.number <= LAST_BUILDING_LESSON
     for step in lesson.steps:
-        parts = list(find_script_parts(step.kind.target.command, is_solution=step.kind.exercise))
+        command = step.kind.target.command
+        parts = list(find_script_parts(command, is_solution=step.kind.exercise, allows_ssh=allows_ssh))
         if parts and not step.kind.stage_work:
             todo = "move the stage work into a step of `kind: lab`, and let checks wait"
             yield step.line_of("command"), f"the command of `{step.id}` is a script ({'; '.join(parts)}): {todo}"
@@ -310,6 +312,9 @@ def _check_output(step: Step) -> Iterator[str]:
         yield f"step `{step.id}` needs `expect` (`pghalab lint --record` writes it) or `silent: true`"
     if step.expect and step.silent:
         yield f"step `{step.id}` has both `expect` and `silent`"
+    for text in step.mark:
+        if text not in step.expect:
+            yield f"step `{step.id}`: `mark`: the expected output does not contain `{text}`"
     if step.match != NONE and not step.expect:
         yield f"step `{step.id}` has `match` but no `expect`"
     else:
@@ -380,7 +385,12 @@ def _check_step(
     for spec in step.guard:
         if not spec.otherwise:
             yield spec.line, f"the guard `{spec.name}` needs `otherwise`: what the user can do if it fails"
-    for spec in (*step.checks, *step.guard):
+    for condition in step.only_if:
+        if not isinstance(step.kind, CommandStep):
+            yield condition.check.line, f"`only_if` is not allowed in a step of kind {step.kind.name}"
+        elif condition.words not in target.command:
+            yield condition.check.line, f"`only_if`: no command of the step contains `{condition.words}`"
+    for spec in (*step.checks, *step.guard, *(condition.check for condition in step.only_if)):
         for message in _check_spec(spec, nodes, values):
             yield spec.line, message
 

@@ -209,6 +209,7 @@ def _add_to_base(base: Course, lessons: list[Lesson], problems: list[Problem], d
     kept = _arrange(base.lessons, definition, problems)
     number = max((lesson.number for lesson in base.lessons), default=0)
     base_ids = {lesson.id for lesson in kept} | {step.id for lesson in kept for step in lesson.steps}
+    base_ids |= {alias for lesson in kept for step in lesson.steps for alias in step.aliases}
     own_ids = {lesson.id for lesson in lessons} | {step.id for lesson in lessons for step in lesson.steps}
 
     def qualify(name: str) -> str:

@@ -7,6 +7,8 @@ import shlex
 from collections.abc import Iterator
 from typing import Final
 
+from pghalab.course.command_lines import NODE_LOOP
+
 MOST_COMMANDS: Final = 3
 FILTERS: Final = ("grep", "head", "tail", "jq", "psql")
 """The programs into which a plain command may pipe its output."""
@@ -21,8 +23,13 @@ _HERE_DOCUMENT: Final = re.compile(r"<<-? *(['\"]?)(\w+)\1(.*)\n(?s:.*?)^\t*\2$"
 _SINGLE_QUOTED: Final = re.compile(r"""("(?:[^"\\]|\\.)*")|'[^']*'""")
 
 
-def find_script_parts(command: str, *, is_solution: bool = False) -> Iterator[str]:
-    """Yield what makes a command a script. A solution may have any number of commands, and may start its test."""
+def find_script_parts(command: str, *, is_solution: bool = False, allows_ssh: bool = False) -> Iterator[str]:
+    """Yield what makes a command a script. A solution may have any number of commands, and may start its test.
+
+    With `allows_ssh`, a plain command may run on another node, or in a loop over some nodes.
+    """
+    if allows_ssh and (loop := NODE_LOOP.fullmatch(command)):
+        command = loop["body"]
     text = _HERE_DOCUMENT.sub(r"\3", command).replace("\\\n", " ")
     if re.search(r"\$\(|`|<\(", _SINGLE_QUOTED.sub(lambda quoted: quoted[1] or "", text)):
         yield "a command inside another one"
@@ -37,7 +44,7 @@ def find_script_parts(command: str, *, is_solution: bool = False) -> Iterator[st
         commands = [words for words in commands if words != _SOLUTION_TEST]
     elif len(commands) > MOST_COMMANDS:
         yield f"more than {MOST_COMMANDS} commands"
-    yield from dict.fromkeys(part for words in commands for part in _check_words(words))
+    yield from dict.fromkeys(part for words in commands for part in _check_words(words, allows_ssh=allows_ssh))
 
 
 def _split_commands(text: str) -> list[list[str]]:
@@ -53,12 +60,14 @@ def _split_commands(text: str) -> list[list[str]]:
     return [words for words in commands if words]
 
 
-def _check_words(words: list[str]) -> Iterator[str]:
+def _check_words(words: list[str], *, allows_ssh: bool) -> Iterator[str]:
     program = words[1] if words[0] == "sudo" and len(words) > 1 else words[0]
     if program in _KEYWORDS:
         yield f"`{program}`"
     elif program in LAB_PROGRAMS:
         yield f"`{program}`, a program of the lab"
+    elif program == "ssh" and allows_ssh:
+        yield from find_script_parts(" ".join(words[words.index("ssh") + 2 :]))
     elif program == "ssh":
         yield "`ssh`"
     yield from (f"`{word}`" for word in words if word in ("&&", "||", "()"))

@@ -11,7 +11,7 @@ from pghalab.course.progress.course_progress import next_step
 from pghalab.course.progress.exercises import note_solution
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.run import Run
-from pghalab.course.steps import QuestionStep, ReadStep
+from pghalab.course.steps import ActionStep, QuestionStep, ReadStep
 from pghalab.session.events import HintShown, RunFinished, SessionEvent, StatesChanged, StepOpened, TaskStarted
 from pghalab.session.shells.command_tracker import CommandTracker
 from pghalab.session.state import SessionState
@@ -116,10 +116,13 @@ class ProgressActions:
             self._save(step_id, lambda runner: runner.tracker.complete(step_id), done=True)
 
     def pass_page(self, step: Step) -> None:
-        """Mark a page as done that the user leaves: a text, or a question that was not asked and so has no answer."""
+        """Mark a page as done that the user leaves: a text, or a question that was not asked and so has no answer.
+
+        An image that pghalab has built counts too, because its page leaves nothing else to do.
+        """
         if isinstance(step.kind, ReadStep):
             self.mark_read(step.id)
-        elif self._state.find_earlier_guess(step) is not None and not self._state.is_done(step.id):
+        elif (step.kind == ActionStep("build") and self._state.statuses[step.id].prepared) or (self._state.find_earlier_guess(step) is not None and not self._state.is_done(step.id)):
             self._save(step.id, lambda runner: runner.tracker.mark_done(step.id))
 
     def save_hints(self, step_id: str, count: int) -> None:

@@ -51,7 +51,7 @@ def run(*words):
         (("prepare",), "The lesson is missing."),
         (("prepare", "15", "nowhere"), "no lesson and no step `nowhere`"),
         (("plan", "--start", "25:00"), "`25:00` is not a time."),
-        (("plan", "--route", "nowhere"), "Routes: evening"),
+        (("plan", "--route", "nowhere"), "Routes: build, evening"),
         (("plan", "--route", "evening", "--lesson", "8"), "Lesson 8 is not on the route `evening`."),
         (("start", "3", "--route", "evening"), "--route needs `plan`."),
         (("start", "3", "--start", "9:00"), "--start needs `plan`."),

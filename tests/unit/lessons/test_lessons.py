@@ -6,7 +6,8 @@ import yaml
 from pghalab.course.checks.base import CheckContext
 from pghalab.course.checks.output import output
 from pghalab.course.reading.loader import LESSONS_FOLDER as LESSONS_FOLDER
-from pghalab.course.steps import EditStep, QuestionStep
+from pghalab.course.running.preparation import find_building_steps
+from pghalab.course.steps import EditStep, QuestionStep, WaitStep
 from tests.paths import ROOT
 from tests.shipped import shipped_course
 
@@ -25,28 +26,17 @@ NODELIST = "pgha1:192.168.50.10 pgha2:192.168.50.11 pgha3:192.168.50.12 pgha4:19
 ETCD = "nohup etcd --config-file /pgha/config/etcd.yaml > /var/log/etcd/etcd-standalone.log 2>&1 &"
 LIST = "patronictl -c /pgha/config/patroni.yaml list"
 LETTER_BY_LETTER = [
-    "mkdir -p /pgha/{config,certs,data/{etcd,postgres}}",
-    "chown -R postgres:postgres /pgha",
-    "mkdir -p /var/log/etcd",
-    "chmod 700 /var/log/etcd",
-    "mkdir -p /var/log/patroni",
-    "chmod 700 /var/log/patroni",
-    "chown postgres:postgres /var/log/etcd",
-    "chown postgres:postgres /var/log/patroni",
-    "sudo -E -u postgres /bin/bash -l",
     "/etcdSetup.sh -y",
     "echo $NODELIST",
     ETCD,
-    *(f'ssh pgha{n} "{ETCD}"' for n in (2, 3)),
-    "etcdctl  member list",
+    f'ssh pgha2 "{ETCD}"',
+    "etcdctl member list",
     "etcdctl --write-out=table --endpoints=$ENDPOINTS endpoint status",
     "cp -p /createRoles.sh /pgha/config/",
     "rm -rf /pgdata/17/data",
     "/patroniSetup.sh",
     LIST,
     'ssh pgha2 "rm -rf /pgdata/17/data/"',
-    "cd /var/log/patroni",
-    "cat patroni.log",
     'psql -h pgha2 -c "select datname from pg_stat_database"',
     'psql -h pgha1 -c "create database foobar"',
 ]  # fmt: skip
@@ -118,9 +108,12 @@ def test_deleting_data_needs_a_guard(course):
     for step in deleting:
         command = step.kind.target.command
         if step.id == "replicas-pgha3":
-            # After a restart, the same command only starts Patroni.
-            mark = "[ -e /pgdata/17/data/patroni.dynamic.json ] || pgrep -x postgres > /dev/null || rm -rf"
-            assert command.count("rm -rf") == command.count(mark) == 1
+            checks = [condition.check for condition in step.only_if if condition.words == "rm -rf"]
+            assert [check.params.get("name") or check.params["path"] for check in checks] == [
+                "/pgdata/17/data/patroni.dynamic.json",
+                "postgres",
+                "patroni",
+            ]
         elif not step.guard:
             # The last step of a lesson may delete what that lesson created, on the nodes outside the lab's cluster.
             assert step is course.lesson_of(step.id).steps[-1], step.id
@@ -152,15 +145,14 @@ def test_named_panes_are_shown(course):
 def test_services_are_not_started_twice(course):
     starts = [step for step in steps(course) if re.search("nohup (etcd|patroni)", step.kind.target.command)]
     looks_first = re.compile(r"pgrep -x (\w+) > /dev/null \|\| { nohup \1 ")
-    assert len([step for step in starts if not looks_first.search(step.kind.target.command)]) == 3 + 2
     for step in starts:
-        if looks_first.search(step.kind.target.command):
-            assert step.kind.target.command.count("nohup") == len(looks_first.findall(step.kind.target.command)), (
-                step.id
-            )
+        command = step.kind.target.command
+        if step.kind.stage_work:
+            assert command.count("nohup") == len(looks_first.findall(command)), step.id
             continue
-        program = "etcd" if "nohup etcd" in step.kind.target.command else "patroni"
-        assert any(check.params == {**check.params, "name": program, "running": False} for check in step.guard), step.id
+        stopped = {"name": "etcd" if "nohup etcd" in command else "patroni", "running": False}
+        checks = [condition.check for condition in step.only_if if condition.words in ("", "nohup")]
+        assert any(check.params.items() >= stopped.items() for check in checks), step.id
 
 
 def test_pg_hba_allows_needed_connections(course):
@@ -188,18 +180,37 @@ def test_switchover_works_with_any_leader(course):
     assert not (away.optional or back.optional)
 
 
+def test_first_command_comes_within_ten_steps(course):
+    pages = [page for lesson in course.find_route("build") for page in lesson.pages]
+    assert any(page.kind.target.command for page in pages[:10])
+
+
+def test_tutorial_is_no_longer_than_it_was(course):
+    tutorial = course.lessons[:13]
+    assert sum(len(lesson.steps) for lesson in tutorial) <= 86
+    assert sum(lesson.minutes for lesson in tutorial) <= 58
+    assert not any(isinstance(step.kind, WaitStep) for lesson in tutorial for step in lesson.steps)
+
+
+def test_preparation_runs_only_the_exercises_that_the_cluster_needs(course):
+    exercises = [step for lesson in course.lessons[:13] for step in lesson.steps if step.kind.exercise]
+    building = find_building_steps(course, course.first_failure)
+    assert len(exercises) >= 5
+    assert [step.id for step in exercises if step in building] == ["etcd-start-pgha3", "replicas-pgha3"]
+
+
 def test_later_lessons_have_exercises(course):
     without = [lesson.number for lesson in course.lessons[13:] if not any(step.kind.exercise for step in lesson.steps)]
     assert without == [17, 36]
     assert sum(step.kind.exercise for step in course.steps) >= 30
 
 
-def test_each_later_exercise_is_tried_in_two_ways(course):
+def test_each_exercise_is_tried_in_two_ways(course):
     attempts = yaml.safe_load((ROOT / "tests/live/attempts.yaml").read_text(encoding="utf-8"))
     for name, attempt in attempts.items():
         if isinstance(attempt["mistake"], list):
             assert attempt["mistake"][0] in course.step(name).kind.target.command, name
-    exercises = [step.id for lesson in course.lessons[13:] for step in lesson.steps if step.kind.exercise]
+    exercises = [step.id for step in course.steps if step.kind.exercise]
     assert [name for name in exercises if "solution" not in attempts.get(name, {})] == []
 
 
@@ -210,13 +221,12 @@ def test_shown_patroni_yaml_matches_the_setup_script(course):
     assert rule.findall(course.step("patroni-read-bootstrap").expect) == rule.findall(written)
 
 
-def test_printed_hba_rules_match_the_patch(course):
-    step = course.step("hba-edit")
-    pasted = re.findall(r"^  - (.*)$", step.prose.replace("{{auth_method}}", "scram-sha-256"), re.MULTILINE)
-    assert isinstance(step.kind, EditStep)
-    assert pasted == step.kind.patch["postgresql"]["pg_hba"]
-    config = next(check for check in step.checks if check.name == "config")
-    assert config.params == {"values": {"postgresql.pg_hba": pasted}}
+def test_exercise_with_pg_hba_restores_the_rules_of_the_lesson(course):
+    rules = course.step("hba-edit").kind.patch["postgresql"]["pg_hba"]
+    for step_id in ("hba-edit", "hba-reports"):
+        config = next(check for check in course.step(step_id).checks if check.name == "config")
+        assert config.params == {"values": {"postgresql.pg_hba": rules}}
+    assert re.findall(r"^  - (.*)$", course.step("hba-role-remove").kind.target.command, re.MULTILINE) == rules
 
 
 def test_correct_answers_cannot_be_guessed(course):
@@ -234,7 +244,8 @@ def test_correct_answers_cannot_be_guessed(course):
 
 def test_patroni_yaml_is_validated_after_all_members_have_started(course):
     # The validation connects to each member, and `goto` runs a step as soon as its needs are done.
-    assert "etcd-five" in course.step("patroni-yaml-pgha1").needs
+    starts = {"etcd-start-pgha1", "etcd-start-pgha2", "etcd-start-pgha3", "etcd-start-rest"}
+    assert starts <= set(course.step("patroni-yaml-pgha1").needs)
 
 
 @pytest.mark.parametrize(

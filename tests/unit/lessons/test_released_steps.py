@@ -74,5 +74,6 @@ def test_lessons_that_a_release_had_finished_stay_finished(course, lab, tmp_path
     saved.save()
     runner = runner_on(lab, FakeSources(), tmp_path, course)
     records = {step.id: runner.progress.record(step.id) for name in released for step in course.lesson_of(name).steps}
-    assert [name for name, record in records.items() if not (record.done or record.skipped)] == []
+    open_steps = [name for name, record in records.items() if not (record.done or record.skipped)]
+    assert [name for name in open_steps if not course.step(name).optional] == []
     assert runner.find_unfinished_lesson() is None

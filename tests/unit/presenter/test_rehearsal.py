@@ -270,7 +270,7 @@ def test_only_steps_of_the_rehearsed_lessons_are_counted(lab, monkeypatch, capsy
     cli.main(["rehearse", "deploy"])
     steps = [line.split() for line in capsys.readouterr().out.splitlines() if " done " in line]
     assert "image-build" in steps[0][:5], "a prerequisite has no number"
-    assert [line[0] for line in steps[1:]] == ["1/3", "2/3", "3/3"]
+    assert [line[0] for line in steps[1:]] == ["1/2", "2/2"]
 
 
 @pytest.mark.parametrize("failure", [None, RuntimeError, KeyboardInterrupt])

@@ -83,14 +83,14 @@ async def test_snapshot_knows_the_prepared_steps(bench):
         assert learner.state.is_done("one-kill") and list_own(learner.state) == ["one-open", "one-repair"]
 
 
-def test_lesson_that_builds_the_image_can_be_finished_after_a_preparation():
+def test_lesson_that_creates_the_nodes_can_be_finished_after_a_preparation():
     course = shipped_course()
     built = find_building_steps(course, course.first_failure)
-    lesson = course.lesson_of(built[0].id)
-    assert isinstance(built[0].kind, ActionStep)
+    lesson = course.lesson_of(built[1].id)
+    assert isinstance(built[1].kind, ActionStep)
     states = dict.fromkeys((step.id for step in (*built, *lesson.steps)), "done")
-    own = find_own_states(course, states, {step.id for step in built})
-    assert [step for step, word in own.items() if word == "done"] == [built[0].id, lesson.steps[0].id]
+    own = find_own_states(course, states, {step.id for step in built} - {"deploy-versions"})
+    assert [step for step, word in own.items() if word == "done"] == ["deploy-up", "deploy-versions"]
 
 
 async def test_place_moves_to_another_lesson_only_with_work(bench):

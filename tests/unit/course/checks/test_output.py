@@ -113,8 +113,9 @@ async def test_member_list_is_accepted_in_every_format(lab, course, form):
 
 
 @pytest.mark.parametrize("form", FORMS)
-@pytest.mark.parametrize(("step", "port"), [("etcd-status", 2379), ("etcd-status-2380", 2380)])
-async def test_endpoint_status_is_accepted_in_every_format(lab, course, step, port, form):
+async def test_endpoint_status_is_accepted_in_every_format(lab, course, form):
+    step = "etcd-status"
+    port = 2379
     assert await accepts(lab, course, step, status(form, port))
     assert not await accepts(lab, course, step, status(form, port, ("pgha1", "pgha2", "pgha3", "pgha4")))
     assert not await accepts(lab, course, step, health(form, port))
@@ -123,7 +124,7 @@ async def test_endpoint_status_is_accepted_in_every_format(lab, course, step, po
 @pytest.mark.parametrize(
     ("step", "printed"),
     [
-        ("etcd-sudo", "postgres\npgha1:192.168.50.10 pgha2:192.168.50.11\n"),
+        ("etcd-sudo", "sudo: pgha1:192.168.50.10 pgha2:192.168.50.11\nsu:\n"),
         (
             "etcd-status",
             "".join(f"http://192.168.50.{10 + at}:2379, 8e9e05c52164694d, 3.5.16, 20 kB\n" for at in range(5)),
@@ -160,7 +161,7 @@ PORTS = '{\n  "health": "true"\n}\n{\n  "role": "primary"\n}\nlocalhost:5432 - a
     ("step", "right", "wrong"),
     [
         ("deploy-versions", VERSIONS, VERSIONS.replace("patroni 4.1.5", "")),
-        ("folders-pgha1", LONG_LIST, LONG_LIST.replace("postgres", "root")),
+        ("folders-pgha1", LONG_LIST, LONG_LIST.replace("rwx------", "rwxr-xr-x")),
         ("folders-rest", LONG_LIST * 4, LONG_LIST * 3),
         ("leader-list", json.dumps(MEMBERS), json.dumps(MEMBERS[:1])),
         ("leader-log", "trying to bootstrap a new cluster\nrunning post_bootstrap\n", "waiting on etcd\n"),

@@ -386,7 +386,11 @@ def test_presentation_of_the_release(journal):
     shutil.copy(RECORDINGS / "release-1" / "presentation.jsonl", journal.path)
     text = runbook(journal)
     assert "✗" not in text and text.count("✓") == 10
-    assert re.findall("### (.*)", text) == ["Start the other two members", "Stop two members", "Start them again"]
+    assert re.findall("### (.*)", text) == [
+        "Start the other two members",
+        "Stop two members",
+        "Your turn: bring them back",
+    ]
     assert "None" not in text and "Finished after 4.9 s." in text
     assert "is missing" not in text and "to be done" not in text
     assert AS_POSTGRES not in text.partition("## ")[2]

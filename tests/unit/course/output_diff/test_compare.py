@@ -326,7 +326,7 @@ def test_missing_node_of_a_smaller_lab_is_explained():
 
 
 def test_missing_section_is_explained():
-    expected = STEPS["folders-rest"].expect
+    expected = STEPS["back-processes"].expect
     lines = expected.split("\n")
     start, end = lines.index("--- pgha3"), lines.index("--- pgha4")
     nodes = tuple(node(f"pgha{number}", container="paused" if number == 3 else "running") for number in range(1, 6))
@@ -345,7 +345,7 @@ def test_different_heading_is_one_difference():
 
 
 def test_missing_replica_is_named_if_any_node_fits():
-    step = STEPS["replication-create"]
+    step = STEPS["replication-senders"]
     lines = step.expect.split("\n")
     without = substitute("\n".join(line for line in lines if " pgha2 " not in line), {"(2 rows)": "(1 row)"})
     comparison = compare(step.expect, without, step.match, LabNames())
@@ -355,7 +355,7 @@ def test_missing_replica_is_named_if_any_node_fits():
 
 
 def test_psql_table_has_empty_cells_and_title():
-    databases, roles = parse_lines(STEPS["replication-create"].expect.split("\n")[1:11]), STEPS["leader-roles"].expect
+    databases, roles = parse_lines(STEPS["replication-look-again"].expect.split("\n")), STEPS["leader-roles"].expect
     assert [line.cells[0] for line in databases if line.cells] == ["", "postgres", "foobar", "template1", "template0"]
     assert beside(roles, substitute(roles, {"      List of roles": "List of roles"})).fits
     assert only(beside(roles, substitute(roles, {"Superuser\n": "\n"}))).about == "bubba"

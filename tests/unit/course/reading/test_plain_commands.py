@@ -2,7 +2,7 @@
 
 import pytest
 
-from pghalab.course.reading.lint import FIRST_PLAIN_LESSON
+from pghalab.course.reading.lint import LAST_BUILDING_LESSON
 from pghalab.course.reading.plain_commands import LAB_PROGRAMS, find_script_parts
 from tests.paths import ROOT
 from tests.shipped import shipped_course
@@ -57,8 +57,27 @@ def test_every_program_of_the_lab_is_listed():
     assert programs - also_on_real_machines == set(LAB_PROGRAMS)
 
 
-def test_later_lessons_show_no_script():
-    steps = [step for lesson in shipped_course().lessons[FIRST_PLAIN_LESSON - 1 :] for step in lesson.steps]
-    for step in steps:
-        if not step.kind.stage_work:
-            assert not list(find_script_parts(step.kind.target.command, is_solution=step.kind.exercise)), step.id
+@pytest.mark.parametrize(
+    ("command", "parts"),
+    [
+        ('ssh pgha2 "nohup etcd > log 2>&1 &"', []),
+        ('for n in pgha4 pgha5; do ssh $n "pkill -x etcd"; done', []),
+        ("for n in pgha4 pgha5; do\n  ssh $n hostname\ndone", []),
+        ('ssh pgha2 "pgrep etcd || etcd"', ["`||`"]),
+        ('for n in pgha4; do ssh $n "while pgrep etcd; do sleep 1; done"; done', ["`while`"]),
+        ("for n in pgha4; do ssh pgha2 ssh $n hostname; done", ["`ssh`"]),
+        ("for n in $(cat nodes); do hostname; done", ["a command inside another one", "`for`"]),
+    ],
+)
+def test_tutorial_may_reach_other_nodes_with_plain_commands(command, parts):
+    found = list(find_script_parts(command, allows_ssh=True))
+    assert [part for part in found if part in ("`||`", "`while`", "`ssh`", "`for`") or "inside" in part] == parts
+    assert bool(found) == bool(parts)
+
+
+def test_no_lesson_shows_a_script():
+    for lesson in shipped_course().lessons:
+        allows_ssh = lesson.number <= LAST_BUILDING_LESSON
+        for step in lesson.steps:
+            parts = find_script_parts(step.kind.target.command, is_solution=step.kind.exercise, allows_ssh=allows_ssh)
+            assert step.kind.stage_work or not list(parts), step.id
