@@ -158,8 +158,20 @@ async def test_long_commands_and_several_lines(keys):
 async def test_type_ahead_is_not_output(keys):
     keys.press("sleep 0.3; echo one\recho two\r")
     await keys.until(lambda: len(keys.ended) == 2 and keys.at_prompt)
-    assert [(one.command, one.alone) for one in keys.ended] == [("sleep 0.3; echo one", False), ("echo two", True)]
-    assert keys.ended[1].output == "two\n"
+    assert [(one.command, one.output, one.alone) for one in keys.ended] == [
+        ("sleep 0.3; echo one", "one\n", True),
+        ("echo two", "two\n", True),
+    ]
+
+
+async def test_keys_typed_during_a_command_are_not_its_output(keys, tmp_path):
+    keys.press(f"until [ -e {tmp_path}/go ]; do sleep 0.05; done; echo one\r")
+    await keys.until(lambda: keys.typing.running is not None)
+    keys.press("echo t")
+    await keys.until(lambda: keys.typing.running.typed_meanwhile == "")
+    (tmp_path / "go").touch()
+    await keys.until(lambda: keys.ended)
+    assert (keys.ended[0].output, keys.ended[0].alone) == ("one\n", True)
 
 
 async def test_removed_prompt_command_hides_the_status(keys):

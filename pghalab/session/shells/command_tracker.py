@@ -107,7 +107,7 @@ class CommandTracker:
     def describe_running_command(self) -> str:
         """Return the command that is running in a shell, and where; empty if every shell is at its prompt."""
         running = self.running_command()
-        return "" if running is None else f"{running.name} runs in the shell {running.who}"
+        return "" if running is None else f"{running.name} is running in the shell {running.who}"
 
     def running_command(self) -> ShellCommand | None:
         """Return a command that runs in a shell now, if any."""
@@ -294,8 +294,14 @@ class CommandTracker:
         ):
             own_lines += 1
         # Keep the step's own lines together, even if the last one alone is enough.
-        for count in sorted(range(min(lines, len(before) + 1)), key=lambda count: (count < own_lines, count)):
-            whole = join_commands([*before[len(before) - count :], command])
+        counts = sorted(range(min(lines, len(before) + 1)), key=lambda count: (count < own_lines, count))
+        groups = [before[len(before) - count :] for count in counts]
+        if len(before) >= lines > 1:
+            # The user may have retyped one line, or looked around in between.
+            programs = {line.split()[0] for line in step_command.splitlines() if line.strip()}
+            groups.append([other for other in before if other.command.partition(" ")[0] in programs])
+        for earlier in groups:
+            whole = join_commands([*earlier, command])
             if await self._state.backend.runner.save_typed_output(step.id, whole.output, whole.status):
                 return whole
         return None

@@ -79,6 +79,21 @@ class Shell:
         return self.state == "open" and self._parser.is_idle
 
     @property
+    def has_input(self) -> bool:
+        """Something was typed at its prompt, which the user may have deleted again."""
+        return self._parser.has_input
+
+    @property
+    def enclosing_commands(self) -> list[str]:
+        """The commands that have led to its prompt, such as `su` or `ssh`, outermost first."""
+        return self._parser.enclosing_commands
+
+    @property
+    def profile_read_at(self) -> float:
+        """When it last read the user's profile, as `time.time`."""
+        return self._parser.profile_read_at
+
+    @property
     def problem(self) -> str:
         """Why nothing can be typed, with the node's name; empty if it can."""
         if self.state not in ("lost", "closed"):

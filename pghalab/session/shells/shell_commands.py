@@ -33,6 +33,9 @@ _DRAWN = re.compile(r"\x1b\[\?1049h.*?(?:\x1b\[\?1049l|\Z)", re.DOTALL)
 _ENTER = re.compile(rb"[\r\n]")
 _DIALOGUE = re.compile(r"(?:^|[\s;&|])(?:psql|patronictl)\b")
 """Interactive programs: their output includes the whole dialogue."""
+_READS_PROFILE = re.compile(r"(?:\.|source) +\S*\.profile")
+MAX_TYPED_AHEAD_CHARACTERS = 4096
+"""A terminal keeps no more than this for a program that does not read."""
 _NAMED = 40
 """Characters of a command that are quoted in a message."""
 
@@ -44,7 +47,9 @@ class ShellCommand(Run):
     shell: str = ""
     """The id of its shell."""
     alone: bool = True
-    """Its output contains nothing else: no other input, and no shell in between."""
+    """All of its output was seen, and no other shell ran in between."""
+    typed_meanwhile: str = ""
+    """The input while it ran, or before it began, that was meant for later commands. The terminal has echoed it."""
     step_target: CommandTarget | None = None
     """The open step's command when this one began. The leader, and so the step's node, may change meanwhile."""
     cluster: ClusterState = field(default_factory=ClusterState, compare=False, repr=False)
@@ -65,9 +70,13 @@ class ShellCommand(Run):
     def read_output(self) -> str:
         """Return the cleaned output so far, without the screens of full-screen programs such as editors.
 
-        The middle of a long output is omitted.
+        The middle of a long output is omitted, and so is the echo of input that was typed ahead.
         """
-        return clean(_DRAWN.sub("", self.printed.text()))
+        output = clean(_DRAWN.sub("", self.printed.text()))
+        *lines, unfinished_line = self.typed_meanwhile.split("\n")
+        for line in filter(None, lines):
+            output = output.replace(f"{line}\n", "", 1)
+        return output.removesuffix(unfinished_line)
 
     @property
     def until(self) -> float:
@@ -97,8 +106,9 @@ def join_commands(commands: Sequence[ShellCommand]) -> ShellCommand:
         last, command=text, at=first.at, seconds=last.until - first.at, step_target=first.step_target, alone=alone,
         printed=HeadTailBuffer(),
     )  # fmt: skip
+    joined.typed_meanwhile = ""
     for command in commands:
-        joined.printed.add(command.printed.text())
+        joined.printed.add(command.read_output())
     joined.output = joined.read_output()
     return joined
 
@@ -124,8 +134,14 @@ class ShellCommandParser:
         """The terminal has printed something; before that, it is unknown whether its shell reports commands."""
         self._entered = False
         """Input was entered since the last prompt."""
-        self._ahead = False
-        """More input was typed after that."""
+        self._typed_ahead = ""
+        """The input after that, until the command begins."""
+        self.has_input = False
+        """Something was typed since the last prompt, which the user may have deleted again."""
+        self._profile_read_at: dict[str, float] = {}
+        """When each shell began or last read the profile, by its id."""
+        self._shell = ""
+        """The id of the shell with the last prompt."""
         self.location: tuple[str, str] | None = None
         """The node and user of the last prompt, also of a shell within the shell."""
         self.untracked_reason = ""
@@ -139,15 +155,31 @@ class ShellCommandParser:
 
     def enter(self, data: bytes) -> None:
         """Parse typed input."""
-        lines = _ENTER.split(_PASTED.sub(b"", data))
+        text = _ENTER.sub(b"\n", _PASTED.sub(b"", data)).decode(errors="replace")
         if self._seen and not self._marks.at_prompt:
-            for running in self._running.values():
-                running.alone = running.alone and running is self.running and running.is_dialogue
-            if len(lines) > 1 and not (self.running is not None and self.running.is_dialogue):
+            running = self.running
+            if running is not None and running.is_dialogue:
+                return
+            if running is not None:
+                running.typed_meanwhile = (running.typed_meanwhile + text)[-MAX_TYPED_AHEAD_CHARACTERS:]
+            if "\n" in text:
                 self._set_untracked(self._find_untracked_reason())
             return
-        self._ahead = self._ahead or self._entered or any(lines[1:])
-        self._entered = self._entered or len(lines) > 1
+        self.has_input = True
+        if not self._entered:
+            _, newline, text = text.partition("\n")
+            self._entered = bool(newline)
+        self._typed_ahead = (self._typed_ahead + text)[-MAX_TYPED_AHEAD_CHARACTERS:]
+
+    @property
+    def enclosing_commands(self) -> list[str]:
+        """The commands that have opened the shell of the last prompt, such as `su` or `ssh`, outermost first."""
+        return [command.command for shell, command in self._running.items() if shell != self._shell]
+
+    @property
+    def profile_read_at(self) -> float:
+        """When the shell of the last prompt read the user's profile, as `time.time`; now if it has no prompt yet."""
+        return self._profile_read_at.get(self._shell) or time.time()
 
     @property
     def running(self) -> ShellCommand | None:
@@ -170,7 +202,9 @@ class ShellCommandParser:
             self._handle_mark(mark)
         self._marks = ShellIntegrationParser()
         self.location = None
-        self._seen = self._entered = self._ahead = False
+        self._seen = self._entered = self.has_input = False
+        self._typed_ahead = self._shell = ""
+        self._profile_read_at.clear()
 
     def _handle_mark(self, mark: Mark) -> None:
         match mark:
@@ -178,9 +212,11 @@ class ShellCommandParser:
                 if (command := self._running.get(shell)) is not None:
                     self._print(command, text)
             case StartMark(shell, user, node, text):
-                command = ShellCommand(
-                    "", time.time(), node, user, clean(text).strip(), typed=True, shell=shell, alone=not self._ahead
-                )
+                command = ShellCommand("", time.time(), node, user, clean(text).strip(), typed=True, shell=shell)
+                command.typed_meanwhile = self._typed_ahead
+                self._typed_ahead = ""
+                if _READS_PROFILE.fullmatch(command.command):
+                    self._profile_read_at[shell] = command.at
                 self._running[shell] = command
                 self._set_untracked("")
                 self._began(command)
@@ -188,13 +224,20 @@ class ShellCommandParser:
                 if (command := self._running.pop(shell, None)) is not None:
                     command.end(status, complete=complete)
                     self._ended(command)
-            case PromptMark(_, user, node):
-                self._entered = self._ahead = False
+            case PromptMark(shell, user, node):
+                self._entered = self.has_input = False
+                self._typed_ahead = ""
+                self._shell = shell
+                self._profile_read_at.setdefault(shell, time.time())
                 previous, self.location = self.location, (node, user)
                 self._set_untracked("", force=self.location != previous)
 
     def _print(self, command: ShellCommand, text: str) -> None:
         text = text.replace("\r\n", "\n")
+        if text in command.typed_meanwhile:
+            # The echo of single keys can arrive in the middle of the output.
+            command.typed_meanwhile = command.typed_meanwhile.partition(text)[2]
+            return
         command.printed.add(text)
         if command.log_file is None and (journal := self._journal()) is not None:
             command.log_file = journal.log("typed", LOG_LIMIT)

@@ -388,7 +388,7 @@ LISTED = "8e9e, started, pgha1, http://192.168.50.10:2380\n"
         ("pgha2", "postgres", "unhealthy\n", b"", False),
         ("pgha1", "postgres", LISTED, b"", True),
         ("pgha2", "root", LISTED, b"", True),
-        ("pgha2", "postgres", LISTED, b"etcdctl --write-out=simple member list\rls", False),
+        ("pgha2", "postgres", LISTED, b"etcdctl --write-out=simple member list\rls", True),
     ],
 )
 async def test_output_completes_a_step(bench, node, user, printed, ahead, done):
@@ -422,10 +422,11 @@ async def test_typed_input_is_no_output(bench):
         terminal.begin("cat")
         await tester.published.until(lambda: b"Y2F0" in tester.drawn)
         shell.write(b"pgha1 started\r")
-        terminal.say(LISTED.encode())
+        terminal.say(b"waiting\r\npgha1 started\r\n")
         terminal.finish()
         await tester.published.until(lambda: tester.typed)
         await tester.wait_for_checks()
+        assert tester.typed[0].output == "waiting\n"
         assert tester.session.state.steps["prints"] == "todo"
 
 
@@ -502,6 +503,19 @@ async def test_parallel_commands_in_two_shells(bench):
         }  # fmt: skip
         assert tester.session.state.steps["prints"] == "done"
         assert "postgres@pgha2" in tester.session.state.describe_completion("prints")
+
+
+async def test_one_line_of_a_step_can_be_retyped(bench):
+    several = substitute(PRINTS, {"command: etcdctl member list": "command: |\n  hostname\n  etcdctl endpoint status"})
+    async with shell_tester(bench, several) as tester:
+        tester.session.progress_actions.open_step("prints")
+        _, terminal = await tester.open()
+        await tester.type(terminal, "hostname", "pgha1\n")
+        await tester.type(terminal, "etcdctl endpoint stats", "unknown command\n", 1)
+        await tester.type(terminal, "ls", "nothing\n")
+        assert tester.session.state.steps["prints"] == "todo"
+        await tester.type(terminal, "etcdctl endpoint status", "started\n")
+        assert tester.session.state.steps["prints"] == "done"
 
 
 async def test_lines_of_a_step_typed_one_by_one(bench):
