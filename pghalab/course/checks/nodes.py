@@ -12,7 +12,7 @@ from pghalab.cluster.data_dirs import PATRONI_MARKER
 from pghalab.course.checks.base import FLAG, ON, TEXT, TEXTS, VALUES, CheckContext, CheckType, Param
 from pghalab.course.checks.node_files import parse_node_yaml
 from pghalab.course.checks.probe import LABELS, File
-from pghalab.course.events import CheckResult
+from pghalab.course.events import NO_EXPECTATION, CheckResult
 from pghalab.course.yaml_lines import YamlError
 from pghalab.lab.types import LabError, Node
 from pghalab.text import join_words
@@ -177,7 +177,10 @@ async def yaml(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRe
         return not differences, differences or "correct"
 
     def describe_expected(name: str) -> str:
-        text = ", ".join(f"{key}: {format_value(values[key])}" for key in wrong.get(name) or values)
+        if name not in wrong:
+            # The file cannot be read, so its values are not the problem.
+            return NO_EXPECTATION
+        text = ", ".join(f"{key}: {format_value(values[key])}" for key in wrong[name] or values)
         return str(_insert_node(text, ctx.probe.lab.nodes[name]))
 
     results = await ctx.per_node(params.get("on"), file_path, "", check_node)

@@ -52,6 +52,8 @@ _SAME_RUN = 60
 _LONGEST = 200
 _MARK = "==> pghalab"
 _ERROR = re.compile(r" (CRITICAL|FATAL|PANIC|ERROR): |^(nohup|bash|sh|\S*etcd): |^[A-Za-z_][\w.]*(Error|Exception)\b")
+_NOHUP_NOTICES = ("nohup: ignoring input", "nohup: appending output", "nohup: redirecting")
+"""nohup prints these at every start from a terminal."""
 
 
 async def service(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
@@ -198,7 +200,7 @@ async def _read_last_errors(probe: ClusterProbe, node: Node, paths: Sequence[str
 
 def find_last_error(text: str) -> str:
     """Return the last error in a log, else its last line; for etcd's JSON the message and the error."""
-    lines = [line.strip() for line in text.splitlines() if line.strip()]
+    lines = [line.strip() for line in text.splitlines() if line.strip() and not line.startswith(_NOHUP_NOTICES)]
     if not lines:
         return ""
     entries = [_parse_log_line(line) for line in lines]

@@ -94,7 +94,10 @@ def _explain_text(row: Row) -> Iterator[str]:
         yield from (words for pattern, words in _ERRORS.items() if re.search(pattern, row.printed or ""))
     differences = [difference for difference in row.differences if not difference.type]
     length = sum(len(difference.expected) + len(difference.printed) for difference in differences)
-    if differences and length <= _LONGEST:
+    # Two lines without a word in common are not versions of each other.
+    is_related = not set((row.expected or "").split()).isdisjoint((row.printed or "").split())
+    is_one_word = len((row.expected or "").split()) == 1
+    if differences and length <= _LONGEST and (is_related or is_one_word):
         yield ", ".join(map(_describe_difference, differences))
 
 

@@ -10,7 +10,7 @@ from pghalab.course.diagnostics.base import Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab
 from pghalab.course.models import Step
 from pghalab.course.progress.lesson_progress import has_begun
-from pghalab.course.running.preparation import find_condition
+from pghalab.course.running.preparation import find_condition, is_effect_gone
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.waiting import without_restart
 from pghalab.course.templating import LabNames
@@ -28,7 +28,7 @@ async def find_causes(runner: Runner, step_id: str) -> tuple[Diagnosis, ...]:
     condition = find_condition(runner.course, lesson)
     # Once a lesson has begun, its own steps change the cluster.
     if condition is None or has_begun(runner.progress, lesson) or not (missing := await runner.find_missing(condition)):
-        return _find_left_out_step(runner, runner.course.step(step_id))
+        return await _find_left_out_step(runner, runner.course.step(step_id))
     todo = complete_commands(f"Press `B` in the console, or run `pghalab goto {lesson.id}`, to prepare this lesson.")
     return (Diagnosis(UNPREPARED, f"The lesson cannot begin yet. {missing}.", todo, (), "warning"),)
 
@@ -38,12 +38,18 @@ async def find_causes_while_preparing(runner: Runner, step_id: str) -> tuple[Dia
     return tuple(map(without_restart, await runner.diagnose(step_id)))
 
 
-def _find_left_out_step(runner: Runner, step: Step) -> tuple[Diagnosis, ...]:
-    """Name the first earlier command of the lesson that is not done. Later steps need no disruption."""
-    steps = runner.course.lesson_of(step.id).steps
-    for number, earlier in enumerate(steps[: steps.index(step)], 1):
-        if earlier.kind.acts and not (earlier.optional or earlier.disrupts or runner.statuses[earlier.id].done):
-            problem = f"Step {number} of this lesson is not done: “{runner.names.adapt_text(earlier.title)}”."
+async def _find_left_out_step(runner: Runner, step: Step) -> tuple[Diagnosis, ...]:
+    """Name the first earlier command of the lesson whose effect or kept value is missing.
+
+    Later steps need no disruption, and no step that only reads.
+    """
+    lesson = runner.course.lesson_of(step.id)
+    for earlier in lesson.steps[: lesson.steps.index(step)]:
+        if not earlier.kind.acts or earlier.optional or earlier.disrupts or runner.statuses[earlier.id].done:
+            continue
+        if earlier.keeps or not earlier.checks or await is_effect_gone(runner, earlier):
+            title = runner.names.adapt_text(earlier.title)
+            problem = f"Step {lesson.number_page(earlier)} of this lesson is not done: “{title}”."
             return (Diagnosis(UNPREPARED, problem, "Go back and run it first."),)
     return ()
 

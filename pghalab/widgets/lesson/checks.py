@@ -17,6 +17,8 @@ from pghalab.widgets.text import format_node_names, paragraph, plain
 
 MOST_REASONS = 3
 """The most reasons below a goal. The list of checks has all."""
+MAX_EXPECTED_CHARACTERS = 70
+"""Below a goal, a longer expectation would push the command off the screen. The list of checks has it."""
 _Row = tuple[Content, Content]
 """A sign, and a text whose further lines are indented by the width of the sign."""
 
@@ -55,7 +57,9 @@ class ChecksView(StableStatic):
 
         def explain(results: Sequence[CheckResult], *, is_due: bool) -> list[Content]:
             due = [r for r in results if is_due or (r.known and (r.number, r.node) in self._passed)]
-            return _list_reasons([result for result in due if result.is_reworded or not brief])
+            shown = [result for result in due if result.is_reworded or not brief]
+            # After a check has failed, the later ones mostly repeat it. The lesson's own words add something.
+            return _list_reasons([result for result in shown if result.number == shown[0].number or result.is_reworded])
 
         goals = list_goals(step, status)
         self._rows = []
@@ -125,7 +129,7 @@ def _format_goal(goal: Goal, text: Callable[[str], str], *, running: bool) -> _R
 
 def _list_reasons(failures: Sequence[CheckResult]) -> list[Content]:
     reasons = [
-        _describe_failure(same) if same[0].known else Content("Cannot be checked: ") + _describe_failure(same)
+        Content("" if same[0].known else "Cannot be checked: ") + _describe_failure(same, brief=True)
         for same in _group_alike(failures)
     ]
     if len(reasons) <= MOST_REASONS:
@@ -134,13 +138,17 @@ def _list_reasons(failures: Sequence[CheckResult]) -> list[Content]:
     return [*kept, Content.styled(f"{len(reasons) - len(kept)} more findings", QUIET)]
 
 
-def _describe_failure(same: Sequence[CheckResult]) -> Content:
-    """Return a finding with its nodes and the expected state. The lesson's own words stay whole."""
+def _describe_failure(same: Sequence[CheckResult], *, brief: bool = False) -> Content:
+    """Return a finding with its nodes and the expected state, if `brief` only a short one.
+
+    The lesson's own words stay whole.
+    """
     result = same[0]
     if result.is_reworded:
         return paragraph(result.saw)
     finding = Content.assemble((_name_nodes(same), "bold"), plain(shorten(result.saw)))
-    if not result.known or result.names_expectation:
+    is_long = brief and len(result.wanted) > MAX_EXPECTED_CHARACTERS
+    if not result.known or result.names_expectation or is_long:
         return finding
     return Content.assemble(finding, ("; expected: ", QUIET), plain(shorten(result.wanted)))
 
