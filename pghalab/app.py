@@ -25,7 +25,7 @@ from pghalab.screens.home import HomeScreen
 from pghalab.screens.menu_entries import MENU_ENTRIES, MenuEntry
 from pghalab.session.backend import Connect, RecordingInfo
 from pghalab.session.events import ConfirmationAsked, LabCommandFinished, Noticed, NoticesChanged, RunFinished
-from pghalab.session.repair import find_obstacle
+from pghalab.session.repair import find_early_build, find_obstacle
 from pghalab.theme import DARK, LIGHT, PRESENTATION_THEMES
 from pghalab.widgets.keys import bindings, format_keys, key
 
@@ -161,7 +161,9 @@ class PghalabApp(PresentingApp):
     @on_session_event(RunFinished)
     def _run_finished(self, message: SessionMessage[RunFinished]) -> None:
         step, outcome = message.event.step, message.event.outcome
-        if not self._shows_step(step):
+        run = self.session.task_runner.runs.get(step)
+        # The shell shows the result of a typed command, and a user who has left its step has seen it.
+        if not self._shows_step(step) and not (run is not None and run.typed):
             course = self.session.state.course
             title = self.session.state.text(course.step(step).title) if course is not None else step
             bad = outcome in ("failed", "refused")
@@ -200,9 +202,11 @@ class PghalabApp(PresentingApp):
         self.open_tool(DoctorScreen())
 
     def action_repair(self) -> None:
-        """Start what has stopped, or prepare the open lesson. Ask first if that ends another lesson."""
+        """Start what has stopped, prepare the open lesson, or build the image. Ask first if that ends a lesson."""
         state = self.session.state
-        if find_obstacle(state) and state.course is not None:
+        if (build := find_early_build(state)) is not None:
+            self.session.task_runner.run_step(build.id)
+        elif find_obstacle(state) and state.course is not None:
             self.prepare_lesson(state.course.lesson_of(state.shown))
         else:
             self.session.start_services()

@@ -36,7 +36,7 @@ _RESERVED = {
     "ctrl+left_square_bracket": "terminals send it as Escape",
     "ctrl+c": "terminals and Textual give it a meaning of their own",
 }
-_TYPED_IN = ("app", "lesson", "night", "edit", "estimate", "settings", "snapshot-name", "shell", "search")
+_TYPED_IN = ("app", "lesson", "night", "edit", "estimate", "settings", "snapshot-name", "shell", "search", "typing")
 """Places whose keys work while the user types text."""
 
 Keymap = Mapping[str, tuple[str, ...]]

@@ -110,6 +110,14 @@ def _char_to_ascii(char: str) -> str:
     return GLYPHS.get(char) or unicodedata.normalize("NFKD", char).encode("ascii", "ignore").decode() or "?"
 
 
+def format_ordinal(number: int) -> str:
+    """Return `1st`, `2nd`, `11th` or `23rd`."""
+    if number % 100 in (11, 12, 13):
+        return f"{number}th"
+    suffix = {1: "st", 2: "nd", 3: "rd"}.get(number % 10, "th")
+    return f"{number}{suffix}"
+
+
 def format_count(count: int, noun: str) -> str:
     """Return a number with its noun: `1 lesson` or `7 lessons`."""
     return f"1 {noun}" if count == 1 else f"{count} {noun}s"

@@ -29,20 +29,11 @@ PURPOSES: Mapping[str, Purposes] = {
         "Do the step": {
             "lesson.onward": "Run the step, or continue if it is done",
             "lesson.shell": "Open a shell, and type the command yourself",
-            "lesson.type": "Insert the command at the prompt",
+            "typing.go-on": "Go on to the next page, and stay in the shell",
             "shell.leave": "Leave the shell",
         },
-        "Get unstuck": {
-            "lesson.hint": "Show a hint",
-            "app.repair": "Start what has stopped, or prepare the lesson",
-            "lesson.find": "Ask a question",
-        },
-        "Move": {
-            "lesson.next": "Next step",
-            "lesson.previous": "Previous step",
-            "lesson.zoom": "Enlarge the current pane",
-            "lesson.home": "Home",
-        },
+        "Get unstuck": {"lesson.hint": "Show a hint"},
+        "Leave": {"lesson.home": "Home; your progress is saved"},
     },
     "live": {
         "Watch": {

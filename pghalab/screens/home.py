@@ -282,7 +282,7 @@ class HomeScreen(ConsoleScreen):
             self._postponed = self.action_route
             return
         course = state.course
-        routes = {"": ("Everything", course.lessons)} | {
+        routes = {"": ("Everything", course.find_route(""))} | {
             name: (route.title, course.find_route(name)) for name, route in course.definition.routes.items()
         }
         choices = [

@@ -12,8 +12,9 @@ from textual.content import Content
 from textual.widget import Widget
 from textual.widgets import OptionList
 
-from pghalab.course.goals import list_goals
+from pghalab.course.goals import list_goals, list_other_failures
 from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.progress.course_progress import describe_place
 from pghalab.course.steps import ReadStep, is_page
 from pghalab.screens.base import ActivityLine, SessionMessage, on_session_event
 from pghalab.screens.hints import HintController
@@ -22,6 +23,7 @@ from pghalab.screens.lesson_layout import FocusManager, LessonHead
 from pghalab.screens.lesson_navigation import Navigator
 from pghalab.screens.lesson_shells import ShellArea
 from pghalab.screens.lesson_step import StepController
+from pghalab.screens.lesson_typing import TypingController
 from pghalab.screens.own_cluster import offer_own_cluster
 from pghalab.screens.pane_screen import PaneScreen
 from pghalab.session.events import (
@@ -38,11 +40,13 @@ from pghalab.session.events import (
     SessionEvent,
     StageWorkChanged,
     StatesChanged,
+    TaskStarted,
 )
+from pghalab.session.repair import SETTLE_SECONDS
 from pghalab.session.steps.exercise_log import list_own_commands
 from pghalab.session.steps.recall import ask_for_known, save_typed
 from pghalab.session.steps.step_command import StepCommand
-from pghalab.theme import OK, QUIET
+from pghalab.theme import OK, QUIET, WARN
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import KeyLine, bindings
 from pghalab.widgets.lesson.command import CommandView
@@ -53,12 +57,14 @@ from pghalab.widgets.lesson.stage_line import StageLine
 from pghalab.widgets.lesson.step import StepView
 from pghalab.widgets.live_pane import LivePane, PaneColumn
 from pghalab.widgets.outline import Outline
-from pghalab.widgets.text import plain
+from pghalab.widgets.text import paragraph, plain
 
 SAMPLE_NAMES = "pgha1 192.168.50.10 {{auth_method}}"
 """A text with a lab's own names. If its rendering changes, the step must be rendered again."""
-TASK_ROWS = 6
+TASK_ROWS = 10
 """The most rows that a command takes from the shell of a small terminal."""
+MAX_TASK_CHARACTERS = 240
+"""The text of an exercise stays above that shell if it fits into three rows."""
 
 
 class LessonScreen(PaneScreen):
@@ -68,7 +74,7 @@ class LessonScreen(PaneScreen):
     HORIZONTAL_BREAKPOINTS: list[tuple[int, str]] | None = [(0, "-one"), (100, "-two"), (160, "-three")]  # noqa: RUF012
     VERTICAL_BREAKPOINTS: list[tuple[int, str]] | None = [(0, "-low"), (12, "-short"), (30, "-high")]  # noqa: RUF012
 
-    BINDINGS: ClassVar[list[BindingType]] = [*bindings("lesson"), *bindings("panes")]
+    BINDINGS: ClassVar[list[BindingType]] = [*bindings("lesson"), *bindings("typing"), *bindings("panes")]
     NAME: ClassVar[str] = "lesson"
 
     def __init__(self, step_id: str) -> None:
@@ -78,7 +84,8 @@ class LessonScreen(PaneScreen):
         self.add_class(f"-area-{self.focus_manager.area}", update=False)
         self.hint_controller = HintController(self)
         self.navigator = Navigator(self)
-        self._step_controller = StepController(self)
+        self.step_controller = StepController(self)
+        self._typing_controller = TypingController(self)
         self._detail_controller = DetailController(self)
         self._was_busy = False
         self._names = ""
@@ -121,7 +128,7 @@ class LessonScreen(PaneScreen):
             yield PaneColumn(id="live")
         yield CommandView(most_rows=TASK_ROWS, id="task")
         yield ShellArea(self.console.session, id="shell")
-        yield KeyLine()
+        yield KeyLine({"shell.leave": "Leave shell"})
 
     def on_mount(self) -> None:
         """Show the step, and update elapsed times every second."""
@@ -148,7 +155,8 @@ class LessonScreen(PaneScreen):
             offer_own_cluster(self.console, step)
         self._names = self._render_names()
         self.query_one(PaneColumn).put_first(step.watch)
-        await self.step_view.show(self.lesson, step, session.state.text)
+        place = describe_place(self.course, session.state.route, self.lesson)
+        await self.step_view.show(self.lesson, step, session.state.text, place)
         self._rows_seen = 0.0
         self._show_outline()
         self.query_one(Outline).point_at(f"step:{step.id}")
@@ -242,7 +250,7 @@ class LessonScreen(PaneScreen):
         elif command.asked:
             task.show(command, link_keys(self, "Stuck? {shell.leave}, then {lesson.onward} shows the command.", QUIET))
         else:
-            task.show(command)
+            task.show(command, Content("\n").join(self._list_obstacles()))
         task.set_class(step.kind.exercise or bool(command.text), "-some")
 
     def find_command(self) -> StepCommand:
@@ -258,7 +266,7 @@ class LessonScreen(PaneScreen):
         self._show_command()
 
     def _describe_exercise(self) -> Content:
-        """Return the goals of the exercise, or its title if they would name a hidden fault."""
+        """Return the task of the exercise with its goals, unless they would name a hidden fault."""
         state, step = self.console.session.state, self.step
         is_hidden = self.step_view.concealed and state.repairs_hidden_fault(step)
         goals = () if is_hidden else list_goals(step, state.statuses[step.id])
@@ -266,7 +274,18 @@ class LessonScreen(PaneScreen):
             plain(f"{'✓' if goal.reached else '○'} {state.text(goal.text)}", OK if goal.reached else "")
             for goal in goals
         ]
-        return Content("\n").join(lines) if lines else plain(state.text(step.title), "bold")
+        if not lines:
+            return plain(state.text(step.title), "bold")
+        task = [paragraph(state.text(step.prose))] if 0 < len(step.prose) <= MAX_TASK_CHARACTERS else []
+        return Content("\n").join([*task, *lines, *self._list_obstacles()])
+
+    def _list_obstacles(self) -> list[Content]:
+        """Return why the step is still open although its goals are reached, in the lesson's own words."""
+        status = self.console.session.state.statuses[self.step.id]
+        if status.done or not all(goal.reached for goal in list_goals(self.step, status)):
+            return []
+        reasons = dict.fromkeys(result.saw for result in list_other_failures(self.step, status) if result.is_reworded)
+        return [paragraph(f"! {reason}").stylize(WARN) for reason in reasons] if self.step.has_goals else []
 
     def _update_keys(self) -> None:
         """Update the keys at the bottom when a run begins or ends."""
@@ -307,7 +326,12 @@ class LessonScreen(PaneScreen):
         self.hint_controller.diagnose_typed_command()
         self.hint_controller.repeat_diagnosis()
 
-    @on_session_event(ObstacleChanged)
+    @on_session_event(StatesChanged)
+    def _show_head_when_settled(self, message: SessionMessage[StatesChanged]) -> None:
+        if message.event.done:
+            self.query_one("#areas").set_timer(SETTLE_SECONDS, self._show_head)
+
+    @on_session_event(ObstacleChanged, TaskStarted)
     def _obstacle_changed(self) -> None:
         self._show_head()
 
@@ -332,7 +356,9 @@ class LessonScreen(PaneScreen):
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Return whether an action can be used now. None shows its key greyed out, False hides it."""
-        return self._step_controller.check_action(action)
+        if action == "go_on_typing":
+            return self._typing_controller.takes_key
+        return self.step_controller.check_action(action)
 
     def shows(self, step_id: str) -> bool:
         """Return whether this step is visible, even beside a shell or as a line of progress."""

@@ -89,7 +89,7 @@ def _build_pages(session: Session, step: Step, view: StepView) -> list[Page]:
     """
     run = session.task_runner.runs.get(step.id)
     command = session.state.get_target(step).command if step.kind.stage_work else session.get_command(step).text
-    pages = [Page("What it printed", lambda _: run.buffer.lines)] if run is not None and run.buffer.total else []
+    pages = [Page("Output", lambda _: run.buffer.lines)] if run is not None and run.buffer.total else []
     if step.expect and not step.kind.exercise:
         expected = Page("What a healthy lab prints", lambda _: view.get_expected_lines(step))
         # If the user has opened the expected output, it comes first.

@@ -13,7 +13,7 @@ from pghalab.cluster.tables import Cell, Line, join_cells
 from pghalab.session.repair import find_repair
 from pghalab.session.state import SessionState
 from pghalab.theme import WARN
-from pghalab.widgets.banner import describe_problem, describe_way_back
+from pghalab.widgets.banner import describe_problem, describe_way_back, offer_build
 from pghalab.widgets.cluster_map import MapStrip
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.headline import Headline
@@ -27,10 +27,10 @@ from pghalab.widgets.shell.terminal import TerminalView
 from pghalab.widgets.text import plain
 
 TABS = {
-    "live": "{panes.map} Cluster",
-    "lesson": "{lesson.area-lesson} Lesson",
-    "outline": "{lesson.area-outline} Outline",
-    "shell": "{lesson.area-shell} Shell",
+    "live": "[{panes.map}] Map",
+    "lesson": "[{lesson.area-lesson}] Lesson",
+    "outline": "[{lesson.area-outline}] Outline",
+    "shell": "[{lesson.area-shell}] Shell",
 }
 
 
@@ -64,7 +64,8 @@ class LessonHead(Vertical):
         if (repair := find_repair(state)) is not None and repair.by == "lesson":
             parts.append(Cell("this lesson has caused it", "warn"))
         self.query_one(Headline).show(join_cells(parts), prefix)
-        for name, text in (("banner", describe_problem(self, state)), ("place", describe_way_back(self, state))):
+        note = describe_way_back(self, state) or offer_build(self, state)
+        for name, text in (("banner", describe_problem(self, state)), ("place", note)):
             line = self.query_one(f"#{name}", StableStatic)
             line.display = bool(text.plain)
             line.set_text(text)
@@ -80,13 +81,40 @@ class FocusManager:
 
     def show(self, area: str, target: Widget | None = None) -> None:
         """Show an area, and focus it or one of its widgets."""
-        self.area = area
-        # Set all classes at once: each change restyles every widget.
-        shells = self._screen.has_class("-shell") or area == "shell"
-        self._screen.update_classes({"-shell": shells} | {f"-area-{name}": name == area for name in TABS})
-        self._screen.query_one(LessonHead).show_area(area)
+        self._set_area(area)
         # Wait for the layout: the area may not be visible yet.
         self._screen.call_after_refresh(self._focus, area, target)
+
+    def return_to_page(self) -> None:
+        """Leave the shell for a page that is about to open, and that focuses its own question or text."""
+        self._screen.minimize()
+        self._screen.set_focus(None)
+        self._set_area("lesson")
+
+    def _set_area(self, area: str) -> None:
+        self.area = area
+        # Set all classes at once: each change restyles every widget.
+        classes = {f"-area-{name}": name == area for name in TABS}
+        classes["-shell"] = self._screen.has_class("-shell") or area == "shell"
+        classes["-reading"] = self.is_reading and area == "shell"
+        self._screen.update_classes(classes)
+        self._screen.query_one(LessonHead).show_area(area)
+
+    @property
+    def is_reading(self) -> bool:
+        """Whether the shell has the focus, but the page comes first until the user types."""
+        return self._screen.has_class("-reading")
+
+    def set_reading(self, *, is_reading: bool) -> None:
+        """Put the page first, or the shell again. On a small terminal, the shell shrinks to its prompt meanwhile."""
+        self._screen.set_class(is_reading, "-reading")
+
+    @property
+    def is_page_covered(self) -> bool:
+        """Whether the shell has taken the place of the lesson."""
+        if self.area != "shell":
+            return False
+        return self._screen.maximized is not None or (self._screen.has_class("-one") and not self.is_reading)
 
     def _focus(self, area: str, target: Widget | None) -> None:
         if target is not None:

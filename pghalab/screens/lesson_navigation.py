@@ -40,7 +40,7 @@ class Navigator(LessonController):
     def action_return_to_place(self) -> None:
         """Return from a lesson that the user only looks at."""
         if (place := self._session.state.find_way_back(self._step.id)) is None:
-            self._screen.show_notice("You are in the lesson that you work on.")
+            self._screen.show_notice("You are already in your current lesson.")
             return
         self._session.progress_actions.set_place(place[1].id)
         self._screen.go_to(place[1].id)

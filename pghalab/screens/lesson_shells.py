@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 from textual import on
 from textual.app import SuspendNotSupported
+from textual.content import Content
 from textual.screen import Screen
 
 from pghalab.course.models import Step
@@ -17,13 +18,16 @@ from pghalab.lab.types import LabError, User
 from pghalab.out import clear, say
 from pghalab.screens.base_app import BaseApp
 from pghalab.screens.dialogs import Choose
-from pghalab.session.events import ClusterSeen, SessionEvent, StatesChanged, StepOpened
+from pghalab.session.events import ClusterSeen, RunFinished, SessionEvent, StatesChanged, StepOpened
 from pghalab.session.live_run import LiveRun
-from pghalab.session.session import Session
 from pghalab.session.shells.open_shells import Shell
+from pghalab.session.shells.step_shell import has_variables, needs_root_environment
+from pghalab.theme import OK, QUIET, WARN
+from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import KeyLine, format_keys
-from pghalab.widgets.shell.shell_pane import MISSING_VARIABLES, ShellPane
+from pghalab.widgets.shell.shell_pane import ShellPane
 from pghalab.widgets.shell.terminal import TerminalView
+from pghalab.widgets.text import plain
 
 if TYPE_CHECKING:
     from pghalab.screens.lesson import LessonScreen
@@ -36,13 +40,6 @@ class ShellArea(ShellPane):
     """The last typed command that the lesson scrolled to."""
     _entered_for: tuple[str, tuple[str, User] | None] | None = None
     """The step, and the node and user of its shell, when the user last entered a shell."""
-    _needed: tuple[str, User] | None = None
-    """The node and user of the command that the user is about to type; None if there is none."""
-
-    def __init__(self, session: Session, *, id: str | None = None) -> None:  # noqa: A002
-        super().__init__(session, id=id)
-        self._opened_for: dict[int, str] = {}
-        """By shell number, the lesson for which a shell with the steps' environment was opened."""
 
     @property
     def _lesson(self) -> LessonScreen:
@@ -68,32 +65,67 @@ class ShellArea(ShellPane):
         """Hide the lesson's keys while a shell gets every key."""
         if self._has_lesson:
             typing = self.has_focus_within
+            if typing and not self._lesson.step_view.is_typing and not self._lesson.focus_manager.is_reading:
+                self._lesson.step_view.show_results()
             self._lesson.query_one(KeyLine).visible = not typing
             self._lesson.step_view.show_typing(typing)
             self._update_tabs()
+
+    @on(TerminalView.Typed)
+    def _on_typed(self, event: TerminalView.Typed) -> None:
+        event.stop()
+        if self._has_lesson and self._lesson.focus_manager.is_reading:
+            self.set_reading(is_reading=False)
+            self._lesson.step_view.show_results()
+
+    def set_reading(self, *, is_reading: bool) -> None:
+        """Put the page first, or the shell again."""
+        self._lesson.focus_manager.set_reading(is_reading=is_reading)
+        self._update_tabs()
 
     def _handle_event(self, event: SessionEvent) -> None:
         super()._handle_event(event)
         if isinstance(event, StatesChanged):
             self.call_later(self._show_typed_run)
-        if isinstance(event, (StatesChanged, StepOpened, ClusterSeen)):
-            self.call_later(self._follow_step)
+        if isinstance(event, (StepOpened, ClusterSeen, RunFinished)):
+            # The node of a command changes with the leader.
+            self.call_later(self._update_tabs)
 
-    def _follow_step(self) -> None:
-        """Note where the step's command belongs now, which changes with the leader."""
-        session, step = self._session, self._lesson.step
-        is_due = _shows_command(step) and not session.state.is_done(step.id)
-        needed = session.get_shell_location(step) if is_due else None
-        if needed != self._needed:
-            self._needed = needed
-            self._update_tabs()
+    @property
+    def is_wrong_shell(self) -> bool:
+        """Whether the user is about to type a command that belongs in another shell."""
+        return self.shell is not None and bool(self._describe_wrong_shell(self.shell))
 
     def _describe_wrong_shell(self, shell: Shell) -> str:
-        if self._needed is None or self._needed == shell.location:
+        session, step = self._session, self._lesson.step
+        if not _shows_command(step) or session.state.is_done(step.id):
             return ""
-        node, user = self._needed
-        leave = "{shell.leave} leaves, then " if self.has_focus_within else ""
-        return f"! This step needs {user}@{node} · {leave}{{lesson.shell}} opens that shell"
+        needed = session.get_shell_location(step)
+        if needed is None or self._is_holding:
+            return ""
+        key = "{typing.go-on}" if self.has_focus_within else "{lesson.shell}"
+        node, user = needed
+        if needed != shell.location:
+            return f"! This step needs {user}@{node} · {key} opens that shell · {{shell.leave}} leaves"
+        if not has_variables(session.state, shell, step):
+            return f"! This shell lacks a variable · {key} opens one that has it · {{shell.leave}} leaves"
+        return ""
+
+    def _describe_keys(self) -> Content:
+        if not self.has_focus_within:
+            return link_keys(self, "{lesson.shell} returns to the shell", QUIET)
+        step_id = self._lesson.step.id
+        run = self._session.task_runner.runs.get(step_id)
+        if self._session.state.is_done(step_id):
+            head = plain("✓ this step is done", OK) + link_keys(self, " · {typing.go-on} continues", OK)
+        elif run is not None and run.outcome == "failed" and self._lesson.focus_manager.is_page_covered:
+            head = plain("✗ not done yet", WARN) + link_keys(self, " · {typing.go-on} shows why", WARN)
+        elif self._lesson.focus_manager.is_page_covered:
+            head = link_keys(self, "○ to do · {typing.go-on} shows the page", QUIET)
+        else:
+            head = link_keys(self, "○ to do · then {typing.go-on} continues", QUIET)
+        others = " · {lesson.next-shell} next shell" if len(self._tabs) > 1 else ""
+        return head + link_keys(self, f" · {{shell.leave}} leaves{others}", QUIET)
 
     def _show_typed_run(self) -> None:
         """Scroll once to the output of the command that the user typed, and to its comparison."""
@@ -119,13 +151,13 @@ class ShellArea(ShellPane):
             self._start_worker(self._enter_after_stage_work())
         elif self.shell is not None and self.shell.state != "closed" and (location is None or is_chosen):
             self._show_shells()
-        elif location is not None and (shell := self.find_shell(*location)) is not None:
+        elif location is not None and (shell := self._find_shell_for_step(*location)) is not None:
             self._show_shells()
             self.select_shell(shell.number)
         elif (target := self._find_target()) is not None:
             self._show_shells()
             self.open_placeholder()
-            self._start_worker(self._open_shell(*target))
+            self._start_worker(self._open_for_step(*target))
 
     async def _enter_after_stage_work(self) -> None:
         await self._session.stage_work.wait()
@@ -133,10 +165,10 @@ class ShellArea(ShellPane):
         if location is None:
             self.close_placeholder()
             self.leave()
-        elif (shell := self.find_shell(*location)) is not None:
+        elif (shell := self._find_shell_for_step(*location)) is not None:
             self.close_placeholder(shell)
         else:
-            await self._open_shell(*location)
+            await self._open_for_step(*location)
 
     def open_another(self) -> None:
         """Ask for a node and a user, and open a shell there."""
@@ -246,27 +278,33 @@ class ShellArea(ShellPane):
             screen.notify(f"Cannot insert the command: {error}", severity="warning", markup=False)
 
     def _find_shell_for_step(self, node: str, user: User) -> Shell | None:
-        """Return a shell in which the step's command works, or None if a new one is needed.
-
-        A plain login as postgres lacks NODELIST. A shell of an earlier lesson may lack variables that the profile got
-        since.
-        """
-        if user == "root" or not MISSING_VARIABLES & set(self._lesson.step.diagnoses):
-            return self.find_shell(node, user)
-        lesson = self._lesson.lesson.id
-        return self.find_shell(
-            node, user, [number for number, opened_for in self._opened_for.items() if opened_for == lesson]
-        )
+        """Return a shell in which the step's command works, or None if a new one is needed."""
+        state, step = self._session.state, self._lesson.step
+        return next((shell for shell in self.list_shells(node, user) if has_variables(state, shell, step)), None)
 
     async def _open_for_step(self, node: str, user: User) -> None:
+        """Open a shell in which the step's command works. A plain login as postgres lacks root's variables."""
+        if user == "root" or not needs_root_environment(self._lesson.step):
+            await self._open_shell(node, user)
+            return
         self._show_shells()
-        lesson = self._lesson.lesson.id
         try:
-            shell = await self.open(node, "root")
-            self._opened_for[shell.number] = lesson
-            await self.become(user, shell)
+            with self.hold_input():
+                await self.become(user, await self._open_root_shell(node))
         except LabError as error:
             self._report_failure(error)
+        except TimeoutError:
+            self._report_failure(LabError("the shell has no prompt yet.", node=node, todo="Try again."))
+        self._update_tabs()
+
+    async def _open_root_shell(self, node: str) -> Shell:
+        """Select a shell of root that is not in use, or else open one; raises LabError."""
+        for shell in self.list_shells(node, "root"):
+            if shell.user == "root" and not shell.enclosing_commands and self.is_at_empty_prompt(shell):
+                self.close_placeholder(shell)
+                self.select_shell(shell.number)
+                return shell
+        return await self.open(node, "root")
 
     def _find_target(self) -> tuple[str, User] | None:
         """Return node and user for the step's command, as `_find_shell_target` does."""

@@ -45,7 +45,7 @@ async def _ask(console: BaseApp, lesson: Lesson, press: KeyPress) -> None:
         # The dialog would take keys that were meant for the lesson. The next Enter asks again.
         return
     state.keeps_cluster, unfinished = True, state.backend.runner.find_unfinished_lesson()
-    answer = await console.push_screen_wait(_create_dialog(lesson, snapshot, unfinished))
+    answer = await console.push_screen_wait(_create_dialog(snapshot, unfinished))
     if answer == "restore" and snapshot is not None:
         keep = list_lasting_steps(state.backend.runner)
         has_started = session.snapshot_controller.restore_lesson(snapshot.name, lesson, keep)
@@ -58,16 +58,16 @@ async def _ask(console: BaseApp, lesson: Lesson, press: KeyPress) -> None:
 
 
 def _create_dialog(
-    lesson: Lesson, snapshot: SnapshotInfo | None, unfinished: Lesson | None
+    snapshot: SnapshotInfo | None, unfinished: Lesson | None
 ) -> ModalScreen[bool] | ModalScreen[str | None]:
     from pghalab.screens.dialogs import Choose, Confirm
 
     problem = (
-        f"pghalab has built this cluster for you. To do lesson {lesson.number} yourself, you need the lab as it was "
-        "before that lesson. Lessons that you have finished on the built cluster stay done."
+        "pghalab has built this cluster for you. To do this lesson yourself, you need the lab as it was "
+        "before it. Lessons that you have finished on the built cluster stay done."
     )
     if unfinished is not None:
-        problem += f" Lesson {unfinished.number} is unfinished, and begins again."
+        problem += f" The lesson “{unfinished.title}” is unfinished, and begins again."
     if snapshot is None:
         return Confirm(
             f"{problem}\n\nRemove this lab with its data and snapshots, and prepare a new one?", "New lab", danger=True

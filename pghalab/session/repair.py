@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+import time
 from dataclasses import dataclass
 from typing import Literal
 
 from pghalab.cluster import alerts
 from pghalab.cluster.models import ClusterState
-from pghalab.course.models import Step
+from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.lesson_progress import list_needed_steps
+from pghalab.course.steps import ActionStep
+from pghalab.session.home.first_failure import find_building_lessons
 from pghalab.session.state import SessionState
 
+SETTLE_SECONDS = 5.0
+"""For this long after a building step, the map can still show the cluster as it was before the step."""
 _STOPPED = ("exited", "created", "paused")
 
 
@@ -22,30 +27,61 @@ class Repair:
     by: Literal["prepare", "continue", "start", "doctor", "lesson"]
     """`prepare`: prepare the open lesson; `continue`: bring back what the unfinished lesson needs; `start`: start what
     has stopped; `doctor`: look for the cause; `lesson`: the open lesson has caused it, and continues with it."""
-    lesson: int = 0
-    """The number of the lesson to prepare or to continue."""
 
 
 def find_repair(state: SessionState) -> Repair | None:
     """Return the lab's most severe problem; None if there is none, or if the user is looking for it."""
-    shown = state.course.lesson_of(state.shown).number if state.course is not None and state.shown else 0
+    is_building = _is_building(state)
     # No lesson stops the whole lab, so this gives no exercise away.
-    if is_lab_stopped(state.cluster):
+    if is_lab_stopped(state.cluster) and not is_building:
         if find_obstacle(state):
-            return Repair("The lab is stopped", "prepare", shown)
-        if (step := find_step_to_continue(state)) is not None and state.course is not None:
-            return Repair("The lab is stopped", "continue", state.course.lesson_of(step.id).number)
+            return Repair("The lab is stopped", "prepare")
+        if find_step_to_continue(state) is not None:
+            return Repair("The lab is stopped", "continue")
         return Repair("The lab is stopped", "start")
     if state.in_exercise:
         return None
     if obstacle := find_obstacle(state):
-        return Repair(obstacle, "prepare", shown)
+        return Repair(obstacle, "prepare")
     problems = state.critical_problems()
-    if not problems:
+    if not problems or is_building:
         return None
     if state.is_disrupted:
         return Repair(problems[0], "lesson")
     return Repair(problems[0], "start" if has_stopped(state.cluster) else "doctor")
+
+
+def _is_building(state: SessionState) -> bool:
+    """Return whether the nodes are running, and the open lesson has yet to start a part of the cluster on them.
+
+    A missing quorum or leader is normal then. If a start fails, its step names the cause.
+    """
+    if state.course is None or not state.shown:
+        return False
+    lesson = state.course.lesson_of(state.shown)
+    if lesson not in find_building_lessons(state.course):
+        return False
+    required = (step for step in lesson.steps if not step.optional)
+    starts = [step for step in required if any(spec.name == "service" for spec in step.checks)]
+    has_nodes = all(row.container == "running" for row in state.cluster.nodes.value or ())
+    last_done_at = max(state.statuses[step.id].at for step in lesson.steps if step.kind.acts)
+    is_settling = time.time() - last_done_at < SETTLE_SECONDS
+    return has_nodes and (is_settling or not all(state.is_done(step.id) for step in starts))
+
+
+def find_early_build(state: SessionState) -> Step | None:
+    """Return the step that builds the missing image, if it can run while the user reads a lesson before it."""
+    if not state.lacks_image or state.course is None or not state.shown or state.running_step:
+        return None
+    build = find_later_build(state.course, state.course.lesson_of(state.shown))
+    return None if build is None or state.is_done(build.id) else build
+
+
+def find_later_build(course: Course, lesson: Lesson) -> Step | None:
+    """Return the step that builds the image, if only pages to read lead to it from the start of a lesson."""
+    later = course.steps[course.steps.index(lesson.steps[0]) :]
+    first = next((step for step in later if step.kind.acts), None)
+    return first if first is not None and first.kind == ActionStep("build") and first not in lesson.steps else None
 
 
 def find_obstacle(state: SessionState) -> str:

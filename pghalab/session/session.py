@@ -299,7 +299,7 @@ class Session:
 
     def prepare_lesson(self, lesson: Lesson, *, ends_lesson: bool = False) -> bool:
         """Prepare the lab for a lesson, as `run_prerequisites` does."""
-        return self.run_prerequisites(lesson.id, f"Prepare lesson {lesson.number}", ends_lesson=ends_lesson)
+        return self.run_prerequisites(lesson.id, "Prepare the lesson", ends_lesson=ends_lesson)
 
     def restart_lesson(self, lesson: Lesson) -> bool:
         """Put back what a lesson has changed, and reset its steps; return False, with a notice, if that is not possible
@@ -308,7 +308,7 @@ class Session:
 
         self.progress_actions.work_on(lesson.steps[0].id)
         return self.task_runner.run_lab_command(
-            f"Restart lesson {lesson.number}", lambda backend, report: restart_lesson(backend.runner, lesson, report)
+            "Restart the lesson", lambda backend, report: restart_lesson(backend.runner, lesson, report)
         )
 
     def retake_exercise(self, exercise: Step) -> bool:
@@ -333,7 +333,7 @@ class Session:
 
         forget = self.progress_actions.forget_results
         return self.task_runner.run_lab_command(
-            f"New lab for lesson {lesson.number}", lambda backend, report: replace_lab(backend, lesson, report, forget)
+            "New lab for the lesson", lambda backend, report: replace_lab(backend, lesson, report, forget)
         )
 
     def describe_ending(self, lesson: Lesson) -> str:
@@ -363,10 +363,9 @@ class Session:
         """Start what has data but no process; return False, with a notice, if that is not possible now."""
         from pghalab.session.lab_tasks import start_services
 
-        step, course = find_step_to_continue(self.state), self.state.course
-        if step is not None and course is not None:
+        if (step := find_step_to_continue(self.state)) is not None:
             # Starting everything would end a failure that the lesson needs, and would not bring back a lost one.
-            return self.run_prerequisites(step.id, f"Continue lesson {course.lesson_of(step.id).number}")
+            return self.run_prerequisites(step.id, "Continue the lesson")
         return self.task_runner.run_lab_command(
             "Start the services", lambda backend, report: start_services(backend.runner, report)
         )

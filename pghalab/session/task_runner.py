@@ -241,7 +241,7 @@ class TaskRunner:
         if self._state.course is None:
             return self.active.step
         lesson, step = self._state.course.lesson_of(self.active.step), self._state.course.step(self.active.step)
-        return self._state.text(f"{lesson.number} {lesson.title} › {step.title}")
+        return self._state.text(f"{lesson.title} › {step.title}")
 
     def activity(self) -> str:
         """Return the current task and its duration in one line; empty if there is none."""

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from textual.content import Content
 from textual.dom import DOMNode
 
-from pghalab.session.repair import find_repair
+from pghalab.session.repair import find_early_build, find_repair
 from pghalab.session.state import SessionState
 from pghalab.theme import ACCENT, BAD, WARN
 from pghalab.widgets.common import StableStatic
@@ -23,8 +23,8 @@ def describe_problem(node: DOMNode, state: SessionState) -> Content:
     if (repair := find_repair(state)) is None or repair.by == "lesson":
         return Content("")
     keys = {
-        "prepare": f"Press {{app.repair}} to prepare lesson {repair.lesson}.",
-        "continue": f"Press {{app.repair}} to continue lesson {repair.lesson}.",
+        "prepare": "Press {app.repair} to prepare this lesson.",
+        "continue": "Press {app.repair} to continue your lesson.",
         "start": "Press {app.repair} to start what has stopped.",
         "doctor": "Press {app.doctor} for details.",
     }
@@ -43,8 +43,15 @@ def describe_way_back(node: DOMNode, state: SessionState) -> Content:
     if (place := state.find_way_back(state.shown)) is None:
         return Content("")
     lesson, step = place
-    where = f"lesson {lesson.number}, step {lesson.steps.index(step) + 1}"
-    return link_keys(node, f"Your place is {where}. Press {{lesson.place}} to return there.", ACCENT)
+    where = plain(f"Your place is “{state.text(lesson.title)}”, step {lesson.number_page(step)}. ", ACCENT)
+    return where + link_keys(node, "Press {lesson.place} to return there.", ACCENT)
+
+
+def offer_build(node: DOMNode, state: SessionState) -> Content:
+    """Return the key that builds the image while the user reads; empty if that is not needed or not possible."""
+    if find_early_build(state) is None:
+        return Content("")
+    return link_keys(node, "The image takes a few minutes. Press {app.repair} to build it while you read.", ACCENT)
 
 
 class RecordedMark(StableStatic):

@@ -141,7 +141,7 @@ class LivePane(KeyScroll):
     def key_label(self) -> str:
         """The key that selects this pane, shown before the title."""
         name = f"panes.{self.id}"
-        return f"{key(self, name)} " if name in ACTIONS else ""
+        return f"[{key(self, name)}] " if name in ACTIONS else ""
 
     @property
     def available(self) -> bool:

@@ -45,6 +45,7 @@ _ACTIONS: Mapping[str, str] = {
     "estimate": "leave",
     "quorum": "more fewer fail back",
     "shell": "leave cluster search copy page-up page-down",
+    "typing": "go-on",
     "search": "up down end",
     "help": "close ask",
     "confirm": "yes no other",

@@ -10,6 +10,7 @@ from pghalab.cluster.models import ClusterEvent
 from pghalab.course.events import StepState
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.steps import ActionStep
+from pghalab.text import format_ordinal
 
 States = Mapping[str, StepState]
 
@@ -44,7 +45,21 @@ def lesson_state(lesson: Lesson, states: States, skipped: Container[str] = ()) -
     suffix = f", {len(skipped_steps)} {word}" if skipped_steps else ""
     if (required or skipped_steps) and done == len(required):
         return "done", f"done{suffix}"
-    return ("begun", f"{done} of {len(required)} done{suffix}") if done else ("todo", "to do")
+    if not done:
+        return "todo", "to do"
+    # As in the head of a step, only pages count.
+    done_pages = sum(states.get(step.id) == "done" for step in lesson.pages)
+    return "begun", f"{done_pages} of {len(lesson.pages)} done{suffix}"
+
+
+def describe_place(course: Course, route: str, lesson: Lesson) -> str:
+    """Return `2nd of 17 lessons`: on the route, or without one in the lesson's part; empty for a lesson beside it."""
+    lessons = course.find_route(route)
+    if route not in course.definition.routes:
+        lessons = tuple(other for other in lessons if other.part == lesson.part)
+    if lesson not in lessons or len(lessons) == 1:
+        return ""
+    return f"{format_ordinal(lessons.index(lesson) + 1)} of {len(lessons)} lessons"
 
 
 def count_done(lessons: Iterable[Lesson], states: States, skipped: Container[str] = ()) -> int:

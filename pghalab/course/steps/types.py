@@ -59,9 +59,9 @@ class WaitStep(StepType):
 
 
 _WORDS: dict[LabAction, str] = {
-    "build": "build the image",
-    "up": "create and start the nodes",
-    "start": "start the nodes",
+    "build": "pghalab builds the image.",
+    "up": "pghalab creates and starts the nodes.",
+    "start": "pghalab starts the nodes.",
 }
 
 

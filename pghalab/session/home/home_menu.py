@@ -8,7 +8,6 @@ from dataclasses import dataclass, replace
 from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.course_progress import count_done, lesson_state, list_lessons
-from pghalab.session.home.first_failure import find_building_lessons
 from pghalab.session.state import SessionState
 from pghalab.text import format_count
 
@@ -155,19 +154,16 @@ class HomeMenu:
         return Entry(START, "Review", summary="All lessons are done")
 
     def _list_ways(self) -> list[Entry]:
-        """Return the first failure, the whole course from its first part, and the routes."""
+        """Return the first failure, the routes, and for a user on a route the whole course."""
         course, ways = self._course, []
         if (first := course.first_failure) is not None:
             lesson = self._describe_lesson(first)
             summary = "Kill the leader, watch another take over"
             ways.append(replace(lesson, key="failure:", title="See a failover", summary=summary, number=None))
-        if building := find_building_lessons(course):
-            lessons = [lesson for lesson in course.find_route("") if lesson.part == building[0].part]
-            ways.append(self._describe_way("", "Build it yourself", "From empty machines to a failover", lessons))
-        elif self._state.route in course.definition.routes:
-            ways.append(self._describe_way("", "Everything", "", course.find_route("")))
         for name, route in course.definition.routes.items():
             ways.append(self._describe_way(name, route.title, route.summary, course.find_route(name)))
+        if self._state.route in course.definition.routes:
+            ways.append(self._describe_way("", "Everything", "", course.find_route("")))
         return ways
 
     def _describe_way(self, route: str, title: str, summary: str, lessons: Sequence[Lesson]) -> Entry:

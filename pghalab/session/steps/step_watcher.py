@@ -12,6 +12,7 @@ from pghalab.course.progress.lesson_progress import has_begun
 from pghalab.course.steps import WaitStep
 from pghalab.lab.polling import rest_after
 from pghalab.session.events import ClusterSeen, LabCommandFinished, ObstacleChanged, RunFinished, SessionEvent
+from pghalab.session.repair import find_later_build
 from pghalab.session.state import SessionState
 from pghalab.session.steps.stage_work import list_stage_work
 from pghalab.session.task_runner import TaskRunner
@@ -105,9 +106,21 @@ class StepWatcher:
         if lesson.id != self._checked_lesson:
             self._checked_lesson = lesson.id
             obstacle = await self._find_obstacle(lesson)
-            if obstacle != state.obstacle:
+            lacks_image = await self._lacks_image(lesson)
+            if (obstacle, lacks_image) != (state.obstacle, state.lacks_image):
                 state.obstacle = obstacle
+                state.lacks_image = lacks_image
                 state.bus.publish(ObstacleChanged())
+
+    async def _lacks_image(self, lesson: Lesson) -> bool:
+        """Return whether the image is known to be missing, in a lesson that leads to its build."""
+        course, backend = self._state.course, self._state.backend
+        assert course is not None and backend is not None
+        build = find_later_build(course, lesson)
+        if build is None or self._state.is_done(build.id) or self._state.without_engine or self._state.recorded:
+            return False
+        results = (await backend.runner.check([build.id]))[build.id]
+        return any(result.verdict == "fails" for result in results)
 
     def _is_awaited(self, step: Step) -> bool:
         """Return whether a step may be done at any moment: its command has just ended, it waits, or is an exercise."""
@@ -129,7 +142,7 @@ class StepWatcher:
         assert course is not None and backend is not None
         await backend.runner.identity.check_removed()
         if (unfinished := self._find_other_lesson(lesson)) is not None:
-            return f"Lesson {unfinished.number} is unfinished"
+            return self._state.text(f"The lesson “{unfinished.title}” is unfinished")
         condition = find_condition(course, lesson)
         if condition is None or has_begun(backend.runner.progress, lesson):
             return ""

@@ -108,7 +108,7 @@ class QuestionCard(Vertical):
     def _explain(self, choice: int) -> None:
         self._answer = choice
         right = choice == self.question.right and not self.hides_answer
-        symbol, style = ("✓ Right. ", OK) if right else ("✗ Not so. ", BAD)
+        symbol, style = ("✓ Right. ", OK) if right else ("✗ Not quite. ", BAD)
         text = Content.assemble((symbol, f"bold {style}"), paragraph(self._text(self.question.explain[choice])))
         self.query_one(".explain", Static).update(Content(SAVED) if self.hides_answer else text)
         self.set_class(right, "-right")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Sequence
 from functools import partial
+from itertools import takewhile
 from typing import TYPE_CHECKING, cast
 
 from textual.content import Content
@@ -17,7 +18,7 @@ from pghalab.actions.console import PLACES
 from pghalab.course.estimates import Prediction
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.step_status import StepStatus
-from pghalab.course.steps import EstimateStep, QuestionStep, ReadStep
+from pghalab.course.steps import EVERY_NODE, EstimateStep, QuestionStep, ReadStep
 from pghalab.session.live_run import LiveRun, hides_solution
 from pghalab.session.steps.step_command import StepCommand
 from pghalab.text import clean
@@ -43,6 +44,8 @@ RESULTS = "StepCard, StepCard OutputView, ChecksView, .predictions, .after, .cor
 """The widgets that show the result of a run."""
 FOLLOW_UNTIL_STILL = 0.9
 """Seconds after which a widget that did not move is considered in place."""
+ROWS_BEFORE_RESULT = 3
+"""The rows of an output that stay above the first one that the step names, such as the head of a table."""
 JUST_BEGUN = 1.0
 """Seconds within which a run counts as just started."""
 _CONTINUE = "{lesson.onward}: continue · {lesson.previous}: back"
@@ -86,7 +89,7 @@ class StepView(KeyScroll, can_focus=True):
         self._hides_checks = False
         self._is_asking = False
         """Whether the step asks for a command instead of showing it."""
-        self._has_typed = False
+        self.has_typed = False
         """Whether the user has typed a command during this step."""
         self._earlier_run: LiveRun | None = None
         """The step's last run when it was opened. Its output may have left the shell."""
@@ -109,20 +112,18 @@ class StepView(KeyScroll, can_focus=True):
         """and the time of their last change (`time.monotonic`)."""
         self._next_keys: Content | None = None
         """The keys that continue, as they are shown."""
-        self._typing = False
+        self.is_typing = False
         """Whether a shell beside the step has the focus."""
 
     def show_typing(self, typing: bool) -> None:
         """Show whether a shell or the step gets the keys."""
-        if typing and not self._typing:
-            self.show_results()
-        self._typing = typing
+        self.is_typing = typing
         self._show_hint_offer()
         self._show_next_keys()
 
     def note_command(self) -> None:
         """Note that the user has typed a command. Even if it is not the step's own, it may be an attempt."""
-        self._has_typed = True
+        self.has_typed = True
 
     def _show_hint_offer(self) -> None:
         for hints in self.query_children(".hints").results(Static) if self.ready and not self.hints_shown else ():
@@ -131,17 +132,16 @@ class StepView(KeyScroll, can_focus=True):
     def _offer_hint(self) -> Content:
         """Return the keys that show a hint from where the focus is."""
         count = len(self.step.hints) if self.step is not None else 0
-        first = "{shell.leave}, then " if self._typing else ""
+        first = "{shell.leave}, then " if self.is_typing else ""
         return link_keys(self, f"Stuck? {first}{{lesson.hint}} shows a hint ({count}).", QUIET)
 
-    async def show(self, lesson: Lesson, step: Step, text: Callable[[str], str]) -> None:
-        """Show another step; `text` inserts the lab's names into lesson text."""
+    async def show(self, lesson: Lesson, step: Step, text: Callable[[str], str], place: str = "") -> None:
+        """Show another step; `text` inserts the lab's names into lesson text. `place` is the lesson's on the route."""
         if self.step is None or step.id != self.step.id:
-            self._is_opening, self._has_typed = True, False
+            self._is_opening, self.has_typed = True, False
         self.step, self._text, self.hints_shown, self._status = step, text, 0, None
-        self._head = (
-            f"{lesson.number} {text(lesson.title)} · step {lesson.steps.index(step) + 1} of {len(lesson.steps)}"
-        )
+        page = f"step {lesson.number_page(step)} of {len(lesson.pages)}"
+        self._head = " · ".join(filter(None, (text(lesson.title), place, page)))
         self._run, self._follows_results = None, False
         self.ready = False
         with self.app.batch_update():
@@ -286,7 +286,9 @@ class StepView(KeyScroll, can_focus=True):
                 self.show_results()
         if self._is_opening:
             self._is_opening, self._earlier_run = False, run
-        self.set_class(run is not None and run.typed and run is not self._earlier_run, "-typed")
+        is_in_shell = run is not None and run.typed and run is not self._earlier_run
+        # The shell shows the same output, but without marks.
+        self.set_class(is_in_shell and not self.step.mark, "-typed")
         self._hides_checks = hides_checks
         self._update_concealed()
         # The reason stands below its goal. If a node cannot be checked, the run's reason adds what to do.
@@ -316,7 +318,7 @@ class StepView(KeyScroll, can_focus=True):
                     running=running,
                     # A run that was refused or stopped early has not tried anything.
                     untried=run is None or not run.results,
-                    has_begun=(self._has_typed or self.hints_shown > 0) and not running,
+                    has_begun=(self.has_typed or self.hints_shown > 0) and not running,
                     brief=self._hides_checks,
                 )
             else:
@@ -467,12 +469,49 @@ class StepView(KeyScroll, can_focus=True):
 
     def _scroll_to_results(self) -> None:
         self._follows_results = self._follows_results and self.scroll_y == self._scrolled_to
-        for part in self.query(RESULTS) if self.ready and self._follows_results else ():
-            # A widget without a layout would be reached by a later scroll, which would look like the user's own.
-            if part.display and part.size:
-                part.scroll_visible(animate=False, immediate=True)
-        if self._follows_results:
-            self._scrolled_to = self.scroll_y
+        if not self._follows_results:
+            return
+        for part in self._list_results():
+            part.scroll_visible(animate=False, immediate=True)
+        self._keep_output_in_view()
+        self._scrolled_to = self.scroll_y
+
+    def _list_results(self) -> list[Widget]:
+        # A widget without a layout would be reached by a later scroll, which would look like the user's own.
+        return [part for part in self.query(RESULTS) if part.display and part.size] if self.ready else []
+
+    def _keep_output_in_view(self) -> None:
+        """Scroll back if the explanation has pushed out the beginning of a finished command's result."""
+        if self._run is None or self._run.active:
+            return
+        for output in self.query("StepCard OutputView.-some").results(OutputView):
+            if output.display and output.size:
+                top = self._find_row(output) + max(0, output.first_named_row - ROWS_BEFORE_RESULT)
+                self.scroll_to(y=min(self.scroll_y, top - self.dock_gutter.top), animate=False, immediate=True)
+
+    def _find_row(self, part: Widget) -> int:
+        """Return the row of the page in which a widget begins."""
+        parents = takewhile(lambda node: node is not self, part.ancestors_with_self)
+        return sum(node.virtual_region.y for node in parents if isinstance(node, Widget))
+
+    def show_next_rows(self) -> bool:
+        """Scroll down to the text or the results that are below the screen. Return False if there are none."""
+        if not self.ready:
+            return True
+        rows = self._count_rows_below()
+        if rows > 0:
+            page = self.scrollable_content_region.height - self.dock_gutter.top - 1
+            self.scroll_relative(y=min(rows, page), animate=False, immediate=True)
+        return rows > 0
+
+    def _count_rows_below(self) -> float:
+        """Return how many rows of the text, the results and the diagnoses are below the screen."""
+        end = 0
+        for part in (*self.query_children("LessonText, .diagnoses"), *self._list_results()):
+            if part.display:
+                empty_rows = 1 if isinstance(part, LessonText) else 0
+                end = max(end, self._find_row(part) + part.size.height - empty_rows)
+        return min(end - self.scrollable_content_region.height, self.max_scroll_y) - self.scroll_y
 
     @property
     def expected_opened(self) -> bool:
@@ -546,7 +585,7 @@ class StepView(KeyScroll, can_focus=True):
             words = link_keys(self, "Enter: answer · {estimate.leave}: leave the field")
         else:
             if self.concealed:
-                text = "{lesson.hint}: hint · {lesson.run}: solution · {lesson.next}: next"
+                text = "{lesson.shell}: shell · {lesson.hint}: hint · {lesson.run}: solution · {lesson.next}: next"
             elif self._is_asking:
                 subject = "command" if self.is_command_visible else "task"
                 text = f"{{lesson.onward}}: show the {subject} · {{lesson.shell}}: type it · {{lesson.next}}: next"
@@ -555,8 +594,9 @@ class StepView(KeyScroll, can_focus=True):
             else:
                 text = _next_keys(self.step, self._status, question, running=running, in_sight=self.is_command_visible)
             button, _, others = text.partition(" · ")
-            if self._typing:
-                more, others = "", "The shell has the keys · {shell.leave}: back to the lesson"
+            if self.is_typing:
+                more = " · ↓ {typing.go-on}: more" if self._count_rows_below() > 0 else ""
+                others = "Typing goes to the shell"
             elif self._checks_shown and self.step.has_goals:
                 others = f"{{lesson.checks}}: goals · {others}"
             elif (
@@ -566,7 +606,7 @@ class StepView(KeyScroll, can_focus=True):
                 and not self._status.done
             ):
                 others = f"{{lesson.checks}}: checks · {others}"
-            words = build_key_button(self, button, has_key=not self._typing) + link_keys(self, f"{more} · {others}")
+            words = build_key_button(self, button, has_key=not self.is_typing) + link_keys(self, f"{more} · {others}")
         if self._next_keys is None or not words.is_same(self._next_keys):
             self._next_keys = words
             # Textual accepts more than its annotation says.
@@ -587,5 +627,7 @@ def _next_keys(step: Step, status: StepStatus, question: str, *, running: bool, 
         return "{lesson.next}: skip the question · {lesson.previous}: back"
     if not in_sight:
         return "{lesson.onward}: show the command · {lesson.next}: next · {lesson.previous}: back"
+    if step.kind.card.copyable and step.kind.target.node != EVERY_NODE:
+        return "{lesson.onward}: run · {lesson.shell}: type it · {lesson.next}: next · {lesson.previous}: back"
     verb = "wait" if step.kind.card.subject == "wait" else "run"
     return f"{{lesson.onward}}: {verb} · {{lesson.next}}: next · {{lesson.previous}}: back"

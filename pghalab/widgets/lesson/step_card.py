@@ -16,8 +16,7 @@ from pghalab.course.steps import StepCardSpec
 from pghalab.lab.types import ProgressText
 from pghalab.session.live_run import LiveRun
 from pghalab.session.steps.step_command import StepCommand
-from pghalab.text import clean
-from pghalab.theme import ACCENT, BAD, QUIET, WARN, state_symbol
+from pghalab.theme import BAD, QUIET, WARN, state_symbol
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import key, label
@@ -127,7 +126,7 @@ class StepCard(Vertical):
         if self._concealed:
             view.show(None, Content.styled(self.card.text, "bold"))
         elif self.card.subject == "lab":
-            view.show(None, Content.assemble(("lab ", f"bold {ACCENT}"), clean(self.card.text)))
+            view.show(None, plain(self.card.text))
         elif self.card.subject == "wait":
             view.show(None, Content.styled(self.card.text, QUIET))
         elif reason := name_unknown(command.unknown):

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Container
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import ClassVar
 
@@ -88,7 +89,8 @@ class ShellPane(Vertical):
         self._selected = 0
         """The number of the current shell; 0 if there is none yet."""
         self._typed_ahead = b""
-        """Keys that were typed before the shell was open."""
+        """Keys that were typed before the shell was ready."""
+        self._is_holding = False
 
     def compose(self) -> ComposeResult:
         """Create the tabs, the terminals and the status line."""
@@ -121,16 +123,35 @@ class ShellPane(Vertical):
         """The terminal of the current shell."""
         return self._views.get(self._selected)
 
-    def find_shell(self, node: str, user: User, among: Container[int] | None = None) -> Shell | None:
-        """Return a shell whose prompt belongs to this user and node, even after `ssh` or `su`; the current one if
-        possible.
+    def list_shells(self, node: str, user: User) -> list[Shell]:
+        """Return the shells whose prompt belongs to this user and node, even after `ssh` or `su`.
 
-        `among` limits the result to shells with these numbers.
+        The current one comes first, and then the newest.
         """
-        tabs = sorted(self._tabs.values(), key=lambda tab: tab.shell.number != self._selected)
-        shells = [tab.shell for tab in tabs if among is None or tab.shell.number in among]
-        fits = (shell for shell in shells if shell.location == (node, user))
-        return next((shell for shell in fits if shell.state != "closed"), None)
+        tabs = sorted(reversed(self._tabs.values()), key=lambda tab: tab.shell.number != self._selected)
+        return [tab.shell for tab in tabs if tab.shell.location == (node, user) and tab.shell.state != "closed"]
+
+    def is_at_empty_prompt(self, shell: Shell) -> bool:
+        """Return whether a shell is waiting for a command, and nothing stands at its prompt."""
+        return shell.is_idle and (not shell.has_input or self._views[shell.number].shows_empty_prompt)
+
+    @contextmanager
+    def hold_input(self) -> Iterator[None]:
+        """Keep the user's keys until the block has ended. If it fails, they are dropped: the shell is the wrong one."""
+        self._is_holding = True
+        try:
+            yield
+            self._is_holding = False
+            if (shell := self.shell) is not None:
+                self._send_typed_ahead(shell)
+        finally:
+            self._is_holding = False
+            self._typed_ahead = b""
+
+    def _send_typed_ahead(self, shell: Shell) -> None:
+        if self._typed_ahead and not self._is_holding:
+            shell.write(self._typed_ahead)
+            self._typed_ahead = b""
 
     def open_placeholder(self) -> None:
         """Focus an empty terminal that keeps the following keys for the shell that is about to open."""
@@ -144,12 +165,13 @@ class ShellPane(Vertical):
     def close_placeholder(self, instead: Shell | None = None) -> None:
         """Remove the empty terminal, and select this shell or the newest one instead."""
         view = self._views.pop(PLACEHOLDER, None)
-        ahead, self._typed_ahead = self._typed_ahead, b""
+        if instead is None:
+            self._typed_ahead = b""
         if view is None:
             return
         view.remove()
         if instead is not None:
-            instead.write(ahead)
+            self._send_typed_ahead(instead)
         if number := instead.number if instead is not None else next(reversed(self._tabs), 0):
             self.select_shell(number)
 
@@ -169,8 +191,7 @@ class ShellPane(Vertical):
             if view.content_size:
                 # The terminal was resized before the shell existed.
                 shell.resize(*view.available_size)
-            shell.write(self._typed_ahead)
-            self._typed_ahead = b""
+            self._send_typed_ahead(shell)
             self.select_shell(shell.number)
         await self.query_one("#shell-tabs").mount(tab, before="#shell-new")
         if not expected:
@@ -182,8 +203,8 @@ class ShellPane(Vertical):
         """Become a user in root's shell, and keep the environment of root's login; raises LabError, TimeoutError."""
         if user == "postgres" and (view := self._views.get(shell.number)) is not None:
             await self.wait_until(shell, view, lambda: shell.state == "open" and view.accepts_pastes)
-            view.send_input(AS_POSTGRES.encode() + b"\r")
-            await self.wait_until(shell, view, lambda: shell.location == (shell.node, user))
+            shell.write(AS_POSTGRES.encode() + b"\r")
+            await self.wait_until(shell, view, lambda: shell.location == (shell.node, user) and view.accepts_pastes)
 
     def output_listener(self, view: TerminalView) -> Listener:
         """Return the listener that draws a shell's output."""
@@ -250,10 +271,12 @@ class ShellPane(Vertical):
             line.update(link_keys(self, warning, WARN))
         elif below:
             line.update(link_keys(self, f"↓ {below} lines below · {{shell.page-down}} scrolls · {_KEYS}", WARN))
-        elif self.has_focus_within and self._session.state.is_done(self._session.state.shown):
-            line.update(plain("✓ this step is done", OK) + link_keys(self, f" · {_KEYS}", QUIET))
         else:
-            line.update(link_keys(self, _KEYS, QUIET))
+            line.update(self._describe_keys())
+
+    def _describe_keys(self) -> Content:
+        """Return the last line while there is nothing to warn about."""
+        return link_keys(self, _KEYS, QUIET)
 
     def _describe_wrong_shell(self, shell: Shell) -> str:
         """Return a warning if the next command belongs in another shell."""
@@ -302,10 +325,10 @@ class ShellPane(Vertical):
             self.select_shell(shell.number)
 
     def _send_input(self, view: TerminalView, data: bytes) -> None:
-        if (tab := self._tabs.get(self._get_number(view))) is not None:
-            tab.shell.write(data)
-        elif view is self._views.get(PLACEHOLDER):
+        if view is self._views.get(PLACEHOLDER) or (self._is_holding and view is self.view):
             self._typed_ahead += data
+        elif (tab := self._tabs.get(self._get_number(view))) is not None:
+            tab.shell.write(data)
 
     @on(TerminalView.Resized)
     def _resized(self, event: TerminalView.Resized) -> None:
@@ -330,7 +353,3 @@ PLACEHOLDER = 0
 PROMPT_POLL = 0.02
 """Seconds between two checks for a prompt."""
 _KEYS = "{shell.leave} leaves · {lesson.previous-shell} {lesson.next-shell} other shells · {shell.search} searches"
-
-
-MISSING_VARIABLES = frozenset({"nodelist-lost", "endpoints-old-shell"})
-"""Diagnoses of a shell that lacks a variable. The command of a step that has one needs the variable."""

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import re
 import textwrap
 import time
 from collections import deque
@@ -149,6 +150,8 @@ class OutputThrottle:
         self._drawn.set()
 
 
+_EMPTY_PROMPT = re.compile(r"(?:^|\n)\S+@\S+[$#]\Z")
+
 OWN_KEYS = ("shell.page-up", "shell.page-down", "shell.search", "shell.copy")
 """Actions whose keys the widget handles itself, besides those that leave the shell."""
 
@@ -178,6 +181,12 @@ class TerminalView(Widget, can_focus=True):
         view: TerminalView
         to: str = "lesson"
         """Where to go: `lesson` or `live`."""
+
+    @dataclass
+    class Typed(Message):
+        """The user has sent a key or a paste to the program."""
+
+        view: TerminalView
 
     @dataclass
     class Copied(Message):
@@ -255,6 +264,11 @@ class TerminalView(Widget, can_focus=True):
     def accepts_pastes(self) -> bool:
         """Whether the program has enabled bracketed paste. A shell does so while it reads a line."""
         return self.terminal is not None and self.terminal.screen.modes.paste
+
+    @property
+    def shows_empty_prompt(self) -> bool:
+        """Whether the last line on the screen is a prompt of the nodes without any input."""
+        return self.terminal is not None and _EMPTY_PROMPT.search(self.terminal.screen.text.rstrip()) is not None
 
     def paste(self, text: str) -> None:
         """Send text as a paste."""
@@ -374,6 +388,7 @@ class TerminalView(Widget, can_focus=True):
             return
         if isinstance(event, events.Paste):
             self.paste(event.text)
+            self.post_message(self.Typed(self))
             return
         page = self.terminal.screen.rows - 1
         match next((name for name in OWN_KEYS if event.key in keys(self, name)), ""):
@@ -388,6 +403,7 @@ class TerminalView(Widget, can_focus=True):
             case _:
                 self.send_input(self.terminal.encoder.key(*key_name(event)))
                 self.scroll_to_end()
+                self.post_message(self.Typed(self))
 
     def on_mouse_down(self, event: events.MouseDown) -> None:
         """Handle a pressed button."""

@@ -128,7 +128,7 @@ async def test_stage_work_is_in_neither_runbook_nor_handout(open_runner):
     assert "it is pgha2" in handout and "The victim is pgha2." in handout
 
 
-@pytest.mark.parametrize(("done", "label"), [(("start", "clean"), "done, 1 new"), (("start",), "4 of 7 done")])
+@pytest.mark.parametrize(("done", "label"), [(("start", "clean"), "done, 1 new"), (("start",), "4 of 6 done")])
 def test_lesson_stays_finished_when_it_gains_steps(open_runner, tmp_path, done, label):
     old = Progress.load(tmp_path / "state/progress.json")
     for step in ("staged-begin", "staged-look", "staged-the-end", *done):

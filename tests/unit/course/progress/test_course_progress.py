@@ -78,7 +78,7 @@ def test_state_of_a_lesson():
     states: dict[str, StepState] = dict.fromkeys((step.id for step in lesson.steps), "done")
     assert lesson_state(lesson, states) == ("done", "done")
     states[lesson.steps[0].id] = "todo"
-    count = sum(not step.optional for step in lesson.steps)
+    count = len(lesson.pages)
     assert lesson_state(lesson, states) == ("begun", f"{count - 1} of {count} done")
     assert lesson_state(lesson, {}) == ("unseen", "…")
 

@@ -1,0 +1,92 @@
+"""The key with which a learner goes from page to page without leaving the shell."""
+
+from __future__ import annotations
+
+from pghalab.course.steps import EVERY_NODE, ReadStep
+from pghalab.screens.lesson_controller import LessonController
+from pghalab.screens.lesson_shells import ShellArea
+
+
+class TypingController(LessonController):
+    """Shows what is left to read on a page. From a finished step, it opens the next page and that page's shell."""
+
+    @property
+    def _shells(self) -> ShellArea:
+        return self._screen.query_one(ShellArea)
+
+    @property
+    def takes_key(self) -> bool:
+        """Whether the key is meant for the lesson. Otherwise a program is running in the shell, and gets it."""
+        if not self._screen.focus_manager.is_shell_focused:
+            return True
+        shell = self._shells.shell
+        return shell is not None and shell.is_idle
+
+    def action_go_on_typing(self) -> None:
+        """Show the rest of the page. Then go to the next one if the step is done, or else to the step's shell."""
+        screen = self._screen
+        is_in_shell = screen.focus_manager.is_shell_focused
+        shell = self._shells.shell
+        if is_in_shell and shell is not None and not self._shells.is_at_empty_prompt(shell):
+            # bash would run the line for this key.
+            screen.show_notice("Run or delete the text at the prompt first.")
+        elif is_in_shell and self._shells.is_wrong_shell:
+            self._shells.enter()
+        elif self._show_unread():
+            return
+        elif self._is_finished:
+            self._open_next_page()
+        elif self._has_command and not is_in_shell:
+            screen.step_controller.action_shell()
+        elif is_in_shell:
+            self._look_for_mistakes()
+        elif self._step.kind.acts:
+            screen.show_notice("This step is not done yet. Press {lesson.onward} to run it.")
+        else:
+            screen.show_notice("Answer the question first. To skip it, press {lesson.next}.")
+
+    @property
+    def _is_finished(self) -> bool:
+        state, step = self._session.state, self._step
+        return state.is_done(step.id) or isinstance(step.kind, ReadStep) or state.find_earlier_guess(step) is not None
+
+    @property
+    def _has_command(self) -> bool:
+        """Whether the step has a command that can be typed in one shell."""
+        card = self._step.kind.card
+        return card is not None and card.copyable and self._step.kind.target.node != EVERY_NODE
+
+    def _show_unread(self) -> bool:
+        """Show a page that the shell covers, or its next rows. Return False if nothing is left to read."""
+        screen, step = self._screen, self._step
+        if not screen.focus_manager.is_shell_focused and screen.focus_manager.reveal_step():
+            return True
+        if not screen.focus_manager.is_page_covered:
+            return screen.step_view.show_next_rows()
+        if self._is_finished and not (step.after or step.mark):
+            return False
+        screen.minimize()
+        self._shells.set_reading(is_reading=True)
+        if self._is_finished or screen.step_view.has_typed:
+            screen.step_view.show_results()
+        else:
+            screen.step_view.scroll_home(animate=False)
+        self._look_for_mistakes()
+        return True
+
+    def _look_for_mistakes(self) -> None:
+        """Diagnose the lab after an attempt. In an exercise, only the last hint does that."""
+        if self._screen.step_view.has_typed and not self._is_finished and not self._step.kind.exercise:
+            self._screen.hint_controller.diagnose()
+
+    def _open_next_page(self) -> None:
+        screen, finished = self._screen, self._step
+        screen.navigator.go_on()
+        if self._step is finished:
+            # It was the last page, and the end of the route covers it.
+            return
+        if self._has_command:
+            self._shells.set_reading(is_reading=True)
+            self._shells.enter()
+        else:
+            screen.focus_manager.return_to_page()

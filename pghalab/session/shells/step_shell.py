@@ -1,0 +1,37 @@
+"""Decide whether a shell has the variables that a step's command needs."""
+
+from __future__ import annotations
+
+import re
+
+from pghalab.course.models import Step
+from pghalab.session.shells.open_shells import Shell
+from pghalab.session.state import SessionState
+
+PROFILE = "~/.profile"
+_KEEPS_ENVIRONMENT = re.compile(r"sudo (?:.* )?-E\b")
+
+
+def needs_root_environment(step: Step) -> bool:
+    """Return whether a step needs NODELIST, which only root's login has. It then lists the mistake of losing it."""
+    return "nodelist-lost" in step.diagnoses
+
+
+def has_variables(state: SessionState, shell: Shell, step: Step) -> bool:
+    """Return whether a shell of the step's node and user can run its command."""
+    if needs_root_environment(step) and not _has_root_environment(shell):
+        return False
+    return "$ENDPOINTS" not in step.kind.target.command or shell.profile_read_at >= _find_profile_change(state)
+
+
+def _has_root_environment(shell: Shell) -> bool:
+    return shell.user == "root" and all(map(_KEEPS_ENVIRONMENT.match, shell.enclosing_commands))
+
+
+def _find_profile_change(state: SessionState) -> float:
+    """Return when a step last wrote to the profile, as `time.time`; 0 if none has."""
+    if state.backend is None:
+        return 0.0
+    runner = state.backend.runner
+    records = [runner.progress.record(step.id) for step in runner.course.steps if PROFILE in step.kind.target.command]
+    return max((record.at for record in records), default=0.0)
