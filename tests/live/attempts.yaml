@@ -4,6 +4,59 @@
 #   undo:     what the learner types before the next attempt
 #   solution: another way to do the step
 #   answers:  the answer to each question of the solution
+#   interrupt: true if the mistake keeps running until Ctrl+C
+
+names-dns: {mistake: getent hosts pgha1, names: has not printed}
+folders-pgha1: {mistake: "chmod 700 /var/log/{etcd,patroni}", names: has not printed}
+etcd-sudo: {mistake: ["'echo su: $NODELIST'", '"echo su: $NODELIST"'], names: the line of `su` without any nodes}
+etcd-yaml-pgha1: {mistake: /etcdSetup.sh, names: etcd.yaml does not exist}
+etcd-yaml-read: {mistake: [.yaml, .yml], names: No such file}
+etcd-copy-correct:
+  mistake: sed -i -e 's/^name.*/name:\ pgha4/' -e 's/192.168.50.10/192.168.50.13/g' /tmp/etcd.yaml
+  names: must stay as they are
+  solution: sed -i 's,pgha1=http://192.168.50.13,pgha1=http://192.168.50.10,' /tmp/etcd.yaml
+etcd-endpoints: {mistake: [":2379", ":2380"], names: port 2380}
+etcd-yaml-rest: {mistake: ssh pgha2 /etcdSetup.sh -y, names: NODELIST is not set}
+etcd-start-pgha1: {mistake: [etcd.yaml, etcd.yml], names: no such file or directory}
+etcd-start-pgha3:
+  mistake: etcd --config-file /pgha/config/etcd.yaml 2> /dev/null
+  names: running in the foreground
+  interrupt: true
+  solution: setsid -f etcd --config-file /pgha/config/etcd.yaml >> /var/log/etcd/etcd-standalone.log 2>&1
+etcd-status:
+  mistake: etcdctl endpoint status
+  names: has not printed
+  solution: etcdctl --endpoints=$ENDPOINTS endpoint status -w table
+etcd-back:
+  mistake: ssh pgha3 "nohup etcd --config-file /pgha/config/etcd.yaml > /var/log/etcd/etcd-standalone.log 2>&1 &"
+  names: pgha4
+  solution: for n in pgha4 pgha5; do ssh $n sudo systemctl start etcd; done
+patroni-roles-copy: {mistake: cp /createRoles.sh /pgha/, names: does not exist, undo: rm /pgha/createRoles.sh}
+leader-start: {mistake: [patroni.yaml, patroni.yml], names: file name}
+leader-roles: {mistake: psql -c \du, names: syntax error}
+replicas-pgha2-config: {mistake: ssh pgha2 /patroniSetup.sh, names: createRoles.sh does not exist}
+replicas-pgha3:
+  mistake: nohup patroni /pgha/config/patroni.yaml > /var/log/patroni/patroni.out 2>&1 &
+  names: patroni.yaml does not exist
+  solution: |
+    /patroniSetup.sh
+    cp /createRoles.sh /pgha/config
+    rm -r $PGDATA
+    sudo systemctl start patroni
+hba-edit: {mistake: [host all bubba, host all buba], names: bubba}
+hba-reports:
+  mistake: [host all reports, host all all]
+  names: lets in other users
+  solution: |
+    patronictl show-config | sed '/ bubba /{p; s/bubba/reports/}' | sed '/ all all 192/d' | patronictl edit-config --replace - --force -q
+replication-create: {mistake: ["{{leader}}", "{{replica}}"], names: read-only transaction}
+replication-prove:
+  mistake: psql -h {{leader}} foobar -c "table notes"
+  names: has not been asked
+  solution: |
+    psql -h pgha2 foobar -c "table notes"
+    ssh pgha3 "psql foobar -c 'select * from notes'"
+replication-refused: {mistake: ["{{replica}}", "{{leader}}"], names: in a read-only transaction}
 
 switchover-replicas:
   mistake: patronictl restart pgha_patroni_cluster {{replica}} --force

@@ -1,5 +1,7 @@
 """The lessons, nights and example courses to prove. They are found by their files, so a new one needs no entry."""
 
+import yaml
+
 from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import LESSONS_FOLDER, NIGHTS_FOLDER
 from pghalab.night.night import list_nights
@@ -11,6 +13,8 @@ TUTORIAL = COURSE.lessons[:_TUTORIAL_END]
 """The lessons from an empty machine to a failover, which share one lab."""
 LATER_LESSONS = COURSE.lessons[_TUTORIAL_END:]
 """The lessons that begin with the tutorial's cluster."""
+ATTEMPTS = yaml.safe_load((ROOT / "tests/live/attempts.yaml").read_text(encoding="utf-8"))
+"""The mistakes and other solutions that the typed tests try, by step."""
 NIGHT_COURSE = load_course(NIGHTS_FOLDER)
 NIGHTS = {night.name: night for night in list_nights(NIGHT_COURSE)}
 EXAMPLES = {

@@ -1,20 +1,18 @@
-"""The lessons with plain steps, typed in the console: first with a mistake, and each exercise in a second way."""
+"""The lessons after the tutorial, typed in the console: first with a mistake, and each exercise in a second way."""
 
 import asyncio
 
 import pytest
-import yaml
 
 from pghalab.course.events import explain
-from pghalab.course.reading.lint import FIRST_PLAIN_LESSON
+from pghalab.course.reading.lint import LAST_BUILDING_LESSON
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
-from tests.live.subjects import COURSE
+from tests.live.subjects import ATTEMPTS, COURSE
 from tests.paths import ROOT
 from tests.typist import Typist
 
-ATTEMPTS = yaml.safe_load((ROOT / "tests/live/attempts.yaml").read_text(encoding="utf-8"))
-LESSONS = [lesson for lesson in COURSE.lessons if lesson.number >= FIRST_PLAIN_LESSON]
+LESSONS = [lesson for lesson in COURSE.lessons if lesson.number > LAST_BUILDING_LESSON]
 NAMED_WITHIN = 60
 
 
