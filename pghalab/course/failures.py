@@ -50,11 +50,16 @@ def list_failures(course: Course, get_result: Callable[[str], tuple[Figures, str
     """Return the failures of a course with their figures. `get_result` returns the figures and output of a step."""
     failures = []
     for failure, step in find_measuring_steps(course).items():
-        figures, output = get_result(step.id)
-        outage = _take_last(_OUTAGE.findall(output)) if figures.outage is None else figures.outage
-        lost = _take_last(_LOST.findall(output)) if figures.lost is None else figures.lost
-        failures.append(MeasuredFailure(failure, course.lesson_of(step.id), outage, lost))
+        figures = read_figures(*get_result(step.id))
+        failures.append(MeasuredFailure(failure, course.lesson_of(step.id), figures.outage, figures.lost))
     return failures
+
+
+def read_figures(saved: Figures, output: str) -> Figures:
+    """Return the saved figures of a step, and in place of a missing one the figure in its output."""
+    outage = _take_last(_OUTAGE.findall(output)) if saved.outage is None else saved.outage
+    lost = _take_last(_LOST.findall(output)) if saved.lost is None else saved.lost
+    return Figures(outage, None if lost is None else int(lost))
 
 
 def _take_last(numbers: Sequence[str]) -> float | None:
