@@ -16,6 +16,7 @@ from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import EstimateStep, QuestionStep, WaitStep
 from pghalab.course.templating import find_placeholders
 from pghalab.presenter.playlist import has_result, is_typed
+from pghalab.presenter.shown_cluster import hide_bootstrap_alarms, hide_countdown
 from pghalab.session.events import SessionEvent
 
 if TYPE_CHECKING:
@@ -298,21 +299,28 @@ def describe_repair(presentation: Presentation) -> str:
 
 def cannot_write(state: SessionState) -> bool:
     """Return whether the cluster exists and rejects the shop's writes."""
-    status = describe_writes(state.cluster)
+    status = describe_writes(hide_bootstrap_alarms(state.cluster))
     return status is not None and status.tone == "bad"
 
 
 def cluster_line(session: Session) -> str:
     """Return the cluster's state in one line, without problems of the presenter's machine: the audience sees it too."""
-    return "".join(map(format_cell, session.state.headline(_describe_lab_error(session.state))))
+    state = session.state
+    line = state.headline(_describe_lab_error(state), cluster=hide_bootstrap_alarms(state.cluster))
+    return "".join(map(format_cell, line))
 
 
-def fit_bottom_line(state: SessionState, lesson: Lesson, step: Step, width: int) -> tuple[str, Line]:
-    """Return the place in the course and the cluster's state, which together have at most `width` columns.
+def fit_bottom_line(
+    state: SessionState, lesson: Lesson, step: Step, width: int, *, has_countdown: bool = True
+) -> tuple[str, Line]:
+    """Return the place in the lesson and the cluster's state, which together have at most `width` columns.
 
     The lesson's title yields to the problems of the cluster, and the whole place yields to a text that would be cut.
     """
-    line = state.headline(_describe_lab_error(state), has_name=False)
+    cluster = hide_bootstrap_alarms(state.cluster)
+    if not has_countdown:
+        cluster = hide_countdown(cluster)
+    line = state.headline(_describe_lab_error(state), has_name=False, cluster=cluster)
     position = f"{lesson.steps.index(step) + 1}/{len(lesson.steps)}"
     place = f"{lesson.number} {state.text(lesson.title)} · {position}"
     fitted = fit_line(line, width - len(place))
@@ -398,7 +406,7 @@ def _warnings(presentation: Presentation, following: Step | None) -> tuple[str, 
         warnings.append(repair)
     if state.lab_error is not None:
         warnings.append(str(state.lab_error))
-    alerts = find_alerts(state.cluster)
+    alerts = find_alerts(hide_bootstrap_alarms(state.cluster))
     # Lessons cause lesser problems on purpose; a node that is down is always worth a warning.
     warnings += [alert.text for alert in alerts if alert.severity == "critical" or alert.kind == "node"]
     if blind := presentation.board.untracked_reason:

@@ -140,10 +140,14 @@ class SessionState:
         recording = self.backend.recorded if self.backend is not None else None
         return recording.title if recording is not None else ""
 
-    def headline(self, trouble: str, *, has_name: bool = True) -> Line:
-        """Return the lab's condition in one line, or why it is unknown; with `has_name`, after the name of the lab."""
+    def headline(self, trouble: str, *, has_name: bool = True, cluster: ClusterState | None = None) -> Line:
+        """Return the lab's condition in one line, or why it is unknown; with `has_name`, after the name of the lab.
+
+        `cluster` replaces the current state.
+        """
         nothing = "nothing played yet" if self.recorded else "reading…"
-        return build_headline(self.lab_name if has_name else "", self.cluster, trouble, self.paused, nothing)
+        name = self.lab_name if has_name else ""
+        return build_headline(name, cluster or self.cluster, trouble, self.paused, nothing)
 
     @property
     def without_engine(self) -> bool:

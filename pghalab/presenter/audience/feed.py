@@ -28,6 +28,7 @@ from pghalab.presenter.audience.entries import (
 )
 from pghalab.presenter.audience.page_map import PageMap, build_map
 from pghalab.presenter.audience.redaction import AudienceRedactor, machine_names
+from pghalab.presenter.shown_cluster import hide_bootstrap_alarms
 from pghalab.presenter.status import cannot_write, describe_stage_work, list_shown_goals
 from pghalab.session.events import (
     EstimatesReceived,
@@ -171,7 +172,7 @@ class PageFeed:
         state, redact = self._state, self._redactor.redact
         trouble = "the lab cannot be reached" if state.lab_error is not None else ""
         page_map = None if trouble else self._draw_map()
-        line = state.headline(trouble, has_name=page_map is None)
+        line = state.headline(trouble, has_name=page_map is None, cluster=hide_bootstrap_alarms(state.cluster))
         if page_map is not None:
             # The map has the rest, and a second row would push it down on a phone.
             first, *others = line[::2]
@@ -187,7 +188,7 @@ class PageFeed:
         )
 
     def _draw_map(self) -> PageMap | None:
-        cluster = self._state.cluster
+        cluster = hide_bootstrap_alarms(self._state.cluster)
         if self._drawn is None or not (cluster is self._drawn[0] or cluster.confirms(self._drawn[0])):
             self._drawn = cluster, build_map(cluster, self._redactor)
         return self._drawn[1]

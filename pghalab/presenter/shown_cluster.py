@@ -1,0 +1,47 @@
+"""The state of the cluster as a presentation shows it."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from pghalab.cluster.models import ClusterState
+
+
+def is_bootstrapping(cluster: ClusterState) -> bool:
+    """Return whether Patroni is creating the first leader of a new cluster."""
+    view = cluster.patroni.value
+    rows = cluster.nodes.value or ()
+    if view is None or cluster.patroni.error or cluster.writes.value or len(view.members) > 1:
+        return False
+    # A replica, or a second database, belongs to a cluster that has had a leader.
+    databases = [row for row in rows if row.system_id or row.managed]
+    if any(row.writes is False for row in rows) or len(databases) > 1:
+        return False
+    if not any(row.patroni in ("starting", "running") for row in rows):
+        return False
+    if not view.system_id:
+        return True
+    # Patroni publishes the identifier before it takes the key, and the nodes are read at another moment than etcd.
+    is_first_timeline = all(member.timeline in (None, 1) for member in view.members)
+    return is_first_timeline and (view.leader is None or not any(row.system_id for row in rows))
+
+
+def hide_bootstrap_alarms(cluster: ClusterState) -> ClusterState:
+    """Return the state so that a cluster counts as initializing, not as failed, until it has its first leader."""
+    view = cluster.patroni.value
+    if view is None or not is_bootstrapping(cluster):
+        return cluster
+    rows = tuple(replace(row, managed=None) for row in cluster.nodes.value or ())
+    return replace(
+        cluster,
+        nodes=replace(cluster.nodes, value=rows),
+        patroni=replace(cluster.patroni, value=replace(view, system_id="")),
+    )
+
+
+def hide_countdown(cluster: ClusterState) -> ClusterState:
+    """Return the state without the seconds until the leader key expires."""
+    view = cluster.patroni.value
+    if view is None or view.lease_left is None:
+        return cluster
+    return replace(cluster, patroni=replace(cluster.patroni, value=replace(view, lease_left=None)))
