@@ -62,7 +62,7 @@ async def test_notes_show_the_step_and_control_the_presentation(folder):
         host.shows(STATUS)
         await until(pilot, lambda: "Say: one Patroni" in shown(app))
         for words in (
-            "10 The first leader · step 2 of 9 · Start Patroni on pgha1", "ready: Enter comes next", "1:02:05",
+            "The first leader · step 2 of 9 · Start Patroni on pgha1", "ready: Enter comes next", "1:02:05",
             "1:00:00 of 2:00:00 left in the plan", "1:05 behind the plan", "★ pgha1 leads",
             "! The leader is pgha3", "Asked: Why two log files?", "Patroni writes patroni.log itself", "Point at: the",
             "✗ Patroni runs as postgres: it does not run (pgha1)", "✓ 1 of 3 checks pass", "→ Enter",

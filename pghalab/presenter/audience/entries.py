@@ -101,6 +101,8 @@ class PageEntry:
     measurements: tuple[PageMeasurement, ...] = ()
     explanation: str = ""
     """Markdown: explains the answer, or the output."""
+    is_solution: bool = False
+    """The command solves an exercise."""
 
 
 def build_entry(
@@ -131,7 +133,7 @@ def build_entry(
     return PageEntry(
         step=step.id,
         position=course.steps.index(step),
-        lesson=f"{lesson.number} {state.text(lesson.title)}",
+        lesson=state.text(lesson.title),
         title=state.text(step.title),
         text=text[:MAX_TEXT],
         where=command.who,
@@ -144,6 +146,7 @@ def build_entry(
         estimate=PageEstimate(state.text(step.kind.text), step.kind.unit)
         if isinstance(step.kind, EstimateStep)
         else None,
+        is_solution=step.kind.exercise and bool(command.text),
     )
 
 

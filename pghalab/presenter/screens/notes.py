@@ -42,7 +42,7 @@ _PHASES: dict[Phase, tuple[str, str]] = {
 
 def render_place(status: PresentationStatus) -> Content:
     """Return lesson, step and title."""
-    where = f"{status.number} {status.lesson_title} · step {status.at} of {status.of} · "
+    where = f"{status.lesson_title} · step {status.at} of {status.of} · "
     return Content.assemble(plain(where, QUIET), plain(status.title, "bold"))
 
 

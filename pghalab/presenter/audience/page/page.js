@@ -145,7 +145,7 @@ function showEntry(data) {
   update(entry, "text", data.text, () => data.text.map(render));
   update(entry, "question", [data.question, data.estimate, answers.get(data.step)], () =>
     data.question ? question(data) : data.estimate ? estimate(data) : []);
-  update(entry, "command", [data.where, data.command, data.action], () => command(data));
+  update(entry, "command", [data.where, data.command, data.action, data.is_solution], () => command(data));
   showOutput(entry);
   update(entry, "checks", data.checks, () => [
     create("ul", {}, ...data.checks.map(({ text, result }) => create("li", { className: result }, CHECKS[result] + text))),
@@ -174,11 +174,12 @@ function place(entry) {
   byId("steps").insertBefore(entry.element, next?.element ?? null);
 }
 
-function command({ where, command: text, action }) {
+function command({ where, command: text, action, is_solution: isSolution }) {
   if (!text) return action ? [create("p", { textContent: action })] : [];
   const button = create("button", { type: "button", textContent: "Copy" });
   button.addEventListener("click", () => copy(text, button));
-  return [create("p", { className: "where", textContent: where }), button, create("pre", { textContent: text })];
+  const label = isSolution ? `Solution · ${where}` : where;
+  return [create("p", { className: "where", textContent: label }), button, create("pre", { textContent: text })];
 }
 
 function showOutput(entry) {

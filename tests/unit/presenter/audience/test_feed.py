@@ -157,6 +157,18 @@ async def test_goal_replaces_the_checks_and_is_reached_by_this_run_only(bench_wi
             await page.until(lambda: page.entry("start", checks=[{"text": goal, "result": "pending"}]))
 
 
+async def test_entry_is_headed_by_the_lessons_title_and_marks_a_solution(bench_with_shells):
+    exercise = START.replace("kind: command", "kind: repair") + "\nhints: [Start it.]"
+    async with presentation(bench_with_shells, exercise) as tester:
+        serve_page(tester.session).presentation = tester.show
+        step = tester.show.step.id
+        async with connected(bench_with_shells) as page:
+            await page.until(lambda: page.entry(step, lesson="A lesson", command="", is_solution=False))
+            await tester.run_command()
+            await tester.wait_for("seen")
+            await page.until(lambda: page.entry(step, is_solution=True))
+
+
 async def test_server_that_starts_later_shows_earlier_steps(bench):
     async with opened(bench, ASKS, START) as (session, _):
         serve_page(session)
