@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 from pghalab.course.models import Step
 from pghalab.course.steps import QuestionStep
@@ -12,8 +12,9 @@ from pghalab.presenter.status import Phase
 class PresentationHistory:
     """The pages shown so far: the text and the result of each step."""
 
-    def __init__(self, earlier: Iterable[Step] = ()) -> None:
+    def __init__(self, earlier: Iterable[Step] = (), has_text_page: Callable[[Step], bool] = lambda _: True) -> None:
         """`earlier` steps were shown in another presentation."""
+        self._has_text_page = has_text_page
         self._pages: list[tuple[Step, Phase]] = []
         self.back: int | None = None
         """The index of the earlier page on the screen; None if the current step is shown."""
@@ -25,6 +26,9 @@ class PresentationHistory:
     def at(self, step: Step, phase: Phase) -> None:
         """Record that a step is in this phase."""
         page = (step, phase)
+        if phase == "seen" and self._pages[-1:] == [(step, "say")] and not self._has_text_page(step):
+            # Its result shows everything that its first page did.
+            self._pages.pop()
         if phase in ("say", "seen") and page not in self._pages[-1:]:
             self._pages.append(page)
 

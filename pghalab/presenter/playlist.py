@@ -38,6 +38,18 @@ class Playlist:
         """Return the first page from this index on; None if only stage work is left."""
         return next(filter(self.is_page, self.steps[at:]), None)
 
+    def has_text_page(self, step: Step) -> bool:
+        """Return whether a step begins with a page to read. One that would have only a title begins with its work."""
+        if not step.kind.acts or step.kind.exercise or step.widget:
+            return True
+        return bool(list_texts(self.course.lesson_of(step.id), step))
+
+    def describe_position(self, lesson: Lesson) -> str:
+        """Return the place of a lesson in the presentation, such as `2 of 3`; empty if it is the only one."""
+        if len(self.lessons) == 1:
+            return ""
+        return f"{self.lessons.index(lesson) + 1} of {len(self.lessons)}"
+
     @cached_property
     def _planned(self) -> dict[str, float]:
         return {step: seconds for lesson in self.lessons for step, seconds in plan_times(lesson).items()}
@@ -89,6 +101,16 @@ def has_result(step: Step, status: StepStatus) -> bool:
     The audience came to see the output, so a step that prints something always runs.
     """
     return bool(status.results) and all(result.ok for result in status.results) and not step.reads_output
+
+
+def only_reports(step: Step) -> bool:
+    """Return whether a step is stage work that reports a result, and changes nothing that the audience must expect.
+
+    Stage work sets up a failure, also if it is not marked as a disruption, if its effect lasts or if it keeps a value
+    without explaining anything.
+    """
+    sets_stage = step.disrupts or bool(step.needed_until) or bool(step.keeps and not step.after)
+    return step.kind.stage_work and step.reads_output and not sets_stage
 
 
 def is_typed(step: Step) -> bool:

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from random import Random
 
 from pghalab.course.events import SUCCESSFUL
-from pghalab.course.models import Step
+from pghalab.course.models import Lesson, Step
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.presenter.countdown import Countdown, phase_seconds
 from pghalab.presenter.history import PresentationHistory
@@ -83,7 +83,7 @@ class Presentation(PresentationSwitches):
         """Why it is stopped."""
         self.is_refused = False
         """It has stopped before the command of the step ran."""
-        self.votes: tuple[int, ...] = ()
+        self.votes_by_step: dict[str, tuple[int, ...]] = {}
         self.estimates: dict[str, tuple[float, ...]] = {}
         """The audience's estimates, by the step that asked for them."""
         self.clock, self.began = clock, clock()
@@ -114,6 +114,18 @@ class Presentation(PresentationSwitches):
     def step(self) -> Step:
         """The current step."""
         return self.playlist.steps[self.index]
+
+    @property
+    def votes(self) -> tuple[int, ...]:
+        """The audience's votes on the current step."""
+        return self.votes_by_step.get(self.step.id, ())
+
+    @property
+    def unfinished_lessons(self) -> tuple[Lesson, ...]:
+        """The lessons whose next presentation continues this one; none if no page is left, or if it is a loop."""
+        is_last_result = self.phase == "seen" and self.playlist.find_page(self.index + 1) is None
+        is_finished = self.phase == "over" or is_last_result or self.playlist.find_page(self.index) is None
+        return () if is_finished or self.loop else self._lessons
 
     @property
     def is_staging(self) -> bool:
@@ -351,7 +363,8 @@ class Presentation(PresentationSwitches):
         self._last = self.clock()
         self.began = self._last - elapsed
         position = self._add_to_playlist(step or self._lessons[0].steps[0])
-        self.history = PresentationHistory(filter(self.playlist.is_page, self.playlist.steps[:position]))
+        earlier = filter(self.playlist.is_page, self.playlist.steps[:position])
+        self.history = PresentationHistory(earlier, self.playlist.has_text_page)
         self.player.commands.clear()
         self._prepare_step(position, keeps_failure=not self.session.state.recorded, entered=entered)
 
@@ -413,9 +426,12 @@ class Presentation(PresentationSwitches):
         self._set_phase(phase)
 
     def _go_on(self) -> None:
-        """Open the next step, and start it if it is stage work. Stage work that is only opened waits for a key."""
+        """Open the next step, and begin it if it has nothing to read first. A step that is only opened waits for a key.
+
+        A command or a disruption that is begun is only shown. Another key runs it.
+        """
         self._advance()
-        if self.is_staging and self.phase == "say":
+        if self.phase == "say" and (self.is_staging or not self.playlist.has_text_page(self.step)):
             self._begin_step()
 
     def _advance(self) -> None:
@@ -481,7 +497,7 @@ class Presentation(PresentationSwitches):
 
     def _ask_audience(self) -> None:
         """Ask the audience the step's question, if it has one, with no answers yet."""
-        self.votes = ()
+        self.votes_by_step.pop(self.step.id, None)
         self.estimates.pop(self.step.id, None)
         if isinstance(kind := self.step.kind, (QuestionStep, EstimateStep)):
             text = self.session.state.text
@@ -517,7 +533,7 @@ class Presentation(PresentationSwitches):
             case LabCommandFinished() if self._preparation.is_preparing:
                 self._preparation.ended()
             case VotesCounted(step, counts) if step == self.step.id:
-                self.votes = counts
+                self.votes_by_step[step] = counts
             case EstimatesReceived(step, estimates):
                 self.estimates[step] = estimates
             case Noticed(text, severity) if severity != "information":

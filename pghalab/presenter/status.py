@@ -15,7 +15,7 @@ from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import EstimateStep, QuestionStep, WaitStep
 from pghalab.course.templating import find_placeholders
-from pghalab.presenter.playlist import has_result, is_typed
+from pghalab.presenter.playlist import has_result, is_typed, only_reports
 from pghalab.presenter.shown_cluster import hide_bootstrap_alarms, hide_countdown
 from pghalab.session.events import SessionEvent
 
@@ -322,11 +322,11 @@ def fit_bottom_line(
         cluster = hide_countdown(cluster)
     line = state.headline(_describe_lab_error(state), has_name=False, cluster=cluster)
     position = f"{lesson.steps.index(step) + 1}/{len(lesson.steps)}"
-    place = f"{lesson.number} {state.text(lesson.title)} · {position}"
+    place = f"{state.text(lesson.title)} · {position}"
     fitted = fit_line(line, width - len(place))
     is_cut = measure_line(fitted) > width - len(place)
     if is_cut or any(cell.tone in ("warn", "bad") and cell not in fitted for cell in line):
-        place = f"{lesson.number} · {position}"
+        place = position
         fitted = fit_line(line, width - len(place))
     return (place, fitted) if measure_line(fitted) <= width - len(place) else ("", fit_line(line, width))
 
@@ -358,13 +358,7 @@ def _next_action(presentation: Presentation) -> str:
             status = presentation.session.state.statuses[step.id]
             if has_result(step, status):
                 return "show that the step is already done"
-            return (
-                "type the command"
-                if is_typed(step)
-                else "wait"
-                if isinstance(step.kind, WaitStep)
-                else "prepare the step"
-            )
+            return _describe_beginning(step)
         case "typing":
             return "type the rest at once"
         case "ready":
@@ -383,6 +377,16 @@ def _next_action(presentation: Presentation) -> str:
             return "nothing until the lab is ready"
         case "over":
             return "nothing: the presentation is over"
+
+
+def _describe_beginning(step: Step) -> str:
+    if step.kind.exercise:
+        return "show the solution"
+    if is_typed(step):
+        return "type the command"
+    if isinstance(step.kind, WaitStep):
+        return "wait"
+    return "show the result" if only_reports(step) else "prepare the step"
 
 
 def _describe_next_step(presentation: Presentation) -> str:

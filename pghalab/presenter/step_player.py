@@ -12,7 +12,7 @@ from pghalab.course.models import Step
 from pghalab.course.steps import ActionStep, WaitStep, is_page
 from pghalab.lab.types import ContainerState, LabError, User
 from pghalab.presenter.notices import Notices
-from pghalab.presenter.playlist import is_typed
+from pghalab.presenter.playlist import is_typed, only_reports
 from pghalab.presenter.status import CommandStatus, Phase
 from pghalab.presenter.typing_simulator import TypingSimulator, TypingSpeed, simulate_delays
 from pghalab.session.session import Session
@@ -245,7 +245,7 @@ class StepPlayer:
             first = first if is_recorded else self._board.fit_command(first)
             self._typing = TypingSimulator(first, simulate_delays(first, typing_speed.jitter, self._random))
             self._on_phase("typing")
-        elif isinstance(step.kind, WaitStep) or not is_page(step):
+        elif isinstance(step.kind, WaitStep) or not is_page(step) or only_reports(step):
             await self._enter(step)
         else:
             self._on_phase("ready")
@@ -253,7 +253,7 @@ class StepPlayer:
     async def _is_done(self, step: Step, printed: bool) -> bool:
         """Check now whether a step needs no run. Earlier results do not count: the lab may have changed since."""
         state = self._session.state
-        if state.backend is None or not step.checks:
+        if state.backend is None or not step.checks or only_reports(step):
             return False
         results = (await state.backend.runner.evaluate(step.id)).results
         return bool(results) and all(result.ok for result in results) and (printed or not step.reads_output)

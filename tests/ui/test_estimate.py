@@ -6,6 +6,7 @@ import pytest
 from textual.widgets import Input, Static
 
 from pghalab.lab.types import CommandResult, Output
+from pghalab.presenter.screens.measurement_view import draw_number
 from pghalab.screens.course_end import CourseEndScreen
 from pghalab.screens.home import HomeScreen
 from pghalab.session.events import EstimatesReceived
@@ -155,9 +156,9 @@ async def test_projector_shows_the_estimates_of_the_audience(console, folder, tm
     async with presentation(Console(folder, console.lab, lessons=tmp_path / "lessons")) as tester:
         await tester.wait_for_text("How many rows will be lost?")
         tester.show.session.bus.publish(EstimatesReceived("one-guess", (0.0, 100.0, 100.0, 5000.0)))
-        await tester.type_command("one-crash")
+        await tester.press("pagedown")
+        await tester.wait_for("ready", "one-crash")
         await tester.press("pagedown")
         await tester.wait_for("seen")
-        await tester.press("pagedown")
-        await tester.wait_for_text("It was 703 rows. Only pgha1 had them.")
+        await tester.wait_for_text(*draw_number("703", 2), "Only pgha1 had them.")
         await tester.wait_for_text("Your estimates: 0 rows  100 rows ×2   703 rows   5000 rows")

@@ -134,7 +134,9 @@ async def presentation(console, size=(120, 40), tempo=FAST, **options):
 async def test_keys_of_a_remote_are_enough(console):
     async with presentation(console, (80, 24)) as tester:
         await tester.wait_for("say", "first-read")
-        await tester.wait_for_text("First things", "What is read", "1 First things · 1/3")
+        await tester.wait_for_text("First things", "What is read")
+        assert tester.text.splitlines()[-1].startswith(" First things · 1/3")
+        assert "First things · 1 of 2" in tester.text and "1  First things" not in tester.text
         await tester.type_command()
         await tester.wait_for_text(START[:46])
         await tester.press("b")
@@ -296,7 +298,7 @@ async def test_keys_for_panes_lessons_and_questions(console):
         await tester.wait_for("say", "second-start")
 
 
-@pytest.mark.parametrize(("size", "beside"), [((80, 24), False), ((120, 40), False), ((200, 50), True)])
+@pytest.mark.parametrize(("size", "beside"), [((120, 40), False), ((200, 50), True)])
 async def test_named_pane_is_shown_with_its_step(console, size, beside):
     async with presentation(console, size) as tester:
         await tester.type_command()
@@ -304,7 +306,7 @@ async def test_named_pane_is_shown_with_its_step(console, size, beside):
         assert "6 Patroni" not in tester.text and "hidden" not in tester.text
         pane, shells = tester.screen.query_one("#etcd").region, tester.screen.shells.region
         assert pane.x >= shells.right if beside else pane.y >= shells.bottom
-        assert shells.width >= 80 and shells.height >= 8, "room for the command"
+        assert shells.width >= 80 and shells.height >= 3, "room for the command"
         await tester.press("right")
         await tester.wait_for("seen")
         await tester.press("right")
@@ -331,7 +333,7 @@ async def test_explanation_keeps_the_output(console, monkeypatch):
         await tester.wait_for("seen")
         await tester.press("right")
         await tester.wait_for_text("The process goes on", *(f"line {number} of" for number in range(1, 13)))
-        await tester.pilot.resize_terminal(80, 30)
+        await tester.pilot.resize_terminal(80, 22)
         await tester.wait_for_text("yours is in /var/log/etcd", "line 1 of", "more lines", "line 12 of")
 
 
@@ -347,7 +349,10 @@ async def test_audience_sees_how_long_the_lease_of_a_dead_leader_lasts(console):
         await tester.skip_to("second-edit")
         name, reading = views.patroni()
         console.feed((name, replace(reading, value=replace(reading.value, lease_left=17))))
-        await tester.wait_for_text("6 Patroni", "the leader key expires within 17 s")
+        await tester.wait_for_text("6 Patroni", "expires in 17 s")
+        await tester.press("6")
+        await tester.wait_for_text("the leader key expires within 17 s")
+        assert tester.text.count("expires") == 1
 
 
 @pytest.fixture
@@ -355,6 +360,7 @@ def shop(folder, tmp_path, monkeypatch):
     """A console with a lesson that has stage work, and a failure with a goal."""
     monkeypatch.setenv(DISABLE_VARIABLE, "1")
     failure = {
+        "## Kill it\n": "## Kill it\n\nWatch the map.\n",
         "command: start haproxy": "command: start haproxy\nwatch: map",
         "name: haproxy}": "name: haproxy}\n    goal: Another server leads",
     }

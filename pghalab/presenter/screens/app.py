@@ -10,7 +10,7 @@ from textual import work
 from textual.filter import LineFilter
 from textual.notifications import SeverityLevel
 
-from pghalab.course.models import Step
+from pghalab.course.models import Lesson, Step
 from pghalab.presenter import settings
 from pghalab.presenter.audience.process import PageProcess
 from pghalab.presenter.playlist import Playlist, playlist_from
@@ -32,6 +32,8 @@ class PresentingApp(BaseApp):
     """The running presentation, if there is one."""
     presenter_settings = settings.PresenterSettings()
     """The user's settings for presentations."""
+    unfinished_lessons: tuple[Lesson, ...] = ()
+    """The lessons of the presentation during which the user has quit; none if it was finished."""
     _redaction: RedactionFilter | None = None
     _theme_before = ""
     """The user's theme, to be restored after a presentation."""

@@ -5,35 +5,38 @@ from __future__ import annotations
 import asyncio
 import math
 import re
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Callable, Sequence
 
 from rich.cells import cell_len
 from textual.app import ComposeResult
 from textual.containers import Vertical, VerticalScroll
 from textual.content import Content
 from textual.geometry import Size
+from textual.message import Message
 from textual.screen import Screen
 from textual.widget import Widget
 from textual.widgets import Static
 
-from pghalab.course.audience_answers import compare_estimates
 from pghalab.course.command_lines import break_lines, split_commands
+from pghalab.course.goals import list_goals
 from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import EstimateStep, QuestionStep, ReadStep
 from pghalab.lab.types import LabError, Listener, User
-from pghalab.presenter.playlist import list_texts
+from pghalab.presenter.measurements import Measurement
+from pghalab.presenter.playlist import Playlist, list_pages, list_texts
 from pghalab.presenter.recorded_playback import StepRecording
+from pghalab.presenter.screens.goals import render_goals
+from pghalab.presenter.screens.measurement_view import FiguresView, format_guess
 from pghalab.presenter.screens.redaction import OutputRedactor
+from pghalab.presenter.status import GoalStatus
 from pghalab.session.live_run import LiveRun
 from pghalab.session.shells.open_shells import Shell
 from pghalab.session.state import SessionState
 from pghalab.session.steps.step_command import StepCommand
 from pghalab.theme import ACCENT, OK, QUIET, WARN
-from pghalab.widgets.audience_estimates import format_estimates
 from pghalab.widgets.common import replace_children
 from pghalab.widgets.lesson.command import CommandView
-from pghalab.widgets.lesson.estimate import format_predictions
 from pghalab.widgets.lesson.lesson_text import LessonText
 from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.output_layout import OutputWords, find_output_words, lay_out
@@ -113,6 +116,11 @@ class ExplainedOutput(Widget):
         self._most_rows = 0
         self.styles.max_width = max(TEXT_WIDTH, *(cell_len(line) + 2 for line in lines))
 
+    @property
+    def line_count(self) -> int:
+        """The number of lines of the whole output."""
+        return len(self._lines)
+
     def fit(self, rows: int) -> None:
         """Use no more than this many rows, as far as the named lines allow it."""
         if (rows := max(FEWEST_ROWS, rows)) != self._most_rows:
@@ -148,6 +156,8 @@ class AudiencePage(VerticalScroll, can_focus=False):
     AudiencePage > .head { margin: 0 0 1 0; }
     AudiencePage > .asked { margin: 1 0 0 0; }
     AudiencePage > Markdown { margin: 0; padding: 0; background: transparent; }
+    AudiencePage > Markdown:last-child > MarkdownBlock:last-child { margin-bottom: 0; }
+    AudiencePage > ExplainedOutput:last-child, AudiencePage > .head:last-child { margin: 0; }
     AudiencePage > Markdown MarkdownFence { margin: 0 0 1 0; }
     AudiencePage > Markdown MarkdownFence > Label { width: 100%; padding: 0 2; }
     AudiencePage > Markdown MarkdownTableContent { keyline: none; grid-gutter: 0 1; }
@@ -157,6 +167,11 @@ class AudiencePage(VerticalScroll, can_focus=False):
     _key: object = None
     drawn: object = None
     """The key of the current content."""
+    wanted_rows = 0
+    """The height at which the content needs one page, with its output unfolded and the map directly below it."""
+
+    class Measured(Message):
+        """The wanted rows have changed."""
 
     async def show(self, key: object, parts: Callable[[], Sequence[Widget]]) -> None:
         """Show these widgets from the top, unless the content with this key is shown already."""
@@ -175,9 +190,16 @@ class AudiencePage(VerticalScroll, can_focus=False):
         self.call_after_refresh(self._fit_output)
 
     def _fit_output(self) -> None:
+        if not self.children or not self.display:
+            return
+        used = self.children[-1].virtual_region.bottom - self.children[0].virtual_region.y
+        wanted = used + self.styles.padding.top
         for output in self.query_children(ExplainedOutput):
-            used = self.children[-1].virtual_region.bottom - self.children[0].virtual_region.y
             output.fit(self.scrollable_content_region.height - used + output.outer_size.height)
+            wanted += output.line_count - output.outer_size.height
+        if wanted != self.wanted_rows:
+            self.wanted_rows = wanted
+            self.post_message(self.Measured())
 
     def shows(self, key: object) -> bool:
         """Return whether the content with this key is shown or about to be."""
@@ -199,16 +221,34 @@ class AudiencePage(VerticalScroll, can_focus=False):
         return True
 
 
-def _build_title(lesson: Lesson, step: Step, state: SessionState) -> Static:
-    """Return the title of a step below the title of its lesson."""
-    above = Content.styled(f"{lesson.number}  {state.text(lesson.title)}\n\n", QUIET)
-    return Static(Content.assemble(above, plain(state.text(step.title), f"bold {ACCENT}")), classes="head")
+def format_step_title(step: Step, state: SessionState) -> Content:
+    """Return the title above a step's command or its result. That of an exercise is marked as the solution."""
+    title = plain(state.text(step.title), f"bold {ACCENT}")
+    return _add_badge("SOLUTION", title) if step.kind.exercise else title
 
 
-def build_text(lesson: Lesson, step: Step, state: SessionState, remark: str = "") -> list[Widget]:
-    """Return the text of a step before its command, with an optional remark below its title."""
-    parts: list[Widget] = [_build_title(lesson, step, state)]
-    parts += [Static(plain(remark, QUIET), classes="head")] if remark else []
+def _add_badge(badge: str, title: Content) -> Content:
+    return Content.assemble((f" {badge} ", f"bold reverse {ACCENT}"), " ", title)
+
+
+def _format_lesson_title(playlist: Playlist, lesson: Lesson, state: SessionState) -> Content:
+    position = playlist.describe_position(lesson)
+    return Content.assemble(plain(state.text(lesson.title)), (f" · {position}" if position else "", QUIET))
+
+
+def build_text(playlist: Playlist, step: Step, state: SessionState, remark: str = "") -> list[Widget]:
+    """Return the text of a step before its command, with an optional remark below its title.
+
+    Only the first page of a lesson is headed by the lesson's title. On the others, the bottom line has it.
+    """
+    lesson = playlist.course.lesson_of(step.id)
+    parts: list[Widget] = []
+    if step is list_pages(lesson)[0]:
+        parts.append(Static(_format_lesson_title(playlist, lesson, state).stylize("bold"), classes="head"))
+    title = plain(state.text(step.title), f"bold {ACCENT}")
+    parts.append(Static(_add_badge("EXERCISE", title) if step.kind.exercise else title, classes="head"))
+    if remark:
+        parts.append(Static(plain(remark, QUIET), classes="head"))
     parts += [LessonText(state.text(text)) for text in list_texts(lesson, step)]
     if step.widget:
         parts.append(create_widget(step.widget))
@@ -216,41 +256,46 @@ def build_text(lesson: Lesson, step: Step, state: SessionState, remark: str = ""
         parts.append(Static(paragraph(state.text(step.kind.text)).stylize("bold"), classes="asked"))
     if isinstance(step.kind, ReadStep) and step.correction:
         parts.append(_build_correction(step, state))
+    if step.kind.exercise:
+        goals = [GoalStatus(state.text(goal.text), reached=False) for goal in list_goals(step, StepStatus())]
+        parts.append(Static(render_goals(goals) or plain("Solve this yourself.", QUIET)))
     return parts
 
 
-def build_explanation(
-    lesson: Lesson, step: Step, state: SessionState, estimates: Mapping[str, Sequence[float]], run: LiveRun | None
-) -> list[Widget]:
-    """Return the output of a step's `run` with its explanation and correction; empty if the step has neither text.
+def has_explanation(step: Step) -> bool:
+    """Return whether a step has a text to show after its command."""
+    return bool(step.after.strip() or step.correction)
 
-    `estimates` are the audience's, by the step that asked for them.
-    """
-    parts: list[Widget] = []
-    for prediction in state.predictions(lesson):
-        if prediction.question.measured_by == step.id and prediction.measured is not None:
-            text = format_predictions([replace(prediction, estimate=None)], state.text)
-            if values := compare_estimates(
-                estimates.get(prediction.step, ()), prediction.measured, prediction.question.unit
-            ):
-                text = Content("\n\n").join([text, format_estimates(values)])
-            parts.append(Static(text, classes="head"))
-    parts += [LessonText(state.text(step.after))] if step.after.strip() else []
-    if step.correction and not isinstance(step.kind, ReadStep):
+
+def build_result(
+    lesson: Lesson, step: Step, state: SessionState, measurement: Measurement, run: LiveRun | None
+) -> list[Widget]:
+    """Return the figures that a step has measured, the guesses, and the output of its `run`."""
+    parts = [Static(format_step_title(step, state), classes="head"), FiguresView(measurement.figures)]
+    parts += [Static(format_guess(guess, state.text), classes="head") for guess in measurement.guesses]
+    return [*parts, *_build_output(lesson, step, state, run)]
+
+
+def build_explanation(lesson: Lesson, step: Step, state: SessionState, run: LiveRun | None) -> list[Widget]:
+    """Return the output of a step's `run` with its explanation and correction."""
+    parts = [Static(format_step_title(step, state), classes="head"), *_build_output(lesson, step, state, run)]
+    if step.after.strip():
+        parts.append(LessonText(state.text(step.after)))
+    if step.correction:
         parts.append(_build_correction(step, state))
-    if not parts:
-        return []
+    return parts
+
+
+def _build_output(lesson: Lesson, step: Step, state: SessionState, run: LiveRun | None) -> list[Widget]:
     printed = "\n".join(run.buffer.lines[-LINES:]).strip("\n") if run is not None else ""
     if not printed.strip():
-        return [_build_title(lesson, step, state), *parts]
-    # The title has one row, as above the command, which leaves more room for the output.
-    title = Static(plain(f"{lesson.number}  {state.text(step.title)}", f"bold {ACCENT}"), classes="head")
-    return [title, ExplainedOutput(printed.split("\n"), find_output_words(lesson, step, state.text)), *parts]
+        return []
+    return [ExplainedOutput(printed.split("\n"), find_output_words(lesson, step, state.text))]
 
 
-def build_waiting_page(lesson: Lesson, state: SessionState, repair: str) -> list[Widget]:
+def build_waiting_page(playlist: Playlist, lesson: Lesson, state: SessionState, repair: str) -> list[Widget]:
     """Return the page that is shown while the lab is prepared for a lesson; `repair` announces a repair."""
-    head = Content.assemble((f"{lesson.number}\n\n", QUIET), plain(state.text(lesson.title), f"bold {ACCENT}"))
+    head = _format_lesson_title(playlist, lesson, state).stylize(f"bold {ACCENT}")
     words = plain(repair) if repair else Content.styled("Preparing the cluster…", QUIET)
     return [Static(head, classes="head"), Static(words), TaskProgressBar()]
 
@@ -303,6 +348,8 @@ def _draw_bar(count: int, whole: int) -> Content:
 
 _CLEAR_SCREEN = b"\x0c"
 """Ctrl+L clears the screen, so that the audience sees only this step."""
+_ERASE_HISTORY = b"\x1b[H\x1b[2J\x1b[3J"
+"""A terminal that gets more rows would fill them with the lines of earlier steps."""
 _CLEAR_INPUT = b"\x03"
 _ENTER = b"\r"
 _PIECE = re.compile(r"[^\x00-\x1f\x7f]+|[\x00-\x1f\x7f]+")
@@ -363,6 +410,7 @@ class AudienceShells(ShellPane):
         if shell is None or view is None:
             raise LabError("the shell was closed.", node=node)
         await self.wait_until(shell, view, lambda: shell.is_idle and view.accepts_pastes)
+        view.feed(_ERASE_HISTORY)
         view.send_input(_CLEAR_SCREEN)
 
     async def _close_idle(self) -> None:

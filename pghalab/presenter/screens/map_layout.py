@@ -1,47 +1,106 @@
-"""Which steps have the map on the projector, and how many rows it gets."""
+"""Which steps have the map on the projector, and how the step, the map and the tables share its rows."""
 
 from __future__ import annotations
 
-from pghalab.course.goals import list_goals
+import math
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from pghalab.cluster.map.drawing import LEAST_WIDTH, draw_map
+from pghalab.cluster.models import ClusterState
+from pghalab.course.command_lines import break_lines, split_commands
 from pghalab.course.models import Step
-from pghalab.course.progress.step_status import StepStatus
 
 MAP = "map"
 """The name of the map among the live panes."""
 STRIP_ROWS = 4
-BOX_ROWS = 11
-"""The rows of the map with its smallest boxes. Each of these heights includes an empty row above the map."""
-LARGE_ROWS = 19
-"""The rows of the map with its largest boxes and a note."""
-TEXT_ROWS = 12
-"""The rows that a page of text keeps."""
-PANE_ROWS = 9
-"""The rows of a table below the step."""
-TABLES_ROWS = 19
-"""The rows of the member list and etcd's status together."""
-_COMMAND_FRAME = 5
-"""The title, the prompt after the command, the rule above the goals, and two empty rows."""
+"""The rows of the map as a strip. Each height of the map or a table includes an empty row above it."""
+TEXT_ROWS = 10
+"""The rows that a longer text keeps above the boxes of the map."""
+MIN_STEP_ROWS = 6
+"""The rows without which a step cannot be followed. The strip yields to them."""
+_CHANGING_PANES = (MAP, "etcd", "patroni")
+_STARTS_SERVICE = re.compile(r"\b(?:systemctl (?:re)?start|nohup) (?:etcd|patroni)\b")
+_PROMPT = len("postgres@pgha1:~$ ")
+_ANY_HEIGHT = 1000
+_USUAL_ROWS = 14
+"""The rows of a cluster's map with medium boxes. A table that the growing map would displace is not shown at all."""
 
 
 def has_map(step: Step) -> bool:
-    """Return whether a step shows the map: it names the map, or causes a failure."""
-    return MAP in step.watch or step.disrupts
+    """Return whether a step shows the map: it watches the cluster, starts etcd or Patroni, or causes a failure."""
+    return any(name in _CHANGING_PANES for name in step.watch) or changes_cluster(step)
 
 
-def count_work_rows(step: Step, command: str, width: int) -> int:
-    """Return the rows that a step's command, its usual output and its goals need."""
-    lines = [*(command.strip().splitlines() or [""]), *step.expect.splitlines()]
-    prompt = len("postgres@pgha1:~$ ")
-    results = len(list_goals(step, StepStatus())) or len(step.checks) + 1
-    return _COMMAND_FRAME + len(lines) + (prompt + len(lines[0])) // max(1, width) + results
+def changes_cluster(step: Step) -> bool:
+    """Return whether a step starts etcd or Patroni, or causes a failure."""
+    return step.disrupts or bool(step.kind.starts_patroni_on or _STARTS_SERVICE.search(step.kind.target.command))
 
 
-def fit_map(height: int, needed: int) -> int:
-    """Return the rows of the map on a screen of which the step needs some; 0 if not even the strip has room.
+def count_command_rows(command: str, width: int) -> int:
+    """Return the rows of a step's commands in a shell, each after its prompt."""
+    typed = (" " * _PROMPT + break_lines(part, width, _PROMPT) for part in split_commands(command.strip()))
+    return count_rows([line for part in typed for line in part.split("\n")], width)
 
-    They do not depend on the cluster, so that the shell keeps its size while a failure runs.
+
+def count_rows(lines: Sequence[str], width: int) -> int:
+    """Return the rows of lines that a terminal wraps."""
+    return sum(max(1, math.ceil(len(line) / max(1, width))) for line in lines)
+
+
+def list_map_heights(cluster: ClusterState, width: int) -> tuple[int, ...]:
+    """Return the rows of the map for each size of its boxes that fits the width, the smallest first."""
+    if width < LEAST_WIDTH:
+        return ()
+    heights = [len(draw_map(cluster, width, _ANY_HEIGHT))]
+    while (smaller := len(draw_map(cluster, width, heights[0] - 1))) < heights[0]:
+        heights.insert(0, smaller)
+    return tuple(height + 1 for height in heights)
+
+
+@dataclass(frozen=True, slots=True)
+class StepRows:
+    """The rows that a step asks for."""
+
+    wanted: int
+    """With these, all of it is visible."""
+    least: int
+    """It shrinks to these before the map loses its boxes."""
+    grows: bool = True
+    """Whether it has a use for more than the wanted rows."""
+
+
+@dataclass(frozen=True, slots=True)
+class RowPlan:
+    """The rows of the map, and the tables that have room. The step gets the rest."""
+
+    map_rows: int = 0
+    tables: tuple[str, ...] = ()
+
+
+def plan_rows(height: int, step: StepRows, map_heights: Sequence[int], tables: Mapping[str, int]) -> RowPlan:
+    """Divide a height between a step, the map and tables, which are given with their rows.
+
+    The map gets its boxes first. A table is shown whole or not at all.
     """
-    rows = min(height - needed, max(LARGE_ROWS, height // 2))
-    if rows >= BOX_ROWS:
-        return rows
-    return STRIP_ROWS if height >= STRIP_ROWS + TEXT_ROWS else 0
+    if not map_heights or height - step.least < map_heights[0]:
+        return RowPlan(STRIP_ROWS if height >= STRIP_ROWS + MIN_STEP_ROWS else 0)
+    free = max(height - step.wanted, map_heights[0])
+    # Only the smallest boxes lack the source and the timeline, so a table must not force the map into them.
+    readable = max(_USUAL_ROWS, *map_heights[:2])
+    shown = fit_tables(free - readable, tables)
+    free -= sum(tables[name] for name in shown)
+    if step.grows:
+        free = min(free, max(map_heights[-1] + 1, height // 2))
+    return RowPlan(free, shown)
+
+
+def fit_tables(height: int, tables: Mapping[str, int]) -> tuple[str, ...]:
+    """Return the tables that fit into a height together. Earlier ones come first."""
+    shown = []
+    for name, rows in tables.items():
+        if rows <= height:
+            shown.append(name)
+            height -= rows
+    return tuple(shown)

@@ -2,60 +2,43 @@
 
 from __future__ import annotations
 
-import time
 from typing import ClassVar, Literal, cast
 
 from textual import events, on, work
 from textual.app import ComposeResult
 from textual.binding import BindingType
-from textual.containers import Horizontal, Vertical
 from textual.content import Content
 from textual.screen import ModalScreen
 from textual.widget import Widget
-from textual.widgets import Static
 
-from pghalab.cluster.tables import format_cell
 from pghalab.course.models import Lesson, Step
-from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import QuestionStep
 from pghalab.keymap import format_key
 from pghalab.lab.types import LabError, User
+from pghalab.presenter.measurements import build_measurement, has_figures
 from pghalab.presenter.notes_server import ORDERS
-from pghalab.presenter.playlist import Playlist, is_typed
+from pghalab.presenter.playlist import Playlist, is_typed, only_reports
 from pghalab.presenter.presentation import Presentation
-from pghalab.presenter.recorded_playback import StepRecording
 from pghalab.presenter.screens.app import PresentingApp
 from pghalab.presenter.screens.audience_widgets import (
-    AudienceCard,
     AudiencePage,
     AudienceQuestion,
     AudienceShells,
     build_end_page,
     build_explanation,
+    build_result,
     build_text,
     build_waiting_page,
+    has_explanation,
 )
+from pghalab.presenter.screens.bottom_line import BottomLine
+from pghalab.presenter.screens.cluster_views import BROAD, SIDE_COLUMNS, ClusterViews, StepViews
 from pghalab.presenter.screens.dialogs import EndPresentation, PresenterWarnings
-from pghalab.presenter.screens.goals import render_goals
-from pghalab.presenter.screens.map_layout import (
-    MAP,
-    PANE_ROWS,
-    TABLES_ROWS,
-    TEXT_ROWS,
-    count_work_rows,
-    fit_map,
-    has_map,
-)
+from pghalab.presenter.screens.map_layout import MAP, STRIP_ROWS, TEXT_ROWS, StepRows, has_map
 from pghalab.presenter.screens.redaction import OutputRedactor
-from pghalab.presenter.status import (
-    Phase,
-    PresentationChanged,
-    cannot_write,
-    describe_repair,
-    describe_stage_work,
-    fit_bottom_line,
-    list_shown_goals,
-)
+from pghalab.presenter.screens.work_area import ROOMY, Work, WorkArea, count_work_rows
+from pghalab.presenter.shown_cluster import hide_bootstrap_alarms
+from pghalab.presenter.status import Phase, PresentationChanged, describe_repair, describe_stage_work
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.screens.base import ConsoleScreen, SessionMessage, on_session_event
 from pghalab.screens.dialogs import Choose
@@ -66,13 +49,10 @@ from pghalab.session.events import (
     SessionEvent,
     StatesChanged,
 )
-from pghalab.theme import ACCENT, line_content
-from pghalab.widgets.cluster_map import MapView
+from pghalab.theme import ACCENT
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.keys import bindings, format_keys
-from pghalab.widgets.lesson.checks import ChecksView
 from pghalab.widgets.lesson.step_card import TaskProgressBar
-from pghalab.widgets.live_pane import PANE_ORDER, STALE_AFTER, LivePane, PaneColumn
 from pghalab.widgets.shell.shell_pane import ShellPane
 from pghalab.widgets.shell.terminal import TerminalView
 from pghalab.widgets.text import plain
@@ -101,13 +81,9 @@ _LAST_KEYS = 3
 _TYPES = ("space", "enter")
 
 
-ContentKind = Literal["text", "question", "work", "explanation", "waiting", "end", "live"]
+ContentKind = Literal["text", "question", "work", "result", "explanation", "waiting", "end", "live"]
 """The kind of content that fills the screen."""
 SMALLEST = (80, 24)
-_BROAD = 160
-"""The columns from which a pane is beside the step."""
-_TABLES = ("patroni", "etcd", "events")
-"""The panes that the view of the cluster has beside the map."""
 _FAILURE_LINES = 3
 """The last lines that failed stage work shows of its output."""
 
@@ -116,7 +92,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     """Shows a `Presentation` to the audience. The console's other keys and notices are disabled."""
 
     CSS_PATH = "demo.tcss"
-    HORIZONTAL_BREAKPOINTS = [(0, "-narrow"), (80, "-wide"), (110, "-roomy"), (_BROAD, "-broad")]  # noqa: RUF012
+    HORIZONTAL_BREAKPOINTS = [(0, "-narrow"), (80, "-wide"), (ROOMY, "-roomy"), (BROAD, "-broad")]  # noqa: RUF012
     VERTICAL_BREAKPOINTS = [(0, "-low"), (16, "-short"), (24, "-high")]  # noqa: RUF012
     AUTO_FOCUS = ""
     HELP = HELP
@@ -138,6 +114,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         """
         super().__init__()
         self._leaves_console = alone
+        self._returns_to_console = False
         self._playlist, self._typing_speed = playlist, typing_speed
         self._start, self._auto, self._loop = start, auto, loop
         self._typed_step = ""
@@ -163,21 +140,9 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         """Create the contents, of which one is visible, and the bottom line."""
         # The presentation needs its shells until the end, when the screen has no widgets any more.
         self.shells = AudienceShells(self.console.session, id="shells")
-        with Vertical(id="content"):
-            yield AudiencePage(id="page")
-            with Vertical(id="work"):
-                yield Static("", id="title")
-                yield self.shells
-                yield AudienceCard()
-                yield ChecksView()
-                yield StableStatic("", id="goals")
-            yield PaneColumn(id="live")
+        yield ClusterViews(AudiencePage(id="page"), WorkArea(self.shells, id="work"), id="content")
         yield StableStatic("", id="stage-work")
-        yield MapView(id="large-map")
-        with Horizontal(id="strip"):
-            yield Static("", id="place")
-            yield Static("", id="cluster")
-            yield Static("", id="sign")
+        yield BottomLine(id="strip")
 
     def on_mount(self) -> None:
         """Start the presentation."""
@@ -198,6 +163,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
 
     def on_unmount(self) -> None:
         """End the presentation and restore the console."""
+        self.console.unfinished_lessons = () if self._returns_to_console else self.presentation.unfinished_lessons
         self.presentation.close()
         self.console.set_presentation(None)
         self.console.show_private_data()
@@ -246,6 +212,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         if self._leaves_console:
             self.app.call_later(self.app.action_quit)
         else:
+            self._returns_to_console = True
             # Before the lesson below sets its step.
             self.console.session.state.shown = ""
             self.app.pop_screen()
@@ -389,14 +356,33 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
             return "waiting" if presentation.loop or self._next_page is not None else "end"
         if isinstance(self.step.kind, QuestionStep):
             return "question"
-        if phase == "say" or (
-            phase in ("typing", "stopped") and is_typed(self.step) and self._typed_step != self.step.id
-        ):
+        is_before_work = phase == "say" or self._awaits_shell or self._is_refused
+        if is_before_work and presentation.playlist.has_text_page(self.step):
             return "text"
-        if phase == "stopped" and presentation.is_refused:
-            # A command that did not run would look as if it had no output.
-            return "text"
-        return "explanation" if self._explained == self._position else "work"
+        if self._explained == self._position or self._is_explained_at_once:
+            return "explanation"
+        return "result" if self._has_figures else "work"
+
+    @property
+    def _awaits_shell(self) -> bool:
+        """Whether the step's command is to be typed, but its shell is not open."""
+        return self.phase in ("typing", "stopped") and is_typed(self.step) and self._typed_step != self.step.id
+
+    @property
+    def _is_refused(self) -> bool:
+        """Whether the step has stopped before its command. If shown, that would look as if it had no output."""
+        return self.phase == "stopped" and self.presentation.is_refused
+
+    @property
+    def _has_figures(self) -> bool:
+        """Whether the step has ended, and is one that measures."""
+        return self.phase == "seen" and has_figures(self.presentation.playlist.course, self.step)
+
+    @property
+    def _is_explained_at_once(self) -> bool:
+        """Whether the step has ended, and has nothing to show besides the output that its explanation has too."""
+        step = self.step
+        return self.phase == "seen" and only_reports(step) and has_explanation(step) and not self._has_figures
 
     @property
     def _next_page(self) -> Step | None:
@@ -413,32 +399,45 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         return self.step.id, self.phase
 
     @property
-    def _in_shells(self) -> bool:
-        """Whether the shell itself shows the progress of the step."""
-        if self.presentation.own_shell:
-            return True
-        return self.presentation.history.page is None and self._typed_step == self.step.id and self._recorded is None
-
-    @property
-    def _recorded(self) -> StepRecording | None:
-        """The recording that replaces the running command's output."""
-        return self.presentation.recorded_playback.visible if self.presentation.history.page is None else None
+    def _work(self) -> Work:
+        """The step as the work area shows it."""
+        presentation = self.presentation
+        step = self.step
+        phase = self.phase
+        if presentation.own_shell:
+            return Work(step, phase, "shell")
+        if presentation.history.page is not None:
+            return Work(step, phase, "card")
+        if phase == "say":
+            # A command that is about to be typed must not appear before.
+            is_due = is_typed(step) and (self._is_staging or presentation.player.preparing)
+            return Work(step, phase, "none" if is_due else "card", remark=self._remark)
+        if self._awaits_shell or self._is_refused:
+            return Work(step, phase, "none")
+        recorded = presentation.recorded_playback.visible
+        return Work(step, phase, "shell" if self._typed_step == step.id and recorded is None else "card", recorded)
 
     def _create_parts(self, content: ContentKind) -> list[Widget]:
-        lesson, step, state = self.lesson, self.step, self.console.session.state
+        presentation = self.presentation
+        step = self.step
+        state = self.console.session.state
+        playlist = presentation.playlist
+        run = self.console.session.task_runner.runs.get(step.id)
         match content:
             case "question":
                 assert isinstance(step.kind, QuestionStep)
-                return [*build_text(lesson, step, state, self._remark), AudienceQuestion(step.kind, state)]
+                return [*build_text(playlist, step, state, self._remark), AudienceQuestion(step.kind, state)]
+            case "result":
+                measurement = build_measurement(state, step, presentation.estimates, presentation.votes_by_step)
+                return build_result(self.lesson, step, state, measurement, run)
             case "explanation":
-                run = self.console.session.task_runner.runs.get(step.id)
-                return build_explanation(lesson, step, state, self.presentation.estimates, run)
+                return build_explanation(self.lesson, step, state, run)
             case "waiting":
-                return build_waiting_page(self._awaited_lesson, state, describe_repair(self.presentation))
+                return build_waiting_page(playlist, self._awaited_lesson, state, describe_repair(presentation))
             case "end":
-                return build_end_page(self._playlist.course)
+                return build_end_page(playlist.course)
             case _:
-                return build_text(lesson, step, state, self._remark)
+                return build_text(playlist, step, state, self._remark)
 
     @property
     def _remark(self) -> str:
@@ -460,21 +459,16 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
             self._explained = self._explained if self._explained == self._position else None
         content = self.content
         # Set all classes at once: each change restyles every widget.
-        front = {"work": "work", "live": "live"}.get(content, "page")
-        is_map_alone = content == "live" and self._enlarged_pane == MAP
-        visible = {f"-{name}": name == front for name in ("page", "work", "live")}
-        states = {"-watch": bool(self._watched_panes), "-map": is_map_alone, "-black": self.presentation.black}
-        self.update_classes(visible | states)
-        self._draw_map()
-        self._draw_panes()
+        is_page = content not in ("work", "live")
+        self.update_classes({"-page": is_page, "-work": content == "work", "-black": self.presentation.black})
         self._draw_stage_work()
         if content == "work":
-            self._draw_work()
-        elif content != "live":
+            self.query_one(WorkArea).show(self.presentation, self._work)
+        elif is_page:
             if not self.page.shows(self._page_key):
                 self._draw_page(self._page_key, content)
             self._update_page()
-        self._draw_strip()
+        self._draw_cluster()
 
     @property
     def _page_key(self) -> object:
@@ -494,137 +488,79 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         """Update the parts of the current page that change."""
         for question in self.page.query(AudienceQuestion):
             revealed = self.phase not in ("say", "moving")
-            # The votes for an earlier question are no longer known.
-            question.show(self.presentation.votes if self.step is self.presentation.step else (), revealed=revealed)
+            question.show(self.presentation.votes_by_step.get(self.step.id, ()), revealed=revealed)
             if revealed:
                 self.call_after_refresh(self.page.scroll_end, animate=False)
         for bar in self.page.query(TaskProgressBar):
             bar.show(self.console.session.task_runner.lab_progress)
 
-    def _draw_work(self) -> None:
-        session, step = self.console.session, self.step
-        state, in_shells = session.state, self._in_shells
-        work_area = self.query_one("#work")
-        work_area.update_classes({"-shells": in_shells, "-card": not in_shells})
-        head = f"{self.lesson.number}  {state.text(step.title)}"
-        self.query_one("#title", Static).update(plain("" if self.presentation.own_shell else head, ACCENT))
-        run = session.task_runner.runs.get(step.id)
-        if not in_shells:
-            self.query_one(AudienceCard).show(step, session.get_command(step), run, self._recorded)
-        goals, goals_view = list_shown_goals(self.presentation, step), self.query_one("#goals", StableStatic)
-        goals_view.display = bool(goals) and not self.presentation.own_shell
-        goals_view.set_text(render_goals(goals))
-        checks = self.query_one(ChecksView)
-        is_running = self.phase == "running" and not in_shells
-        if (self.phase == "seen" or is_running) and not self.presentation.own_shell and not goals:
-            status = StepStatus(results=run.results) if run is not None and run.active else state.statuses[step.id]
-            checks.show(status, expected=len(step.checks), running=is_running, brief=state.hides_checks(step))
-        else:
-            checks.display = False
-
-    def _draw_stage_work(self) -> None:
-        presentation, line = self.presentation, self.query_one("#stage-work", StableStatic)
-        line.display = self._is_staging and self.content not in ("work", "live")
-        if not line.display:
-            return
+    def _list_stage_work_lines(self) -> list[Content]:
+        presentation = self.presentation
+        if not self._is_staging or presentation.cluster or presentation.own_shell:
+            return []
         lines = [plain(describe_stage_work(presentation), ACCENT)]
         run = self.console.session.task_runner.runs.get(presentation.step.id)
         if presentation.phase == "stopped" and not presentation.is_refused and run is not None:
             printed = [text for text in run.buffer.lines if text.strip()]
             lines += [plain(f"  {text}") for text in printed[-_FAILURE_LINES:]]
-        line.set_text(Content("\n").join(lines))
+        return lines
 
-    @property
-    def _shows_step(self) -> bool:
-        return self.content in ("text", "question", "work", "explanation") and not self.presentation.own_shell
+    def _draw_stage_work(self) -> None:
+        lines = self._list_stage_work_lines()
+        view = self.query_one("#stage-work", StableStatic)
+        view.display = bool(lines)
+        if lines:
+            view.set_text(Content("\n").join(lines))
 
-    @property
-    def _watched_panes(self) -> tuple[str, ...]:
-        """The live panes beside the step. The map has a place of its own."""
-        return tuple(name for name in self.step.watch if name != MAP) if self._shows_step else ()
-
-    @property
-    def _map_rows(self) -> int:
-        """The height of the map; 0 if it is not shown."""
-        content, (width, height) = self.content, self.size
-        height -= 1  # the bottom line
-        if content == "live" and self._enlarged_pane:
-            return height if self._enlarged_pane == MAP else 0
-        if content not in ("live", "waiting") and not (self._shows_step and has_map(self.step)):
-            return 0
-        needed = TABLES_ROWS if content == "live" else TEXT_ROWS
+    def _choose_views(self, height: int) -> StepViews:
+        """Return the views of the cluster that share a height with the content."""
+        content = self.content
+        step = self.step
+        text_rows = self.page.wanted_rows
+        if content == "waiting":
+            return StepViews(StepRows(TEXT_ROWS, TEXT_ROWS), has_map=True)
+        if content in ("end", "result") or self.presentation.own_shell:
+            return StepViews(StepRows(text_rows, text_rows))
+        tables = [name for name in step.watch if name != MAP]
         if content == "work":
-            needed = count_work_rows(self.step, self.console.session.get_command(self.step).text, width)
-        return fit_map(height, needed + (PANE_ROWS * len(self._watched_panes) if width < _BROAD else 0))
+            width = self.size.width
+            if tables and width >= BROAD:
+                width -= SIDE_COLUMNS
+            rows = count_work_rows(self.presentation, self._work, width)
+        elif content == "text":
+            # The boxes follow with the command, so here they are not worth another key press.
+            fits_with_strip = step.kind.acts and text_rows + STRIP_ROWS <= height
+            rows = StepRows(text_rows, text_rows if fits_with_strip else min(text_rows, TEXT_ROWS))
+        else:
+            # The choices of a question, and an output with its explanation, must be seen together.
+            rows = StepRows(text_rows, text_rows)
+        return StepViews(rows, has_map(step), tables)
 
-    def _draw_map(self) -> None:
-        view, rows = self.query_one("#large-map", MapView), self._map_rows
-        view.display = bool(rows)
-        if rows:
-            view.styles.height = rows
-            view.show(self.console.session.state.cluster)
-
-    def _draw_panes(self) -> None:
-        """Update the live panes, if any are visible."""
-        if not self.presentation.cluster and not self._watched_panes:
-            return
-        panes = self.query_one(PaneColumn)
-        panes.show(self.console.session.state.cluster)
-        if self._enlarged_pane and not panes.query_one(f"#{self._enlarged_pane}", LivePane).available:
-            self._enlarged_pane = ""
-        visible = self._watched_panes or (self._enlarged_pane and [self._enlarged_pane]) or _TABLES
-        panes.hide(set(PANE_ORDER).difference(visible))
-        panes.query_one("#hidden").display = False
-
-    def _draw_strip(self) -> None:
-        stopped = self.presentation.phase == "stopped"
-        signs = " ".join([*self._pressed, self._render_signs()])
-        # Each of the three parts has a column of padding on both sides.
-        place, cluster = fit_bottom_line(
-            self.console.session.state, self.lesson, self.step, self.size.width - len(signs) - 6
-        )
-        self.query_one("#place", Static).update(plain(place))
-        is_alarm, line = cannot_write(self.console.session.state), self.query_one("#cluster", Static)
-        line.set_class(is_alarm, "-alarm")
-        # The colours of the cells cannot be read on a coloured line.
-        line.update(plain("".join(map(format_cell, cluster))) if is_alarm or stopped else line_content(cluster))
-        self.query_one("#sign", Static).update(plain(signs, "bold" if stopped else ACCENT))
-        # The presenter notices another colour from afar. To the audience, it means nothing.
-        self.query_one("#strip").set_class(stopped, "-stopped")
-
-    def _render_signs(self) -> str:
-        """Return a symbol that only the presenter understands."""
-        presentation = self.presentation
-        signs = [
-            "◇" if presentation.phase == "stopped" else "",
-            "◂" if presentation.history.page is not None else "",
-            "‖" if presentation.paused else "▸" if presentation.auto else "",
-            "⌨" if presentation.by_keys else "",
-        ]
-        return " ".join(filter(None, signs))
-
+    @on(AudiencePage.Measured)
     @on_session_event(ClusterSeen)
-    def _seen(self) -> None:
-        self._draw_map()
-        self._draw_panes()
-        self._draw_strip()
+    def _draw_cluster(self) -> None:
+        """Update the map, the tables and the bottom line."""
+        views = self.query_one(ClusterViews)
+        cluster = hide_bootstrap_alarms(self.console.session.state.cluster)
+        height = self.size.height - 1 - len(self._list_stage_work_lines())
+        if self.content == "live":
+            views.show_alone(cluster, height, self._enlarged_pane)
+        else:
+            views.show_with_step(cluster, height, self._choose_views(height))
+        line = self.query_one(BottomLine)
+        line.show(self.presentation, self.step, self._pressed, has_countdown=not views.shows_countdown)
 
     def _tick(self) -> None:
-        cluster = self.console.session.state.cluster
-        is_stale = time.monotonic() - cluster.nodes.taken_at > STALE_AFTER and not cluster.recorded
-        self.query_one("#large-map").set_class(is_stale, "-stale")
-        if self.presentation.cluster or self._watched_panes:
-            self.query_one(PaneColumn).tick()
+        self.query_one(ClusterViews).tick(self.console.session.state.cluster)
         if self.content == "waiting":
             self._update_page()
-        elif self.content == "work" and not self._in_shells:
-            self._draw_work()
+        elif self.content == "work" and self._work.source == "card":
+            self.query_one(WorkArea).show(self.presentation, self._work)
 
     def on_resize(self, event: events.Resize) -> None:
         """Fit the map and the bottom line, and warn the presenter if the terminal is too small."""
         if self.is_mounted:
-            self._draw_map()
-            self._draw_strip()
+            self._draw_cluster()
         if self.is_mounted and (event.size.width < SMALLEST[0] or event.size.height < SMALLEST[1]):
             size = f"{event.size.width}x{event.size.height}"
             self.presentation.notices.add(
@@ -644,28 +580,29 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     @property
     def pages(self) -> int:
         """The number of pages of the current content."""
-        if self.content == "work":
-            return 2 if self._has_explanation() else 1
-        return self.page.pages if self.page.drawn == self._page_key else 1
+        pages = self.page.pages if self.content != "work" and self.page.drawn == self._page_key else 1
+        return pages + 1 if self._has_explanation() else pages
 
     def next_page(self) -> bool:
         """Show the next page. Return False on the last one."""
-        if self.content == "work" and self._has_explanation():
-            self._explained = self._position
-            self.draw()
+        if self._turn(1):
             return True
-        return self._turn(1)
+        if not self._has_explanation():
+            return False
+        self._explained = self._position
+        self.draw()
+        return True
 
     def previous_page(self) -> bool:
         """Show the previous page. Return False on the first one."""
-        if self.content == "explanation" and not self.page.scroll_y:
+        if self.content == "explanation" and not self.page.scroll_y and not self._is_explained_at_once:
             self._explained = None
             self.draw()
             return True
         return self._turn(-1)
 
     def _has_explanation(self) -> bool:
-        return self.content == "work" and self.phase == "seen" and bool(self._create_parts("explanation"))
+        return self.content in ("work", "result") and self.phase == "seen" and has_explanation(self.step)
 
     def _turn(self, by: int) -> bool:
         return self.content not in ("work", "live") and self.page.drawn == self._page_key and self.page.turn(by)

@@ -7,13 +7,16 @@ from contextlib import asynccontextmanager
 import pytest
 
 from pghalab.lab.types import CommandResult, Output
+from pghalab.presenter.playlist import only_reports
 from pghalab.presenter.status import describe_stage_work
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.session.session import Session
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.board import BashTerminal
-from tests.fake_lab.shop_lesson import write_shop
+from tests.fake_lab.shop_lesson import SHOP, write_shop
 from tests.fake_lab.staged_lesson import play_on
+from tests.shipped import shipped_course
+from tests.substitution import substitute
 from tests.unit.presenter.audience.test_feed import connected, serve_page
 from tests.unit.presenter.test_presentation import PresentationTester
 from tests.unit.session.test_session import PublishedEvents
@@ -31,7 +34,7 @@ def bench(tmp_path, lab, sources, monkeypatch):
     monkeypatch.setattr(BashTerminal, "slow", False)
     for node in lab.nodes.values():
         node.opens = BashTerminal
-    write_shop(tmp_path / "lessons")
+    write_shop(tmp_path / "lessons", substitute(SHOP, {"## Kill it\n": "## Kill it\n\nWatch the map.\n"}))
     return Bench(tmp_path / "state", lab, sources)
 
 
@@ -113,3 +116,11 @@ async def test_audience_page_has_a_line_and_no_entry_for_stage_work(bench):
             await tester.wait_for("say", "kill")
             await page.until(lambda: not page.page["stage_work"] and page.entry("kill", where="postgres@pgha2"))
             assert not {"open", "fill"} & page.entries.keys()
+
+
+@pytest.mark.parametrize(
+    ("step", "expected"),
+    [("failover-measure", True), ("lost-count", True), ("sites-takeover", False), ("clients-dead", False)],
+)
+def test_only_stage_work_that_breaks_nothing_runs_without_a_key(step, expected):
+    assert only_reports(shipped_course().step(step)) is expected

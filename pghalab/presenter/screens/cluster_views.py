@@ -1,0 +1,138 @@
+"""The map and the tables of a presentation, around the step."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from textual.app import ComposeResult
+from textual.containers import Vertical
+
+from pghalab.cluster.map.machines import list_rows
+from pghalab.cluster.models import DATA_NODES, ClusterState
+from pghalab.presenter.screens.map_layout import (
+    MAP,
+    STRIP_ROWS,
+    RowPlan,
+    StepRows,
+    fit_tables,
+    list_map_heights,
+    plan_rows,
+)
+from pghalab.presenter.shown_cluster import hide_countdown
+from pghalab.widgets.cluster_map import MapView
+from pghalab.widgets.live_pane import PANE_ORDER, STALE_AFTER, LivePane, PaneColumn
+
+BROAD = 160
+"""The columns from which tables are beside the step."""
+SIDE_COLUMNS = 60
+"""The width of the tables beside the step; see `demo.tcss`."""
+_OVERVIEW = ("patroni", "etcd", "events")
+"""The tables that the view of the whole cluster has below the map."""
+_OVERVIEW_ROWS = StepRows(wanted=19, least=14)
+"""The member list and etcd's status, with and without some events."""
+_MAX_EVENTS = 5
+"""The events below a step."""
+
+
+@dataclass(frozen=True, slots=True)
+class StepViews:
+    """The views of the cluster that a step asks for, and the rows that it needs itself."""
+
+    rows: StepRows
+    has_map: bool = False
+    tables: Sequence[str] = ()
+
+
+class ClusterViews(Vertical):
+    """Shows the map and tables below its children, in the rows that these leave free."""
+
+    shows_countdown = False
+    """Whether the map or a table shows when the leader key expires."""
+    _measured: tuple[ClusterState, int, tuple[int, ...]] | None = None
+    """A state, a width, and the heights of their map."""
+
+    def compose(self) -> ComposeResult:
+        """Create the map and the tables."""
+        yield MapView(id="large-map")
+        yield PaneColumn(id="live")
+
+    def show_with_step(self, cluster: ClusterState, height: int, views: StepViews) -> None:
+        """Show the views that fit into a height together with a step."""
+        width = self.screen.size.width
+        is_beside = width >= BROAD and bool(views.tables)
+        tables = {} if is_beside else {name: self._count_table_rows(name, cluster) for name in views.tables}
+        if views.has_map:
+            heights = self._list_map_heights(cluster, width - SIDE_COLUMNS if is_beside else width)
+            plan = plan_rows(height, views.rows, heights, tables)
+        else:
+            plan = RowPlan(0, fit_tables(max(height - views.rows.wanted, height // 2), tables))
+        self._show(cluster, plan.map_rows, views.tables if is_beside else plan.tables)
+        panes = self.query_one(PaneColumn)
+        panes.add_class("-with-step")
+        # A table that grows must not take rows from the step.
+        panes.styles.height = sum(tables[name] for name in plan.tables) or None
+
+    def show_alone(self, cluster: ClusterState, height: int, name: str) -> None:
+        """Fill a height with one pane; without a name, or if that pane has no data, with the whole cluster."""
+        panes = self.query_one(PaneColumn)
+        panes.remove_class("-with-step")
+        panes.styles.height = None
+        if name == MAP:
+            self._show(cluster, height, ())
+        elif name and self._get_pane(name, cluster).available:
+            self._show(cluster, 0, [name])
+        else:
+            heights = self._list_map_heights(cluster, self.screen.size.width)
+            self._show(cluster, plan_rows(height, _OVERVIEW_ROWS, heights, {}).map_rows, _OVERVIEW)
+
+    def tick(self, cluster: ClusterState) -> None:
+        """Show the age of the data; called every second."""
+        is_stale = time.monotonic() - cluster.nodes.taken_at > STALE_AFTER and not cluster.recorded
+        self.query_one("#large-map").set_class(is_stale, "-stale")
+        if (panes := self.query_one(PaneColumn)).display:
+            panes.tick()
+
+    def _show(self, cluster: ClusterState, map_rows: int, tables: Sequence[str]) -> None:
+        self.set_class(bool(map_rows or tables), "-divided")
+        view = self.query_one("#large-map", MapView)
+        view.display = bool(map_rows)
+        if map_rows:
+            view.styles.height = map_rows
+            view.show(cluster)
+        # A strip with two rows of machines has no room for the key.
+        map_has_key = map_rows > STRIP_ROWS or (map_rows > 0 and len(list_rows(cluster)) == 1)
+        self.shows_countdown = map_has_key or "patroni" in tables
+        panes = self.query_one(PaneColumn)
+        panes.display = bool(tables)
+        if tables:
+            panes.show(hide_countdown(cluster) if map_has_key else cluster)
+            panes.hide(set(PANE_ORDER).difference(tables))
+            panes.query_one("#hidden").display = False
+
+    def _list_map_heights(self, cluster: ClusterState, width: int) -> tuple[int, ...]:
+        # Each line of a command's output draws the screen again, and measuring draws the map several times.
+        if self._measured is None or self._measured[1] != width or not _is_same(cluster, self._measured[0]):
+            self._measured = cluster, width, list_map_heights(cluster, width - 2)
+        return self._measured[2]
+
+    def _get_pane(self, name: str, cluster: ClusterState) -> LivePane:
+        pane = self.query_one(f"#{name}", LivePane)
+        pane.show(hide_countdown(cluster))
+        return pane
+
+    def _count_table_rows(self, name: str, cluster: ClusterState) -> int:
+        """Return the rows of a table with its title and the empty row above it."""
+        if name == "events":
+            return 2 + _MAX_EVENTS
+        table = self._get_pane(name, cluster).build_table(self.screen.size.width - 2)
+        # A table must not appear only because a dead member's row has expired, or before its rows exist.
+        usual = {"patroni": DATA_NODES, "etcd": len(cluster.nodes.value or ())}.get(name, 0)
+        rows = max(len(table.rows), usual)
+        header = 1 if rows else 0
+        return 2 + len(table.lines) + header + rows
+
+
+def _is_same(cluster: ClusterState, earlier: ClusterState) -> bool:
+    return cluster is earlier or cluster.confirms(earlier)

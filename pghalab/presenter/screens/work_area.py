@@ -1,0 +1,152 @@
+"""The part of the projector that shows a step's command, its output and its goals."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Literal
+
+from textual.app import ComposeResult
+from textual.containers import Vertical
+from textual.content import Content
+from textual.widgets import Static
+
+from pghalab.course.models import Step
+from pghalab.course.progress.step_status import StepStatus
+from pghalab.course.steps import WaitStep
+from pghalab.presenter.playlist import is_typed
+from pghalab.presenter.presentation import Presentation
+from pghalab.presenter.recorded_playback import StepRecording
+from pghalab.presenter.screens.audience_widgets import AudienceCard, AudienceShells, format_step_title
+from pghalab.presenter.screens.goals import render_goals
+from pghalab.presenter.screens.map_layout import StepRows, changes_cluster, count_command_rows, count_rows
+from pghalab.presenter.status import Phase, list_shown_goals
+from pghalab.session.live_run import LiveRun
+from pghalab.theme import QUIET
+from pghalab.widgets.common import StableStatic
+from pghalab.widgets.lesson.checks import ChecksView
+from pghalab.widgets.text import plain
+
+_TITLE_ROWS = 2
+"""The title, and the empty row below it."""
+_RULE_ROWS = 1
+_MIN_COMMAND_ROWS = 3
+"""The rows that a running command keeps for the end of its output."""
+_UNKNOWN_OUTPUT = ("", "")
+"""Stands for the output of a step that is not silent, if its author has not recorded any."""
+_SIDE_PADDING = 4
+_MAX_COUNTED_LINES = 100
+ROOMY = 110
+"""The columns from which the shell has padding."""
+
+
+@dataclass(frozen=True, slots=True)
+class Work:
+    """A step as the work area shows it."""
+
+    step: Step
+    phase: Phase
+    source: Literal["shell", "card", "none"]
+    """Where its command is shown. `none`: it is about to be typed, or was refused."""
+    recorded: StepRecording | None = None
+    """The recording that replaces the running command's output."""
+    remark: str = ""
+
+
+class WorkArea(Vertical):
+    """Shows the title of a step, its shell or its card, and its goals."""
+
+    def __init__(self, shells: AudienceShells, *, id: str | None = None) -> None:  # noqa: A002
+        super().__init__(id=id)
+        self._shells = shells
+
+    def compose(self) -> ComposeResult:
+        """Create the parts from top to bottom."""
+        yield Static("", id="title")
+        yield StableStatic("", id="remark")
+        yield self._shells
+        yield AudienceCard()
+        yield Static("", id="no-command")
+        yield ChecksView()
+        yield StableStatic("", id="goals")
+
+    def show(self, presentation: Presentation, work: Work) -> None:
+        """Show a step of a presentation, or the presenter's own shell alone."""
+        session = presentation.session
+        step = work.step
+        self.update_classes({f"-{source}": source == work.source for source in ("shell", "card", "none")})
+        title = Content("") if presentation.own_shell else format_step_title(step, session.state)
+        self.query_one("#title", Static).update(title)
+        remark = self.query_one("#remark", StableStatic)
+        remark.display = bool(work.remark)
+        remark.set_text(plain(work.remark, QUIET))
+        run = _find_run(presentation, work)
+        if work.source == "card":
+            self.query_one(AudienceCard).show(step, session.get_command(step), run, work.recorded)
+        goals = list_shown_goals(presentation, step)
+        goals_view = self.query_one("#goals", StableStatic)
+        goals_view.display = bool(goals) and not presentation.own_shell
+        goals_view.set_text(render_goals(goals))
+        checks = self.query_one(ChecksView)
+        is_running = work.phase == "running" and work.source != "shell"
+        if (work.phase == "seen" or is_running) and not presentation.own_shell and not goals:
+            state = session.state
+            status = StepStatus(results=run.results) if run is not None and run.active else state.statuses[step.id]
+            checks.show(status, expected=len(step.checks), running=is_running, brief=state.hides_checks(step))
+        else:
+            checks.display = False
+
+
+def _find_run(presentation: Presentation, work: Work) -> LiveRun | None:
+    """Return the run to show. Before the step has run, that would be one of an earlier attempt."""
+    has_run = work.phase in ("running", "seen", "stopped")
+    return presentation.session.task_runner.runs.get(work.step.id) if has_run else None
+
+
+def count_work_rows(presentation: Presentation, work: Work, width: int) -> StepRows:
+    """Return the rows that the work area needs for a step."""
+    step = work.step
+    frame = _count_frame_rows(presentation, work, max(1, width - _SIDE_PADDING))
+    # A card has padding, and the shell has it on a wide screen.
+    has_padding = work.source == "card" or not is_typed(step) or width >= ROOMY
+    columns = width - _SIDE_PADDING - 2 if has_padding else width
+    # The row after the command is the prompt, or empty.
+    command = count_command_rows(presentation.session.get_command(step).text, columns) + 1
+    is_unknown = not (step.expect or step.silent or isinstance(step.kind, WaitStep))
+    expected = _UNKNOWN_OUTPUT if is_unknown else step.expect.splitlines()
+    output = max(count_rows(expected, columns), count_rows(_list_printed_lines(presentation, work), columns))
+    wanted = frame + command + output
+    if step.reads_output and (work.phase == "seen" or not changes_cluster(step)):
+        # The step is about its output, and the cluster is not changing.
+        least = wanted
+    elif step.kind.exercise and work.phase == "seen":
+        # The audience must be able to read the whole solution.
+        least = wanted
+    elif work.phase in ("running", "seen", "stopped"):
+        least = min(wanted, frame + _MIN_COMMAND_ROWS)
+    else:
+        # The audience must see the whole command before it runs.
+        least = frame + command - 1
+    # Without goals, the checks are listed, and their lines change.
+    return StepRows(wanted, least, grows=is_unknown or not step.has_goals)
+
+
+def _count_frame_rows(presentation: Presentation, work: Work, width: int) -> int:
+    """Return the rows of everything but the command and its output."""
+    rows = _TITLE_ROWS + _RULE_ROWS
+    if goals := list_shown_goals(presentation, work.step):
+        rows += render_goals(goals).get_height({}, width)
+    else:
+        rows += len(work.step.checks) + 1
+    if work.remark:
+        rows += plain(work.remark).get_height({}, width)
+    if work.recorded is not None:
+        rows += 1
+    return rows
+
+
+def _list_printed_lines(presentation: Presentation, work: Work) -> Sequence[str]:
+    if work.recorded is not None:
+        return work.recorded.lines[-_MAX_COUNTED_LINES:]
+    run = _find_run(presentation, work)
+    return "\n".join(run.buffer.lines[-_MAX_COUNTED_LINES:]).rstrip().splitlines() if run is not None else ()

@@ -1,0 +1,281 @@
+"""The pages of a failure on the projector: the map, the measured figures, and an exercise."""
+
+from __future__ import annotations
+
+import pytest
+
+from pghalab.course.steps import ReadStep
+from pghalab.lab.types import CommandResult, Output
+from pghalab.presenter.playlist import create_playlist, list_texts
+from pghalab.presenter.screens.measurement_view import draw_number
+from pghalab.session.events import EstimatesReceived, VotesCounted
+from pghalab.session.snapshots import DISABLE_VARIABLE
+from tests.fake_lab.board import BashTerminal
+from tests.fake_lab.shop_lesson import write_shop
+from tests.map_states import load_state
+from tests.shipped import shipped_course
+from tests.ui.console import Console
+from tests.ui.test_presentation import presentation
+
+LESSON = """\
+---
+id: crash
+title: A crash
+minutes: 2
+credit: Test of pghalab
+---
+## Guess
+
+```yaml step
+id: guess
+kind: estimate
+estimate:
+  text: How long will it take?
+  unit: seconds
+  measured_by: measure-again
+  pattern: 'longest gap +([\\d.]+) s'
+  explain: The lease had to expire.
+hints: [Any number will do.]
+```
+
+## Predict the outage
+
+```yaml step
+id: predict
+kind: question
+repeats: guess
+question:
+  text: How long will no server accept writes?
+  choices:
+    - {text: A moment., explain: The key must expire.}
+    - {text: Half a minute., explain: That is the lease., right: true}
+```
+
+## Kill the leader
+
+Watch the map.
+
+```yaml step
+id: kill
+kind: command
+watch: [patroni, etcd]
+drill: true
+node: pgha1
+command: killall patroni
+silent: true
+checks:
+  - process: {on: [pgha1], name: haproxy}
+    goal: The old leader is dead
+  - process: {on: [pgha1], name: haproxy}
+    goal: Another server leads
+  - process: {on: [pgha1], name: haproxy}
+    goal: The shop is selling
+```
+
+## Measure the outage
+
+```yaml step
+id: measure
+kind: lab
+node: pgha4
+command: writer report
+expect: |
+  confirmed rows  3
+  lost rows       0
+  longest gap     24.5 s
+checks:
+  - output: {contains: [confirmed]}
+```
+
+The longest gap is the outage.
+
+## Pull the cable
+
+```yaml step
+id: cable
+kind: lab
+drill: true
+node: pgha4
+command: pull
+expect: pulled
+checks:
+  - output: {contains: [pulled]}
+    goal: The leader is cut off
+```
+
+## Measure again
+
+```yaml step
+id: measure-again
+kind: lab
+node: pgha4
+command: writer report
+expect: |
+  confirmed rows  3
+  lost rows       0
+  longest gap     24.5 s
+checks:
+  - output: {contains: [confirmed]}
+```
+
+## Repair it
+
+Bring the pool back.
+
+```yaml step
+id: repair
+kind: repair
+node: pgha1
+command: start pgbouncer
+silent: true
+checks:
+  - process: {on: [pgha1], name: pgbouncer}
+    goal: The pool is running
+hints: [Start it.]
+```
+"""
+SIZES = [(80, 24), (100, 28), (120, 40), (200, 50)]
+
+
+@pytest.fixture
+def crash(folder, tmp_path, monkeypatch):
+    """A console with the lesson. `report` is the output of its measuring steps, and `ran` has its stage work."""
+    monkeypatch.setenv(DISABLE_VARIABLE, "1")
+    console = Console(folder, lessons=write_shop(tmp_path / "crash", LESSON))
+    console.report = "confirmed rows  411\nlost rows       794\nlongest gap     27.2 s\n"
+    console.ran = []
+
+    def script(node, command):
+        console.ran.append(command)
+        return [Output("stdout", "pulled\n" if command == "pull" else console.report), CommandResult("exited", 0, 0.1)]
+
+    def obeys(line):
+        console.lab.nodes["pgha1"].processes["haproxy" if "killall" in line else "pgbouncer"] = "postgres"
+        return ""
+
+    monkeypatch.setattr(BashTerminal, "obeys", staticmethod(obeys))
+    monkeypatch.setattr(BashTerminal, "slow", False)
+    for node in console.lab.nodes.values():
+        node.opens = BashTerminal
+        node.script = script
+    return console
+
+
+async def kill_leader(tester):
+    await tester.type_command("kill")
+    await tester.press("pagedown")
+    await tester.wait_for("seen", "kill")
+
+
+@pytest.mark.parametrize("size", SIZES, ids=str)
+async def test_map_has_its_boxes_while_the_cluster_changes(crash, size):
+    async with presentation(crash, size) as tester:
+        await kill_leader(tester)
+        crash.feed(*load_state("crash").readings.items())
+        await tester.wait_for_text("killall patroni", "The old leader is dead", "The shop is selling", "expires in")
+        assert tester.text.count("╭") == 3
+        assert tester.text.count("expires") == 1
+        assert tester.screen.shells.size.height == 2, "the command and the next prompt"
+        has_tables = size[1] >= 40
+        assert ("6 Patroni" in tester.text) is has_tables
+        assert ("pgha5:2379" in tester.text) is has_tables
+        crash.feed(*load_state("no-majority").readings.items())
+        await tester.until(lambda: tester.text.count("╭") == 5 and "no majority" in tester.text)
+
+
+async def test_view_of_the_whole_cluster_has_the_boxes_and_both_tables(crash):
+    async with presentation(crash, (100, 28)) as tester:
+        await tester.wait_for("say")
+        await tester.press("c")
+        await tester.wait_for_text("╭", "6 Patroni", "pgha5:2379")
+
+
+async def test_countdown_is_in_the_bottom_line_without_a_map(crash):
+    async with presentation(crash) as tester:
+        await tester.wait_for_text("How long will it take?")
+        crash.feed(*load_state("crash").readings.items())
+        await tester.until(lambda: "expires in" in tester.text.splitlines()[-1])
+
+
+@pytest.mark.parametrize("size", SIZES[:2], ids=str)
+async def test_one_key_shows_the_figures_with_the_guesses(crash, size):
+    async with presentation(crash, size) as tester:
+        await tester.wait_for("say", "guess")
+        tester.show.session.bus.publish(EstimatesReceived("guess", (5.0, 60.0)))
+        await tester.skip_to("predict")
+        tester.show.session.bus.publish(VotesCounted("predict", (7, 2)))
+        await kill_leader(tester)
+        await tester.press("pagedown")
+        await tester.wait_for_text(*draw_number("27.2", 2), *draw_number("794", 2), "longest gap     27.2 s")
+        await tester.wait_for_text("no server accept writes?", "5 s   27.2 s   60 s", "✓   2 × Half a minute.")
+        await tester.press("pagedown")
+        await tester.wait_for_text("The longest gap is the outage.")
+        await tester.press("pageup")
+        await tester.wait_for_text(*draw_number("27.2", 2))
+        await tester.press("pageup")
+        await tester.wait_for_text("killall patroni", "◂")
+
+
+async def test_missing_figure_is_not_invented(crash):
+    crash.report = "confirmed rows  411\nlost rows       0\n"
+    async with presentation(crash) as tester:
+        await kill_leader(tester)
+        await tester.press("pagedown")
+        await tester.wait_for_text("not measured", *draw_number("0", 2), "Expected: Half a minute.")
+        assert "24.5" not in tester.text
+
+
+async def test_disruption_without_a_text_is_announced_before_it_runs(crash):
+    async with presentation(crash) as tester:
+        await kill_leader(tester)
+        await tester.press("pagedown")
+        await tester.wait_for("seen", "measure")
+        await tester.press("pagedown", "pagedown")
+        await tester.wait_for("ready", "cable")
+        await tester.wait_for_text("Pull the cable", "○ The leader is cut off", "╭")
+        assert "pull" not in crash.ran
+        await tester.press("pagedown")
+        await tester.wait_for("seen", "cable")
+        await tester.press("pagedown")
+        await tester.wait_for_text("How long will it take?", "The lease had to expire.", *draw_number("27.2", 2))
+
+
+async def test_step_without_a_text_that_is_only_opened_shows_its_work_and_waits(crash):
+    async with presentation(crash) as tester:
+        await tester.skip_to("cable")
+        await tester.wait_for_text("○ The leader is cut off")
+        assert tester.show.phase == "say" and not crash.ran
+
+
+async def test_exercise_shows_its_task_and_then_its_solution(crash):
+    async with presentation(crash, (80, 24)) as tester:
+        await tester.skip_to("repair")
+        await tester.wait_for_text("EXERCISE  Repair it", "Bring the pool back.", "○ The pool is running")
+        assert "start pgbouncer" not in tester.text
+        await tester.press("pagedown")
+        await tester.wait_for("ready")
+        await tester.wait_for_text("SOLUTION  Repair it", "start pgbouncer")
+        await tester.press("pagedown")
+        await tester.wait_for_text("SOLUTION  Repair it", "✓ The pool is running")
+
+
+@pytest.mark.parametrize(("step", "lessons"), [("kill", ["crash"]), ("", [])], ids=["unfinished", "finished"])
+async def test_console_knows_the_presentation_that_the_user_has_quit(crash, step, lessons):
+    async with presentation(crash, alone=True) as tester:
+        await tester.skip_to(step or "repair")
+        if not step:
+            await tester.press("S")
+            await tester.wait_for("over")
+    assert [lesson.id for lesson in crash.app.unfinished_lessons] == lessons
+
+
+def test_no_built_in_page_has_only_a_title():
+    course = shipped_course()
+    playlist = create_playlist(course, ())
+    for step in filter(playlist.is_page, playlist.steps):
+        has_text = bool(list_texts(course.lesson_of(step.id), step) or step.widget)
+        if isinstance(step.kind, ReadStep):
+            assert has_text, step.id
+        elif step.kind.acts and not step.kind.exercise:
+            assert playlist.has_text_page(step) == has_text, step.id
+            assert has_text or step.has_goals or not step.kind.stage_work, step.id

@@ -1,0 +1,44 @@
+"""Which steps have figures on the projector, and which question belongs to them."""
+
+import pytest
+
+from pghalab.presenter.measurements import find_prediction, has_figures
+from pghalab.presenter.screens.measurement_view import draw_number
+from tests.shipped import shipped_course
+
+
+@pytest.mark.parametrize(
+    ("step", "expected"),
+    [
+        ("failover-measure", True),
+        ("first-measure", True),
+        ("sites-count", True),
+        ("failover-kill", False),
+        ("two-result", False),
+        ("clients-outages", False),
+    ],
+)
+def test_step_has_figures_if_it_prints_one_report(step, expected):
+    course = shipped_course()
+    assert has_figures(course, course.step(step)) is expected
+
+
+@pytest.mark.parametrize(
+    ("step", "question"),
+    [
+        ("failover-measure", "failover-question"),
+        ("lost-count-sync", "lost-question-sync"),
+        ("quorum-outage", None),
+        ("quorum-writer-stop", None),
+        ("hang-count", None),
+    ],
+)
+def test_prediction_is_the_open_question_before_the_failure(step, question):
+    course = shipped_course()
+    asked = find_prediction(course, course.step(step))
+    assert (asked and asked.id) == question
+
+
+def test_large_digits_differ_from_each_other():
+    assert len({tuple(draw_number(character, 1)) for character in "0123456789."}) == 11
+    assert draw_number("1.7", 1) == [" █    ███", "██      █", " █      █", " █      █", "███ █   █"]
