@@ -5,7 +5,8 @@ from __future__ import annotations
 import argparse
 import gc
 import os
-from collections.abc import Callable
+import shlex
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -15,6 +16,7 @@ from pghalab.lab.types import LabError
 if TYPE_CHECKING:
     from pghalab.app import PghalabApp
     from pghalab.cluster.models import ClusterState
+    from pghalab.course.models import Course, Lesson
     from pghalab.session.backend import Connect, RecordingInfo
 
 
@@ -25,11 +27,13 @@ def console(
     connect: Connect | None = None,
     recorded: RecordingInfo | None = None,
     notice: str = "",
+    demo_options: Sequence[str] = (),
 ) -> int:
     """Open the console of a lab and return its exit status; raises LabError.
 
     `on_open` is called once the lab is open. `recorded` describes the recording that `connect` opens, if any.
-    `notice` is an error to show at the start.
+    `notice` is an error to show at the start. `demo_options` are repeated in the command that continues an unfinished
+    presentation.
     """
     require_terminal()
     if lab == advice.NIGHT_LAB:
@@ -54,13 +58,30 @@ def console(
             return console(lab)
     status = open_recording() if app.next_console == "replay" else app.return_code or 0
     if status == 0 and connect is None and not app.is_web:
-        out.say(describe_leaving(app.session.state.cluster))
+        state = app.session.state
+        demo = ""
+        # A night is always presented from its alert.
+        if app.unfinished_lessons and state.course is not None and lab != advice.NIGHT_LAB:
+            demo = format_demo_command(state.course, app.unfinished_lessons, demo_options)
+        out.say(describe_leaving(state.cluster, demo))
     return status
 
 
-def describe_leaving(cluster: ClusterState) -> str:
-    """Return how to come back, and how to stop the nodes if they were last seen running."""
-    lines = [f"To continue where you left off: {advice.get_console_command()}"]
+def format_demo_command(course: Course, lessons: Sequence[Lesson], options: Sequence[str] = ()) -> str:
+    """Return the command that presents these lessons of a course, ready to paste."""
+    names = [] if len(lessons) == len(course.lessons) else [lesson.id for lesson in lessons]
+    return advice.complete_commands(shlex.join(["pghalab", "demo", *names, *options]))
+
+
+def describe_leaving(cluster: ClusterState, demo: str = "") -> str:
+    """Return how to come back, and how to stop the nodes if they were last seen running.
+
+    `demo` is the command that continues an unfinished presentation.
+    """
+    if demo:
+        lines = [f"To continue the presentation: {demo}"]
+    else:
+        lines = [f"To continue where you left off: {advice.get_console_command()}"]
     nodes = cluster.nodes.value or () if cluster.nodes.error is None else ()
     if running := sum(node.container == "running" for node in nodes):
         count, them = ("1 node is", "it") if running == 1 else (f"{running} nodes are", "them")

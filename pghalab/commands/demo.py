@@ -56,7 +56,19 @@ def demo(arguments: argparse.Namespace) -> int:
             alone=True,
         )
 
-    return console(arguments.lab, present)
+    return console(arguments.lab, present, demo_options=_list_lasting_options(arguments))
+
+
+def _list_lasting_options(arguments: argparse.Namespace) -> list[str]:
+    """Return the options that a continued presentation needs too. Open notes connect to it by themselves."""
+    options = []
+    if arguments.auto:
+        options.append("--auto")
+    if arguments.instant:
+        options.append("--instant")
+    if arguments.speed is not None:
+        options += ["--speed", f"{arguments.speed:g}"]
+    return options
 
 
 def _notes_command(lab: str) -> list[str]:

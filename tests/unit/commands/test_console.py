@@ -4,7 +4,8 @@ import pytest
 
 from pghalab import advice
 from pghalab.cluster.models import ClusterState, NodeHealth, Reading
-from pghalab.commands.console import describe_leaving
+from pghalab.commands.console import describe_leaving, format_demo_command
+from tests.shipped import shipped_course
 
 
 def cluster_with(*containers, error=None):
@@ -25,3 +26,17 @@ def test_commands_name_the_program_the_lab_and_the_course():
     assert lines[0].endswith(": .venv/bin/pghalab --lab mine --course 'my course'")
     assert lines[1] == "2 nodes are still running."
     assert lines[2].endswith(" .venv/bin/pghalab --lab mine stop") and ".venv/bin/pghalab --lab mine down" in lines[3]
+
+
+def test_unfinished_presentation_is_continued_with_its_lab_course_and_options():
+    course = shipped_course()
+    with advice.use_lab("mine", ".venv/bin/pghalab", "my course"):
+        command = format_demo_command(course, [course.lesson_of("failover-kill")], ["--auto"])
+    assert describe_leaving(ClusterState(), command) == (
+        "To continue the presentation: .venv/bin/pghalab --lab mine --course 'my course' demo failover --auto"
+    )
+
+
+def test_presentation_of_all_lessons_names_none():
+    course = shipped_course()
+    assert format_demo_command(course, course.lessons) == "pghalab demo"
