@@ -14,6 +14,7 @@ from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandOutput, Container, LabError
 from tests.fake_lab.sources import MOMENT, cluster_of_three
 from tests.paths import ROOT
+from tests.shipped import shipped_course
 
 PAGE = ROOT / "docs" / "course-reference.md"
 TERM = MOMENT.endpoints["pgha1"].raft_term or 0
@@ -177,6 +178,25 @@ async def test_emptied_accepts_directory_that_patroni_is_filling(lab, sources):
     node.answers["p=/data/patroni.dynamic.json\n"] = "regular file|postgres|600\n0\n{}"
     (seen,) = await look(lab, sources, "emptied", wanted)
     assert (seen.ok, seen.saw) == (True, "Patroni manages /data")
+
+
+@pytest.mark.parametrize(
+    ("fact", "value", "is_right"),
+    [
+        ("backups_on", "192.168.50.14", True),
+        ("backups_on", "192.168.50.13", False),
+        ("leader", "192.168.50.13", True),
+        ("watchdog", "none", True),
+        ("watchdog", "", False),
+        ("restore_tested", "never", True),
+    ],
+)
+async def test_fact_sheet_accepts_what_its_commands_print(lab, sources, fact, value, is_right):
+    (check,) = (check for check in shipped_course().step("inherited-facts").checks if fact in check.params["values"])
+    lab.nodes["pgha4"].answers["stat -L"] = f"regular file|postgres|644\n0\n{fact}: {value}\n"
+    (result,) = await look(lab, sources, "yaml", check.params)
+    assert result.ok == is_right
+    assert "Write" in check.otherwise
 
 
 async def test_yaml(lab, sources):
