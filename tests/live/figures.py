@@ -36,8 +36,9 @@ MAY_LOSE_ROWS = {
     "week-measure-pause",
     "first-measure",
     "hang-count",
+    "why-night",
 }
-"""After a crash with asynchronous replicas, the loss depends on whether a commit was on its way."""
+"""With asynchronous replicas, the loss depends on whether a commit was on its way, or came before the demotion."""
 
 WAITS_FOR_THE_LEASE = {
     "failover-measure",

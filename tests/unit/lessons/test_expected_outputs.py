@@ -46,7 +46,8 @@ change of leader 2.6 s, 10:58:19.3 to 10:58:21.9, pgha1 to pgha2
 not measured    the gap around a restore, pgha2 to pgha2
 longest gap     126.7 s, 10:58:42.9 to 11:00:49.6, pgha2 to pgha3
 gap             3.0 s, 11:02:00.0 to 11:02:03.0, pgha3 to pgha3"""
-    steps = {"switchover-measure", "lost-count", *MAY_LOSE_ROWS}
+    # `why-night` prints only two lines of the report.
+    steps = {"switchover-measure", "lost-count", *MAY_LOSE_ROWS} - {"why-night"}
     assert [name for name in steps if not fits(COURSE.step(name), report)] == []
 
 

@@ -5,6 +5,7 @@ import yaml
 
 from pghalab.course.checks.base import CheckContext
 from pghalab.course.checks.output import output
+from pghalab.course.kept_values import find_values
 from pghalab.course.reading.loader import LESSONS_FOLDER as LESSONS_FOLDER
 from pghalab.course.running.preparation import find_building_steps
 from pghalab.course.steps import EditStep, QuestionStep, WaitStep
@@ -240,6 +241,12 @@ def test_correct_answers_cannot_be_guessed(course):
         assert len(found) <= len(asked) * share, found
     told = re.compile(r"\b(first|second|third|fourth|last)\b.*\banswer", re.IGNORECASE)
     assert [step.id for step, _ in asked if any(told.search(hint) for hint in step.hints)] == []
+
+
+def test_answer_for_the_manager_has_the_lost_orders(course):
+    printed = "Last evening, pgha1 was the leader.\nlost rows       44 (77 to 120)\n"
+    assert find_values(course.step("why-night"), printed)["measured_loss"] == "44"
+    assert "{{measured_loss}}" in course.step("why-report").after
 
 
 def test_patroni_yaml_is_validated_after_all_members_have_started(course):
