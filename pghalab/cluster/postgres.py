@@ -508,7 +508,9 @@ class WriteRoleTracker:
         """Servers whose rules have refused both pghalab and the application."""
         self._next_probe: dict[str, float] = {}
         self._silences: dict[str, tuple[float, float]] = {}
-        """The start and the end of the latest timeouts in a row. Patroni's answers do not end them."""
+        """The start and the end of the latest timeouts in a row. They continue while Patroni keeps answering."""
+        self._patroni_answers: dict[str, float] = {}
+        """When each node's Patroni last reported the role."""
 
     async def poll(self, name: str, *, timeout: float = ROLE_TIMEOUT) -> bool:
         """Ask one server; return whether to ask it again soon."""
@@ -599,6 +601,11 @@ class WriteRoleTracker:
     def update_from_patroni(self, name: str, writes: bool, system_id: str, asked: float) -> None:
         """Store the role that a node's Patroni has just read from its PostgreSQL."""
         self._services.mark_answered("postgres", name)
+        since, until = self._silences.get(name, (0.0, 0.0))
+        # If Patroni was silent too, the whole machine was frozen, and the timeouts prove nothing about the present.
+        if until - since >= TIMEOUT and until - self._patroni_answers.get(name, since) >= TIMEOUT:
+            del self._silences[name]
+        self._patroni_answers[name] = time.monotonic()
         self.answers.record(name, writes, asked, time.monotonic())
         self.system_ids[name] = system_id
 

@@ -138,6 +138,17 @@ async def test_server_that_answers_only_its_patroni_refuses_clients(monkeypatch)
     assert asked.roles.describe_refusal("pgha1") == ""
 
 
+async def test_timeouts_of_a_frozen_machine_end_when_it_resumes(monkeypatch):
+    asked = _Asked(monkeypatch)
+    asked.roles.update_from_patroni("pgha1", True, "7", asked.now)
+    asked.answer = NoAnswer("no answer")
+    for _ in range(10):
+        asked.now += 3
+        await asked.roles.poll("pgha1")
+    asked.roles.update_from_patroni("pgha1", True, "7", asked.now)
+    assert asked.roles.describe_refusal("pgha1") == ""
+
+
 @pytest.mark.parametrize(
     ("login", "refusal"), [((True, ""), ""), ((False, "no pg_hba.conf entry"), "pg_hba.conf rejects the clients")]
 )
