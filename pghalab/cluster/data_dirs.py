@@ -22,37 +22,63 @@ COMMAND_TIMEOUT: Final = 3.0
 _DONE: Final = "checked"
 _HAS_OTHER_SCOPE: Final = f"grep -s ^scope: {PATRONI_CONFIG} | grep -qv {SCOPE}"
 """Succeeds if the node's Patroni belongs to another cluster, and so its data."""
+_SCOPE_KEY: Final = "scope:"
+_PRINT_OTHER_SCOPE: Final = (
+    f"{_HAS_OTHER_SCOPE} && "
+    f'[ -e "$(awk \'$1 == "data_dir:" {{ print $2; exit }}\' {PATRONI_CONFIG})/PG_VERSION" ] && '
+    f"grep ^{_SCOPE_KEY} {PATRONI_CONFIG}"
+)
+"""Prints the line that names the other cluster, if its database exists."""
 _COMMAND: Final = (
     f"for path in {ETCD_MEMBER_DIR} $({_HAS_OTHER_SCOPE} || echo {PATRONI_MARKER_PATH}); "
-    f'do [ ! -e "$path" ] || echo "$path"; done; echo {_DONE}'
+    f'do [ ! -e "$path" ] || echo "$path"; done; {_PRINT_OTHER_SCOPE}; echo {_DONE}'
 )
 
 
 class DataDirProbe:
-    """Checks which nodes have data of the lab's etcd and Patroni clusters."""
+    """Checks which nodes have data of the lab's etcd and Patroni clusters, or of another Patroni cluster."""
 
     def __init__(self, nodes: Mapping[str, Node], services: ServiceTracker) -> None:
         self._nodes = nodes
         self._services = services
         self._paths: dict[str, frozenset[str] | None] = {}
+        self._other_scopes: dict[str, str] = {}
 
-    async def poll(self, name: str, unseen: Sequence[ServiceName]) -> bool:
+    async def poll(self, name: str, unseen: Sequence[ServiceName], *, has_other_cluster: bool = False) -> bool:
         """Check a node for data of the `unseen` services, which belong to no known cluster here.
 
+        With `has_other_cluster`, also check a node on which none of them is known to have run.
         Return False if the check must be repeated soon.
         """
         node, states = self._nodes[name], [self._services.state(service, name) for service in unseen]
-        if node.link != "up" or not {"stopped", "running"}.intersection(states):
+        has_run = bool({"stopped", "running"}.intersection(states))
+        may_be_other = "patroni" in unseen and (has_other_cluster or bool(self.get_other_scope(name)))
+        if node.link != "up" or not (has_run or may_be_other):
             self._paths[name] = None
+            self._other_scopes.pop(name, None)
             return node.link == "up" and "unknown" not in states
         try:
             lines = (await node.run(_COMMAND, timeout=COMMAND_TIMEOUT)).stdout.splitlines()
         except LabError:
             lines = []
-        self._paths[name] = frozenset(lines) if _DONE in lines else None
-        return _DONE in lines
+        if _DONE not in lines:
+            self._paths[name] = None
+            return False
+        self._paths[name] = frozenset(lines) if has_run else None
+        self._other_scopes[name] = _parse_scope(lines)
+        # A lesson deletes such a database right after it has stopped the server.
+        return not self._other_scopes[name] or self._services.state("patroni", name) == "running"
+
+    def get_other_scope(self, name: str) -> str:
+        """Return the other Patroni cluster whose database a node has; empty if there is none, or if unknown."""
+        return self._other_scopes.get(name, "")
 
     def has_path(self, path: str, name: str) -> bool | None:
         """Whether the path exists on a node; None if that was not checked."""
         paths = self._paths.get(name)
         return None if paths is None else path in paths
+
+
+def _parse_scope(lines: Sequence[str]) -> str:
+    line = next((line for line in lines if line.startswith(_SCOPE_KEY)), "")
+    return line.removeprefix(_SCOPE_KEY).partition("#")[0].strip(" \t'\"")

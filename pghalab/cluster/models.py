@@ -98,6 +98,8 @@ class NodeHealth:
     """The servers that copy from its PostgreSQL."""
     refusal: str = ""
     """Another reason why clients cannot write to this primary, such as `the disk /pgdata is full`."""
+    other_scope: str = ""
+    """The name of another Patroni cluster whose database is on its disk, whether or not that is running."""
 
     @property
     def accepts_writes(self) -> bool:
@@ -270,6 +272,11 @@ class OtherCluster:
     members: tuple[PatroniMember, ...]
     """Their `host` is the name of the node."""
     paused: bool = False
+
+    @property
+    def leader(self) -> PatroniMember | None:
+        """The member that reports to be the leader or the standby leader."""
+        return next((member for member in self.members if member.role.endswith("Leader")), None)
 
 
 @dataclass(frozen=True, slots=True)

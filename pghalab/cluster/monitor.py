@@ -26,6 +26,7 @@ from pghalab.cluster.models import (
     Patroni,
     Publish,
     Reading,
+    Service,
     Source,
 )
 from pghalab.cluster.patroni import PREFIX, PatroniDcsReader
@@ -313,8 +314,8 @@ class Monitor:
             address=container.address if container else node.address,
             ssh=node.link,
             etcd=state("etcd", name) if runs else "unknown",
-            patroni=state("patroni", name) if runs else none,
-            postgres=state("postgres", name) if runs else none,
+            patroni=self._get_server_state("patroni", name) if runs else none,
+            postgres=self._get_server_state("postgres", name) if runs else none,
             writes=roles.answers.writes(name) if runs else None,
             system_id=roles.system_ids.get(name, ""),
             member=self._data_dirs.has_path(ETCD_MEMBER_DIR, name) if runs else None,
@@ -329,7 +330,13 @@ class Monitor:
             stalled=name in roles.replication.stalled,
             receivers=roles.replication.receivers(name),
             refusal=self._describe_refusal(name) if runs and self._is_primary(name) else "",
+            other_scope=self._data_dirs.get_other_scope(name),
         )
+
+    def _get_server_state(self, service: ServiceName, name: str) -> Service:
+        """Return the state of Patroni or PostgreSQL. A database on the disk shows that they have run there."""
+        state = self._services.state(service, name)
+        return "stopped" if state == "none" and self._data_dirs.get_other_scope(name) else state
 
     def _is_primary(self, name: str) -> bool:
         """Whether a node has a primary of the lab's cluster. Elsewhere, lessons run servers without clients."""
@@ -395,7 +402,11 @@ class Monitor:
     # Patroni and its keys in etcd
 
     async def _poll_patroni(self, name: str) -> bool:
+        before = self._services.state("patroni", name)
         succeeded = await self._patroni.poll(name)
+        if name not in self._names[:DATA_NODES] and self._services.state("patroni", name) != before:
+            # The keys of another cluster are not watched, so nothing else reports that its data may have changed.
+            self._data_poller.refresh(*self._names[DATA_NODES:])
         self._poll_soon_if_starting("patroni", name, self._patroni_poller)
         return succeeded
 
@@ -475,7 +486,8 @@ class Monitor:
             unseen.append("etcd")
         if patroni_view is None or all(member.name != name for member in patroni_view.members):
             unseen.append("patroni")
-        return await self._data_dirs.poll(name, unseen)
+        has_other_cluster = patroni_view is not None and bool(patroni_view.others)
+        return await self._data_dirs.poll(name, unseen, has_other_cluster=has_other_cluster)
 
     # Shared by all sources
 

@@ -129,12 +129,13 @@ def build_headline(
         Cell(f"writes on {row.name} wait for a standby", "bad", "bad", bold=True) for row in rows if row.sync_wait
     ]
     parts += [Cell(f"{row.name} refuses connections", "bad", "bad", bold=True) for row in rows if row.full]
-    parts += [Cell(f"{row.name} refuses writes", "bad", "bad", bold=True) for row in rows if row.refusal]
+    # Clients that are connected already may still write, so the line must not claim the opposite.
+    parts += [Cell(f"new clients cannot write to {row.name}", "bad", "bad", bold=True) for row in rows if row.refusal]
     parts += [Cell(f"{row.name} gets no WAL", "warn", "warn") for row in rows if row.stalled]
     parts.append(_nodes_cell(rows))
     etcd, patroni = cluster.etcd.value, cluster.patroni.value
     # A second cluster runs only while a lesson is about it, so a narrow line leaves it out later than the others.
-    parts += map(_other_cell, () if patroni is None else patroni.others)
+    parts += map(_other_cell, list_other_clusters(cluster))
     if has_stopped(rows, etcd):
         parts.append(Cell("etcd is not running", "bad", "bad"))
     elif etcd is not None:
@@ -194,8 +195,22 @@ def _leader_cell(view: PatroniView) -> Cell:
     return Cell(f"{view.leader} {role}{timeline}, {streaming} streaming", "ok", "star")
 
 
+def list_other_clusters(cluster: ClusterState) -> list[OtherCluster]:
+    """Return the clusters beside the lab's own, with the stopped servers that only their disks reveal."""
+    view = cluster.patroni.value
+    others = {other.scope: other for other in (view.others if view is not None else ())}
+    answering = {member.host for other in others.values() for member in other.members}
+    for row in cluster.nodes.value or ():
+        # PostgreSQL can run there before Patroni takes it over.
+        if row.other_scope and row.name not in answering and row.patroni == row.postgres == "stopped":
+            other = others.get(row.other_scope, OtherCluster(row.other_scope, "", ()))
+            members = (*other.members, PatroniMember(row.name, row.name, "", "stopped"))
+            others[row.other_scope] = replace(other, members=tuple(sorted(members, key=lambda member: member.host)))
+    return list(others.values())
+
+
 def _other_cell(cluster: OtherCluster) -> Cell:
-    leader = next((member for member in cluster.members if member.role in _LEADERS), None)
+    leader = cluster.leader
     if leader is None:
         return Cell(f"{cluster.scope}: no leader", "bad", "bad")
     role = "leads" if leader.role == "Leader" else "is standby leader"
@@ -440,7 +455,7 @@ def build_patroni_table(cluster: ClusterState, width: int = 0) -> TableView:
     Without a cluster, return why there is none.
     """
     reading, view = cluster.patroni, cluster.patroni.value
-    others = tuple(row for other in (view.others if view is not None else ()) for row in _other_rows(other))
+    others = tuple(row for other in list_other_clusters(cluster) for row in _other_rows(other))
     if view is None or not view.exists:
         lines = () if others else ((Cell(explain_no_cluster(cluster.nodes, taught=cluster.taught), "quiet"),),)
         return TableView(_lines_above(reading, *lines), PATRONI_COLUMNS, others)
@@ -464,7 +479,12 @@ def build_patroni_table(cluster: ClusterState, width: int = 0) -> TableView:
 
 def _other_rows(cluster: OtherCluster) -> list[tuple[Cell, ...]]:
     """Return a heading and the members of a cluster with another scope."""
-    heading = Cell(f"{cluster.scope} ({cluster.system_id}){' · maintenance mode' if cluster.paused else ''}")
+    text = f"{cluster.scope}, a separate cluster"
+    if cluster.paused:
+        text += " · maintenance mode"
+    if cluster.system_id:
+        text += f" ({cluster.system_id})"
+    heading = Cell(text, bold=True)
     return [(heading,), *(_member_row(member, member.role in _LEADERS, True) for member in cluster.members)]
 
 
@@ -486,6 +506,8 @@ def _member_row(member: PatroniMember, holds: bool, is_current: bool) -> tuple[C
 
 def _role_cell(member: PatroniMember, holds: bool, is_current: bool) -> Cell:
     """Return the member's role; a read-only server is no leader, even if it holds the leader key."""
+    if not member.role:
+        return Cell("–", "quiet")
     if member.writes and not holds:
         return Cell("Primary", "bad", "bad", bold=True) if is_current else Cell("Primary", "", "ask")
     if not holds:

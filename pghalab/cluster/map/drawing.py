@@ -109,13 +109,13 @@ class _Drawing:
             self._draw_links(source, first_lane + lane, first_lane - 1, second)
         self._draw_writes(above, top - 1, top, "▼")
         if self._lower:
-            self._draw_scopes(second)
+            self._draw_scopes(second, has_writers=bool(below))
             y += self._size.height
         if below:
             self._draw_writes(below, y, y - 1, "▲")
             y = self._write_lines(y + 1, legend.draw_shop(self._cluster, below, self._size.total))
-        key = legend.draw_key(self._cluster, self._size.total)
-        lines = [legend.draw_etcd(self._cluster), *([key] if key else []), *legend.list_notes(self._cluster)]
+        keys = legend.draw_keys(self._cluster, self._size.total)
+        lines = [legend.draw_etcd(self._cluster), *keys, *legend.list_notes(self._cluster)]
         self._write_lines(y + 1 if self._size.is_large else y, lines)
         return self._canvas.lines
 
@@ -152,12 +152,18 @@ class _Drawing:
             Cell(f"timeline {machine.timeline}" if machine.timeline else "", "quiet"),
         ]
 
-    def _draw_scopes(self, top: int) -> None:
-        """Name the other clusters to the left of their row."""
-        scopes = dict.fromkeys(machine.scope for machine in self._rows[1] if machine.scope)
+    def _draw_scopes(self, top: int, *, has_writers: bool) -> None:
+        """Name the other clusters to the left of their row, or else in the lower frames of their boxes."""
+        scopes = {machine.name: one_line(machine.scope) for machine in self._rows[1] if machine.scope}
         room = min(self._left[name] for name in self._lower) - 1
-        for y, scope in enumerate(scopes, top + 1):
-            self._canvas.write(0, y, Cell(truncate(one_line(scope), room), "quiet"))
+        # A writer's arrow ends in the lower frame.
+        if has_writers or all(len(scope) <= room for scope in scopes.values()):
+            for y, scope in enumerate(dict.fromkeys(scopes.values()), top + 1):
+                self._canvas.write(0, y, Cell(truncate(scope, room), "quiet"))
+            return
+        for name, scope in scopes.items():
+            label = Cell(f" {truncate(scope, self._size.width - 4)} ", "quiet")
+            self._canvas.write(self._left[name] + 1, top + self._size.height - 1, label)
 
     def _draw_writes(self, writers: Sequence[WriterStatus], y: int, frame: int, head: str) -> None:
         """Draw an arrow into each server that confirms rows, and a cross before one that has stopped doing so."""

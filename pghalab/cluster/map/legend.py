@@ -7,11 +7,11 @@ from dataclasses import replace
 from typing import Final
 
 from pghalab.cluster.models import ClusterState, EtcdEndpoint, EtcdView, WriterStatus
-from pghalab.cluster.render import draw_seconds
+from pghalab.cluster.render import draw_seconds, list_other_clusters
 from pghalab.cluster.tables import Cell, Line, measure_line
 from pghalab.cluster.write_status import describe_writes, is_down, name_writer
 from pghalab.cluster.writers import HISTORY_SECONDS
-from pghalab.text import format_count, truncate
+from pghalab.text import format_count, one_line, truncate
 
 LABEL: Final = 5
 """The columns of `shop`, `etcd` and `key`, with the space after them."""
@@ -115,6 +115,29 @@ def draw_key(cluster: ClusterState, width: int) -> Line:
     left = round(length * view.lease_left / ttl)
     bar = (Cell(f" {'█' * left}", "warn"), Cell("░" * (length - left), "quiet")) if length else ()
     return (*holder, *bar, Cell(f" expires in {view.lease_left} s", "warn", bold=True))
+
+
+def draw_keys(cluster: ClusterState, width: int) -> list[Line]:
+    """Return the line of the leader key. With several clusters, each has a line that names it."""
+    own = draw_key(cluster, width)
+    view = cluster.patroni.value
+    others = list_other_clusters(cluster)
+    if view is None or not own or not others:
+        return [own] if own else []
+    # An error or a countdown needs the whole line.
+    if not cluster.patroni.error and view.lease_left is None:
+        own = _draw_leader("key", view.scope, view.leader, width)
+    lines = [own]
+    for other in others:
+        leader = None if other.leader is None else other.leader.host
+        lines.append(_draw_leader("", other.scope, leader, width))
+    return lines
+
+
+def _draw_leader(label: str, scope: str, leader: str | None, width: int) -> Line:
+    holder = Cell(leader, "accent", "star") if leader else Cell("no leader", "bad", bold=True)
+    room = max(1, width - LABEL - len(": ") - measure_line((holder,)))
+    return (Cell(label.ljust(LABEL), bold=True), Cell(f"{truncate(one_line(scope), room)}: ", "quiet"), holder)
 
 
 def list_notes(cluster: ClusterState) -> list[Line]:

@@ -21,7 +21,7 @@ SHORT_TEXTS: Final = {
     "quorum replica": "◆ quorum",
     "sync replica": "◆ sync",
     "has the key": "has key",
-    "no database": "no data",
+    "no database": "no DB",
     "✗ power off": "✗ off",
 }
 """The texts that are too long for a small box."""
@@ -121,7 +121,7 @@ def _has_database(row: NodeHealth, cluster: ClusterState) -> bool:
     """Whether a database runs on the node, or is known to be on its disk."""
     runs = row.postgres in ("running", "starting", "no answer") or row.patroni in ("running", "starting", "no answer")
     is_known = bool(row.system_id) if row.managed is None else row.managed
-    return runs or is_known or _find_member(row.name, cluster)[1] is not None
+    return runs or is_known or bool(row.other_scope) or _find_member(row.name, cluster)[1] is not None
 
 
 def _describe_machine(row: NodeHealth, cluster: ClusterState) -> Machine:
@@ -134,7 +134,7 @@ def _describe_machine(row: NodeHealth, cluster: ClusterState) -> Machine:
     if cluster.nodes.error:
         role, database, star = (replace(cell, tone="quiet", bold=False) for cell in (role, database, star))
     timeline = member.timeline if member is not None and member.answers else None
-    return Machine(row.name, role, database, star, scope, timeline, bool(row.firewall))
+    return Machine(row.name, role, database, star, scope or row.other_scope, timeline, bool(row.firewall))
 
 
 def _draw_star(name: str, other: PatroniMember | None, cluster: ClusterState) -> Cell:

@@ -6,9 +6,10 @@ from typing import Any
 
 import pytest
 
-from pghalab.cluster import monitor, polling
+from pghalab.cluster import monitor, patroni, polling
+from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
-from pghalab.cluster.models import NOT_READ, NodeHealth, Reading
+from pghalab.cluster.models import NOT_READ, NodeHealth, OtherCluster, PatroniMember, Reading
 from pghalab.cluster.monitor import Monitor
 from pghalab.cluster.render import explain_no_cluster, explain_no_etcd
 from pghalab.commands import status
@@ -116,6 +117,18 @@ async def test_stopped_cluster_is_found_by_its_data(at):
         "Patroni is not running. Its data is on pgha1, pgha2 and pgha3" + START_PATRONI,
     ]
     assert at.searches == len(at.lab.nodes)
+
+
+async def test_stopped_server_of_another_cluster_is_found_by_its_data(at, monkeypatch):
+    other = OtherCluster("billing", "7", (PatroniMember("pgha5", "pgha5", "Replica", "running"),))
+    monkeypatch.setattr(patroni, "_build_others", lambda *_: (other,))
+    at.set_paths("pgha4", ETCD_MEMBER_DIR, "scope: billing")
+    cluster = await Monitor(at.lab).poll_once()
+    lines = [" ".join(line.split()) for line in status.format_tables(cluster).splitlines()]
+    heading = lines.index("billing, a separate cluster (7)")
+    assert lines[heading + 1] == "pgha4 pgha4 – ○ stopped"
+    assert (cluster.nodes.value[3].patroni, cluster.nodes.value[3].postgres) == ("stopped", "stopped")
+    assert find_alerts(cluster) == ()
 
 
 async def test_missing_cluster_is_confirmed_by_every_node(at):

@@ -342,6 +342,16 @@ def test_top_line_names_the_second_cluster_first():
     assert "★ shop: pgha4 leads, 1 streaming" in "".join(map(format_cell, fit_line(build_headline("pgha", seen), 90)))
 
 
+def test_top_line_does_not_deny_the_writes_that_it_reports():
+    seen = moment("two-writers")
+    rows = tuple(
+        replace(row, refusal="pg_hba.conf rejects the clients") if row.writes else row for row in seen.nodes.value
+    )
+    headline = replace(seen, nodes=replace(seen.nodes, value=rows)).headline()
+    assert "2 SERVERS ACCEPT WRITES" in headline and "new clients cannot write to pgha3" in headline
+    assert "refuses writes" not in headline
+
+
 def test_second_cluster_is_shown_as_such_and_is_no_problem():
     seen = moment("second-cluster")
     assert seen.troubles() == []
@@ -350,7 +360,7 @@ def test_second_cluster_is_shown_as_such_and_is_no_problem():
     assert seen.row("pgha5").endswith("● member ○ shop replica ● read-only")
     pane = format_table(render.build_patroni_table(seen))
     assert [line.split()[0] for line in pane] == [
-        "pgha_patroni_cluster", "Member", "pgha1", "pgha2", "pgha3", "shop", "pgha4", "pgha5",
+        "pgha_patroni_cluster", "Member", "pgha1", "pgha2", "pgha3", "shop,", "pgha4", "pgha5",
     ]  # fmt: skip
     assert "★ Leader" in pane[6] and "● streaming" in pane[7]
 

@@ -85,6 +85,18 @@ def test_chain_that_turns_back_does_not_cross_itself():
     ]
 
 
+def test_stopped_leader_of_another_cluster_keeps_its_database_and_its_cluster():
+    cluster = load_state("second-site")
+    view = cluster.patroni.value
+    (site,) = view.others
+    billing = replace(site, scope="billing", members=site.members[:1])
+    cluster = replace(cluster, patroni=replace(cluster.patroni, value=replace(view, others=(billing,))))
+    stopped = {"patroni": "stopped", "postgres": "stopped", "writes": None, "source": None, "managed": False}
+    text = draw(change_nodes(cluster, pgha5={**stopped, "other_scope": "billing"}))
+    assert "✗ stopped" in text and text.count("╰ billing ") == 2
+    assert text.splitlines()[-2:] == ["key  pgha_patroni_cluster: ★ pgha2", "     billing: no leader"]
+
+
 def test_long_names_keep_their_numbers():
     cluster = load_state("no-majority")
     long = change_nodes(cluster, **{name: {"name": f"a-lab-with-a-long-name{name[-1]}"} for name in views.NAMES})
