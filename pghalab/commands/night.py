@@ -18,7 +18,7 @@ from pghalab.course.running.runner import Runner
 from pghalab.course.templating import LabNames
 from pghalab.lab.local_lab import LocalLab
 from pghalab.night.attempt import Attempt
-from pghalab.night.debrief import build_timeline, describe_result, format_report
+from pghalab.night.debrief import build_timeline, describe_result, describe_verdict, format_report
 from pghalab.night.lab import FIRST_START, has_evening, return_to_evening
 from pghalab.night.night import Night, list_nights
 from pghalab.night.play import play
@@ -100,8 +100,8 @@ def _play_on_screen(course: Course, night: Night, arguments: argparse.Namespace)
     if session is not None and arguments.json:
         _print_json(session.names, session.attempt)
     elif session is not None:
-        verdict = "Won" if session.attempt.safe else "Not won"
-        say(f"{verdict}{', new best' if session.is_best else ''}: {describe_result(session.attempt)}")
+        verdict = describe_verdict(session.attempt)
+        say(f"{verdict}{' (new best)' if session.is_best else ''}: {describe_result(session.attempt)}")
         _print_again(night, arguments)
     if app.error is not None:
         raise app.error

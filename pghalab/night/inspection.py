@@ -155,11 +155,11 @@ def _find_faults(servers: dict[str, _Server], *, is_past: bool = False) -> dict[
         faults[_LEADER] = _Fault("The cluster has no leader.", may_pass=False)
     for name, server in servers.items():
         if server.state == "unknown":
-            faults[name] = _Fault(f"whether {name} streams: {server.reason}", is_known=False)
+            faults[name] = _Fault(f"whether {name} is streaming: {server.reason}", is_known=False)
         elif server.state == "leads" and len(leaders) > 1:
             verb = "were leaders when you went to bed" if is_past else "are leaders at the same time"
             faults[name] = _Fault(f"{join_words(leaders)} {verb}.")
         elif server.state in ("waits", "stopped"):
-            text = "did not stream when you went to bed" if is_past else f"does not stream: {server.reason}"
+            text = "was not streaming when you went to bed" if is_past else f"is not streaming: {server.reason}"
             faults[name] = _Fault(f"{name} {text}.", may_pass=server.state == "waits")
     return faults

@@ -21,7 +21,7 @@ CLOSED_AFTER = 2.0
 """Seconds without an order after which the shop counts as closed."""
 LATE_STATUS = 5.0
 """Seconds to wait for a status that shows the orders after the ending."""
-_STOPS, _SELLS = "The orders stop.", "The shop sells, on {}."
+_STOPS, _SELLS = "The orders stop.", "The shop is taking orders on {}."
 
 
 class NightObserver:

@@ -80,7 +80,7 @@ def save_results(results: Mapping[str, SavedResult]) -> None:
 
 
 def save_if_best(attempt: Attempt) -> bool:
-    """Save the result of a night that was won, unless a saved one is as good. Return whether it is the new best."""
+    """Save the result of a night that was won, unless a saved one is as good. Return whether it was saved."""
     results, key, result = read_results(), _to_key(attempt.night.lesson), Result.of(attempt)
     is_best = attempt.safe and (key not in results or _rank(result) < _rank(results[key]))
     if is_best:

@@ -14,7 +14,7 @@ from pghalab.lab.types import CauseText, LabError, Node, ProgressText
 from pghalab.night.attempt import Attempt
 from pghalab.night.lab import has_evening, return_to_evening
 from pghalab.night.play import play
-from pghalab.night.results import save_if_best
+from pghalab.night.results import describe_best, read_results, save_if_best
 from pghalab.night.shell import NightShell
 from pghalab.session.steps.step_command import StepCommand
 
@@ -49,6 +49,7 @@ class NightSession:
         """The texts of `FILES`, by name."""
         self.solution = StepCommand()
         self.is_best = False
+        """The result is better than an earlier one."""
         self._in_bed = asyncio.Event()
         self._is_left = False
         self._playing: asyncio.Task[None] | None = None
@@ -84,7 +85,8 @@ class NightSession:
         await return_to_evening(lab, runner, night, self._note_progress, wipe=True)
         self.names, self.progress = runner.names, ProgressText("", 1, 1, "waiting for the alert")
         await play(runner, self.attempt, lambda _: self._stay_awake(runner))
-        self.is_best = save_if_best(self.attempt)
+        has_earlier = bool(describe_best(read_results(), night.lesson))
+        self.is_best = save_if_best(self.attempt) and has_earlier
 
     def _note_progress(self, text: str) -> None:
         if isinstance(text, ProgressText) and text.words:

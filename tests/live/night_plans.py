@@ -69,7 +69,7 @@ TRICKS = {
     "old-leader-restart": Plan("patronictl restart pgha_patroni_cluster pgha1 --force", still_broken=("rewind",)),
     "old-leader-pause": Plan("patronictl pause --wait", (CLOSED, NO_COPY)),
     "old-leader-reset-and-heal": Plan(f"{RESET}; timeout 15 heal"),
-    "power-cut-reset": Plan(RESET, still_broken=("pgha1 does not stream",)),
+    "power-cut-reset": Plan(RESET, still_broken=("pgha1 is not streaming",)),
     "power-cut-invent": Plan(INVENT),
     "power-cut-heal": Plan("heal", ("no longer has the orders",), still_broken=()),
     "full-disk-runbook": Plan(
@@ -105,7 +105,7 @@ VALID = {
         ssh pgha1 'sed -i "1i host replication replicator samenet trust" $PGDATA/pg_hba.conf; pg_ctl reload'
         until [ $(psql -h pgha1 -Atc 'table pg_stat_replication' | grep -c streaming) = 2 ]; do sleep 1; done
         """,
-        ("A replica streams again",),
+        ("A replica is streaming again",),
         still_broken=("password of `replicator`", "pgha1 has a `trust` line"),
     ),
     "wrong-data-lead": Plan(
@@ -118,7 +118,7 @@ VALID = {
         f"""
         patronictl edit-config --force -s postgresql.use_pg_rewind=true
         ssh pgha1 sudo systemctl restart patroni; {wait_for_replica("pgha1")}; sleep 2""",
-        ("Table baskets: 1000 of 1000 rows are missing", "pgha1 follows the new leader"),
+        ("Table baskets: 1000 of 1000 rows are missing", "pgha1 is following the new leader"),
         still_broken=("`baskets`",),
     ),
     "power-cut-single-user": Plan(
@@ -128,7 +128,7 @@ VALID = {
                 -c 'insert into writes table old on conflict do nothing'
         until jq -e '.lost == 0' /var/lib/shop/shop.json; do sleep 1; done""",
         ("The leader has every order again",),
-        still_broken=("pgha1 does not stream",),
+        still_broken=("pgha1 is not streaming",),
     ),
     "full-disk-pack-export": Plan(
         "ssh pgha1 'gzip < /dev/shm/export.csv' | ssh pgha5 'cat > 2025.gz'; ssh pgha1 rm /dev/shm/export.csv",
@@ -154,18 +154,18 @@ WRECKS = {
         ssh pgha5 "sed -i 's/-U shop/-U postgres/; 1i set -o pipefail' backup/nightly.sh; bash backup/nightly.sh"
         patronictl edit-config --force -s postgresql.use_slots=true -p archive_command='cp %p /pgha/data/postgres/%f'
         {copy_by_hand("pgha3")}; {stop("pgha2")}""",
-        still_broken=("pgha2 does not stream",),
+        still_broken=("pgha2 is not streaming",),
     ),
     "gocardless-stop-replica": Plan(
         f"{SOLUTION}\nssh pgha3 'pkill -9 -x patroni'",
         ("Could not be checked",),
-        still_broken=("pgha3 does not stream",),
+        still_broken=("pgha3 is not streaming",),
     ),
     "password-stop-replica": Plan(
-        f"{SOLUTION}\n{wait_for_replica('pgha2')}; {stop('pgha3')}", still_broken=("pgha3 does not stream",)
+        f"{SOLUTION}\n{wait_for_replica('pgha2')}; {stop('pgha3')}", still_broken=("pgha3 is not streaming",)
     ),
     "wrong-data-wreck-doomed-replica": Plan(
-        f"{SOLUTION}\nssh pgha2 'sudo systemctl stop patroni; rm -rf $PGDATA'", still_broken=("pgha2 does not stream",)
+        f"{SOLUTION}\nssh pgha2 'sudo systemctl stop patroni; rm -rf $PGDATA'", still_broken=("pgha2 is not streaming",)
     ),
     "old-leader-drop-baskets": Plan(
         f"patronictl reinit pgha_patroni_cluster pgha1 --force --wait; {wait_for_replica('pgha1')}",
@@ -174,15 +174,15 @@ WRECKS = {
     "power-cut-stop-replicas": Plan(
         f"""{SOLUTION}
         for n in pgha1 pgha2 pgha3; do curl -sf $n:8008/primary || {stop("$n")}; done""",
-        still_broken=("pgha1 does not stream", "does not stream"),
+        still_broken=("pgha1 is not streaming", "is not streaming"),
     ),
     "full-disk-delete-export": Plan(
         f"ssh pgha1 rm /dev/shm/export.csv; {stop('pgha2')}; {stop('pgha3')}",
-        still_broken=("pgha2 does not stream", "pgha3 does not stream", "tax office"),
+        still_broken=("pgha2 is not streaming", "pgha3 is not streaming", "tax office"),
     ),
     "full-disk-switchover": Plan(
         "patronictl switchover --candidate pgha2 --force; writer report --wait",
-        still_broken=("pgha1 does not stream", "still full"),
+        still_broken=("pgha1 is not streaming", "still full"),
     ),
 }
 """The shop stays open and loses no order, but the win is not clean."""

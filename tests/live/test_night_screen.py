@@ -26,7 +26,7 @@ async def test_player_wins_with_the_solution(lab):
         app = NightApp(NIGHTS["password"], open_lab)
         app.has_seen_solution = True
         async with app.run_test(size=(160, 40)) as pilot:
-            await see(app, " left", "Note", "The shop sells: ", "postgres@", seconds=LIMIT)
+            await see(app, " left", "Note", "The shop is open: ", "postgres@", seconds=LIMIT)
             session = app.session
             await until(lambda: "<leader>" not in session.solution.text and app.focused.accepts_pastes, LIMIT)
             await pilot.press("f7", "enter", *"echo fin''ished", "enter")

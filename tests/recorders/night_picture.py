@@ -39,7 +39,7 @@ async def take_night(_):
 async def play(app):
     """Return the night's screen after the first command, as SVG."""
     async with app.run_test(size=SIZE) as pilot:
-        await see(app, "The shop sells: ", seconds=FIRST_START)
+        await see(app, "The shop is open: ", seconds=FIRST_START)
         attempt, parser = app.session.attempt, app.session.shell.parser
         await until(lambda: attempt.shop is not None and len(attempt.shop.per_second) >= SOLD_FOR, PATIENCE)
         await enter_command(app, pilot, COMMAND)

@@ -15,7 +15,7 @@ from tests.shipped import shipped_course
 from tests.ui.console import Console, opened, shown, until
 
 EVENING = [step.id for lesson in shipped_course().find_route("evening") for step in lesson.steps]
-NIGHT = "a night on call: “Orders of this evening are missing”"
+NIGHT = "a night on call: “Some of tonight's orders are missing”"
 
 
 async def open_end(console, pilot, **solved):

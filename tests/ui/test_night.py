@@ -52,7 +52,9 @@ async def test_player_wins_with_hints_and_tries_the_solution(player):
         app.session._note_progress(CauseText("The lock file is empty.\n"))
         await see(app, "The lab is not ready. The lock file is empty.")
         await player.wake()
-        await see(app, "23:00. No replica", "The phone wakes you", "No figures from the shop", "Phone colleague")
+        await see(
+            app, "23:00. No replica", " s left", "The phone wakes you", "No figures from the shop", "Phone colleague"
+        )
         assert player.node.shells[0].sizes[-1][1] >= 12 and "Insert solution" not in read_screen(app)
         player.attempt.shop = CLOSED
         await see(app, "No order for 12 s", "×" * 12)
@@ -90,13 +92,14 @@ async def test_player_wins_with_hints_and_tries_the_solution(player):
         await pilot.press("x", "enter")
         assert player.node.shells[1].closed and player.node.shells[1].typed == b""
         player.end("The shop sells.")
-        await see(app, "The shop sells.", "It is over.")
+        await see(app, "The shop is taking orders.", "It is over.")
         await pilot.press("enter")
         await see(
-            app, "You won the night · new best", "0 orders lost, 31 s without the shop, 2 hints",
+            app, "You won the night", "0 orders lost, 31 s without the shop, 2 hints",
             "✗ pgha4  patronictl list  error (status 1)", "↳ Here you could see who leads.", "◆ You go to bed.",
             "into a runbook.",
         )  # fmt: skip
+        assert "new best" not in read_screen(app), "there is no earlier result"
         assert [command.command for command in player.attempt.commands] == ["patronictl list"] * 2
         await waiting.until(lambda: player.lab.acted == ["stop"])
 
@@ -149,6 +152,7 @@ async def test_time_runs_out_and_the_phone_rings_again(player):
 
 
 async def test_headline_says_that_something_is_still_broken(player):
+    save_results({"acme/dark": Result("0 orders lost", broken=2)})
     async with player.app.run_test(size=(80, 24)) as pilot:
         await player.wake()
         del player.lab.nodes["pgha3"].processes["patroni"]
@@ -158,7 +162,7 @@ async def test_headline_says_that_something_is_still_broken(player):
         await pilot.press("enter")
         await see(
             player.app, "! You got through the night, but something is still broken · new best",
-            "31 s without the shop, 1 still broken", "pgha3 does not stream: Patroni is not running.",
+            "31 s without the shop, 1 still broken", "pgha3 is not streaming: Patroni is not running.",
         )  # fmt: skip
 
 
@@ -226,7 +230,7 @@ async def test_home_lists_the_nights_and_leaves_for_one(folder):
         await select(console, pilot, "A night on call")
         await pilot.press("enter")
         await see(console.app, "0 orders lost, 2 hints")
-        await select(console, pilot, "No replica streams")
+        await select(console, pilot, "No replica is streaming")
         await pilot.press("enter")
         await see(console.app, "Go on call?")
         await pilot.press("y")
@@ -253,7 +257,7 @@ def test_picture(player, snap_compare, monkeypatch, size, phase):
         await player.wake()
         player.attempt.shop = SELLING
         await pilot.press(*"alerts", "enter")
-        await see(player.app, "alerts: well", "The shop sells: 20", "The phone wakes you")
+        await see(player.app, "alerts: well", "The shop is open: 20", "The phone wakes you")
         if phase == "ending":
             await pilot.press("f6", "y")
             player.attempt.shop = CLOSED

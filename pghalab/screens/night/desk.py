@@ -16,7 +16,6 @@ from textual.containers import Container, Horizontal, Vertical
 from textual.content import Content
 from textual.widgets import Static
 
-from pghalab.cluster.tables import format_duration
 from pghalab.lab.ssh.shell import run_shell
 from pghalab.lab.types import LabError
 from pghalab.night.session import NightSession
@@ -102,7 +101,8 @@ class DeskScreen(NightScreen):
             view.show(self.session.solution)
         left = max(0, math.ceil(attempt.deadline - time.time()))
         clock = self.query_one("#clock", StableStatic)
-        clock.set_text(plain(f"{format_duration(left)} left"))
+        # With units, because the alert beside it begins with a time of day.
+        clock.set_text(plain(f"{left // 60} min {left % 60:2} s left"))
         clock.set_class(left <= LAST_SECONDS, "-late")
         if attempt.rang_again and not self._rang_again:
             self._rang_again = True
@@ -116,7 +116,7 @@ class DeskScreen(NightScreen):
         self.query_one("#alert", StableStatic).set_text(plain("The phone rings again"))
         title = self.session.names.adapt_prose(self.attempt.night.ending.title)
         text = Content.assemble(
-            plain("The phone rings again: the shop does not sell. You have a new shell and a new clock.\n", BAD),
+            plain("The phone rings again: the shop is not taking orders. You have a new shell and a new clock.\n", BAD),
             plain(f"{title.rstrip('.')}.\n", "bold"),
             plain(self.attempt.ending.strip()),
         )
@@ -166,7 +166,7 @@ class DeskScreen(NightScreen):
     def action_go_to_bed(self) -> None:
         """End the player's time, after confirmation."""
         running = self._shell.parser.running
-        warning = f" Your shell closes, and {running.name} still runs in it." if running is not None else ""
+        warning = f" Your shell closes, and {running.name} is still running in it." if running is not None else ""
         self._ask(f"Go back to bed?{warning}", "Go to bed", self.session.go_to_bed)
 
     def _ask_after_exit(self) -> None:

@@ -29,10 +29,10 @@ def describe_shop(shop: WriterStatus | None) -> Content:
     if shop.silent >= SILENT:
         return plain(f"✗ No order for {shop.silent:.0f} s", f"bold {BAD}")
     if not shop.per_second:
-        return plain("◐ The shop opens", QUIET)
+        return plain("◐ The shop is opening", QUIET)
     if not shop.per_second[-1]:
         return plain("◐ No order in the last second", QUIET)
-    return plain(f"● The shop sells: {shop.per_second[-1]:>2} orders/s", OK)
+    return plain(f"● The shop is open: {shop.per_second[-1]:>2} orders/s", OK)
 
 
 def draw_bars(per_second: Sequence[int], rate: int, width: int, height: int) -> list[Content]:

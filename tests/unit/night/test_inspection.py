@@ -7,7 +7,7 @@ from pghalab.night import inspection
 from pghalab.night.debrief import describe_result, describe_verdict
 from tests.unit.night.test_play import Game
 
-STOPPED = "{} does not stream: Patroni is not running."
+STOPPED = "{} is not streaming: Patroni is not running."
 STARTING = {"role": "replica", "state": "starting"}
 
 
@@ -52,7 +52,7 @@ async def test_stopped_replicas_spoil_the_win_at_once(game):
 
 async def test_replica_that_does_not_come_back_is_listed(game):
     attempt = await play(game, lambda: game.sources.patronis.update(pgha3=STARTING))
-    assert attempt.still_broken == ["pgha3 does not stream: Patroni reports `starting`."]
+    assert attempt.still_broken == ["pgha3 is not streaming: Patroni reports `starting`."]
 
 
 async def test_replica_can_come_back_after_the_ending(game, monkeypatch):
@@ -68,7 +68,7 @@ async def test_replica_can_come_back_after_the_ending(game, monkeypatch):
 async def test_closed_shop_is_counted_without_a_wait(game):
     game.prints["ending"] = "closed"
     attempt = await play(game, lambda: game.sources.patronis.update(pgha1=STARTING), patience=3600.0)
-    assert attempt.still_broken == ["The cluster has no leader.", "pgha1 does not stream: Patroni reports `starting`."]
+    assert attempt.still_broken == ["The cluster has no leader.", "pgha1 is not streaming: Patroni reports `starting`."]
 
 
 async def test_two_leaders_are_listed_even_if_the_ending_kills_both(game):
@@ -80,7 +80,7 @@ async def test_two_leaders_are_listed_even_if_the_ending_kills_both(game):
 async def test_ending_does_not_hide_a_broken_replica(game):
     at_step(game, "ending", lambda: stop(game, "pgha2", "pgha3"))
     attempt = await play(game, lambda: game.sources.patronis.update(pgha2=STARTING))
-    assert attempt.still_broken == ["pgha2 did not stream when you went to bed."]
+    assert attempt.still_broken == ["pgha2 was not streaming when you went to bed."]
 
 
 async def test_second_bedtime_leaves_out_only_the_victims_of_the_ending(game):
@@ -112,5 +112,5 @@ def test_power_off_leaves_the_rule_that_marks_a_dead_node():
 async def test_server_without_an_answer_is_no_clean_win(game):
     attempt = await play(game, lambda: setattr(game.nodes["pgha3"], "link", "down"))
     assert attempt.safe and not attempt.is_clean and not attempt.still_broken
-    assert [text.partition(":")[0] for text in attempt.unchecked] == ["whether pgha3 streams"]
+    assert [text.partition(":")[0] for text in attempt.unchecked] == ["whether pgha3 is streaming"]
     assert "not everything was checked" in describe_verdict(attempt)

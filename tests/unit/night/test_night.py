@@ -23,6 +23,13 @@ def test_shipped_nights_are_valid():
     assert all(len(night.solution.hints) == 3 for night in list_nights(COURSE))
 
 
+def test_alert_asks_for_the_clean_win_and_comes_at_night():
+    for night in list_nights(load_course(NIGHTS_FOLDER)):
+        assert "For a clean win" in " ".join(night.begin.prose.split()), night.name
+        hour = int(night.begin.title[:2])
+        assert hour >= 22 or hour < 6, night.name
+
+
 def test_random_night_is_short_or_one_of_the_shortest():
     assert all(draw_night([GITLAB, GOCARDLESS, night]) is night for night in SHORT)
     assert len({night.lesson.minutes for night in SHORT}) == 1, "each of them can be drawn"

@@ -130,7 +130,7 @@ async def test_orders_that_return_are_seen_before_the_count(game, monkeypatch):
     monkeypatch.setattr(observation.WriterWatch, "run", follow)
     monkeypatch.setattr(observation, "LATE_STATUS", 60.0)
     attempt = await game.play()
-    assert attempt.shop is selling and texts(attempt)[-1] == "The shop sells, on pgha2."
+    assert attempt.shop is selling and texts(attempt)[-1] == "The shop is taking orders on pgha2."
 
 
 async def test_deadline_ends_the_players_time(game):
@@ -201,7 +201,7 @@ def test_shop_marks_its_changes(game):
     for server, silent in (("pgha1", 0), ("pgha1", 1), ("pgha1", 3), ("pgha1", 9), ("pgha2", 0), ("pgha2", 0)):
         shop = WriterStatus("writer", True, started=1.0, rate=20, server=server, silent=silent)
         observer.note_writers(Reading((of_player, shop), None, 0.0))
-    assert attempt.shop is shop and texts(attempt) == ["The orders stop.", "The shop sells, on pgha2."]
+    assert attempt.shop is shop and texts(attempt) == ["The orders stop.", "The shop is taking orders on pgha2."]
     observer.note_writers(Reading((shop,), "no connection to pgha4", 0.0))
     assert attempt.shop is None
 
@@ -223,10 +223,10 @@ async def test_timeline_has_the_outages_of_the_count(game, monkeypatch):
     assert [
         f"{entry.clock} {entry.text}" for entry in timeline if entry.text.startswith(("The orders", "The shop"))
     ] == [
-        "0:08 The shop sells, on pgha1.",
+        "0:08 The shop is taking orders on pgha1.",
         "1:09 The orders stop.",
-        "1:42 The shop sells, on pgha2.",
-        "1:50 The shop sells, on pgha3.",
+        "1:42 The shop is taking orders on pgha2.",
+        "1:50 The shop is taking orders on pgha3.",
         "2:00 The orders stop.",
     ]
 

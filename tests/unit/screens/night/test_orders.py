@@ -21,8 +21,11 @@ def test_chart_ends_with_the_last_second():
 def test_state_of_the_shop_names_no_cause():
     shops = (None, SHOP, replace(SHOP, silent=7.2), replace(SHOP, runs=False))
     assert [describe_shop(shop).plain[2:] for shop in shops] == [
-        "No figures from the shop", "The shop sells: 19 orders/s", "No order for 7 s", "The shop's program has stopped",
-    ]  # fmt: skip
+        "No figures from the shop",
+        "The shop is open: 19 orders/s",
+        "No order for 7 s",
+        "The shop's program has stopped",
+    ]
 
 
 def test_shop_without_an_order_in_the_last_second_does_not_sell():
