@@ -13,5 +13,5 @@ parts:
 diagnoses:
   server-down:
     if: {command: {on: all, command: "! pg_isready -q"}}
-    problem: PostgreSQL does not run on {nodes}.
+    problem: PostgreSQL is not running on {nodes}.
     fix: Start it with the first step of the lesson “Two servers”.

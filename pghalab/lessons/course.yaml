@@ -148,16 +148,16 @@ answer_names:
   last_revision: REVISION
 sheet:
   Look:
-    Which server leads, and does each replica stream?: "failover-list: patronictl"
+    Which server is the leader, and is each replica streaming?: "failover-list: patronictl"
     When did the leader change?: switchover-history
     Is this server a primary? Then it prints f: "loss-list: psql"
     Does this member of etcd have a leader?: "quorum-read: etcdctl"
     Where is the configuration?: "inherited-unit: systemctl cat … patroni"
     Which settings are in force?: "inherited-settings: patronictl … show-config"
-    Where does the WAL of a replica wait?: lag-stages
+    Where is the WAL of a replica waiting?: lag-stages
     Which slot keeps WAL?: "lag-measure: psql"
   Change:
-    Change the leader, to a replica that streams: switchover-pgha2
+    Change the leader, to a streaming replica: switchover-pgha2
     Change a setting of PostgreSQL: week-setting
     Restart the replicas, then switch over: switchover-replicas
     Lose no confirmed row in a failover: lost-sync
@@ -170,7 +170,7 @@ sheet:
     Stop a server cleanly: two-stop
     Was an old leader rewound?: failover-rewind
     Let a second leader refuse writes: "two-rescue: psql -c \"alter system"
-    End a leader that hangs, once another one leads: hang-kill
+    Kill a hanging leader, once another server has taken over: hang-kill
     Delete a replica's data, and copy the leader: "week-reinit: patronictl reinit … --wait"
     Find the ID of an etcd member: member-list
     Remove a member that has lost its data: "member-replace: etcdctl member remove"
@@ -259,9 +259,9 @@ by_heart:
   etcdctl endpoint status: show the state of etcd's members
   pgbackrest info: show the backups
 at_work:
-  patronictl list: "which server leads, and does each replica stream?"
+  patronictl list: "which server is the leader, and is each replica streaming?"
   pgbackrest info: when was the last backup? Then restore a copy of it
-  patronictl switchover: in a quiet hour, until each server has led once
+  patronictl switchover: in a quiet hour, until each server has been the leader once
   an alert: if the number of leaders is not one
 links:
   patroni.readthedocs.io: every setting of patroni.yaml, and its REST API

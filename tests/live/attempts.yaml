@@ -77,7 +77,7 @@ failover-list:
   solution: etcdctl get --print-value-only /pgha/pgha_patroni_cluster/leader; patronictl list
 failover-return: {mistake: ["sudo ", ""], names: Patroni is not running}
 failover-rewind: {mistake: [patroni.log, patroni.out], names: has not printed}
-quorum-lost: {mistake: ["sudo ", ""], names: etcd still runs}
+quorum-lost: {mistake: ["sudo ", ""], names: etcd is still running}
 quorum-read:
   mistake: psql -Atc "select count(*) from writes" -c "insert into writes values ('me', 1)"
   names: has not printed
@@ -118,11 +118,11 @@ lost-crash-sync:
   undo: sudo iptables -F OUTPUT
 lost-strict:
   mistake: patronictl edit-config --pg synchronous_commit=local --force
-  names: a commit waits for no replica
+  names: a commit does not wait for a replica
   solution: |
     curl -s -X PATCH -d '{"synchronous_mode_strict": true, "postgresql": {"parameters": {"synchronous_commit": null}}}' localhost:8008/config | jq .synchronous_mode_strict
 
-two-kill: {mistake: [patroni, patronictl], names: Patroni still runs}
+two-kill: {mistake: [patroni, patronictl], names: Patroni is still running}
 two-list: {mistake: patronictl history, names: has not printed}
 two-compare:
   mistake: for n in {{old_leader}} {{old_leader}} {{replica}}; do psql -h $n -c "select inet_server_addr(), pg_is_in_recovery(), count(*) from writes"; done
@@ -140,13 +140,13 @@ two-return:
   names: If your fence is a firewall rule
   solution: sudo iptables -D INPUT -p tcp --dport 5432 -s pgha4 -j DROP
 two-log: {mistake: [diverged, diverted], names: has not printed}
-two-stop: {mistake: ["sudo ", ""], names: Patroni still runs}
+two-stop: {mistake: ["sudo ", ""], names: Patroni is still running}
 two-restart:
   mistake: sudo systemctl start patroni
   names: is not the leader
   solution: until patronictl failover --candidate {{stopped_leader}} --force | grep Success; do sleep 2; done
 
-loss-machine: {mistake: [" etcd", ""], names: etcd still runs}
+loss-machine: {mistake: [" etcd", ""], names: etcd is still running}
 loss-return:
   mistake: sudo systemctl start patroni
   names: fewer than five healthy members
@@ -299,10 +299,10 @@ secure-renew:
   names: does not present the new certificate
   solution: patronictl reload pgha_patroni_cluster pgha2 --force
 
-own-restart: {mistake: sudo systemctl start patroni, names: No new Patroni runs}
+own-restart: {mistake: sudo systemctl start patroni, names: No new Patroni is running}
 own-disk: {mistake: [":2379", ":8008"], names: has not printed}
 own-alerts: {mistake: alert, names: command not found}
-own-replica: {mistake: ["sudo ", ""], names: PostgreSQL still runs}
+own-replica: {mistake: ["sudo ", ""], names: PostgreSQL is still running}
 own-alarm: {mistake: alert, names: command not found}
 own-limit:
   mistake: sudo systemctl start patroni
@@ -364,7 +364,7 @@ lag-stages: {mistake: [pg_stat_replication, pg_stat_wal_receiver], names: does n
 lag-startup: {mistake: [psql, "psql -h {{leader}}"], names: has not printed}
 lag-repair:
   mistake: psql -c "select pg_wal_replay_resume()"
-  names: still waits
+  names: is still waiting
   solution: |
     psql -c "alter system set max_standby_streaming_delay = '10s'"
     patronictl restart pgha_patroni_cluster {{lagging_replica}} --force
@@ -400,23 +400,23 @@ existing-switchover: {mistake: [pgha5, pgha2], names: does not accept writes}
 upgrade-copy: {mistake: pg_basebackup -h pgha4 -U replicator -c fast -D /pgdata/17/copy, names: was never started, undo: rm -r /pgdata/17/copy}
 upgrade-rehearse: {mistake: [/opt/postgresql/18/bin/initdb, initdb], names: was not upgraded, undo: rm -r /pgdata/18/copy}
 upgrade-prepare: {mistake: ["{pg_hba,pg_ident,postgresql.{base,auto}}.conf", pg_hba.conf], names: lacks the rules}
-upgrade-stop: {mistake: [" -D /pgdata/17/shop", ""], names: PostgreSQL still runs}
-upgrade-stop-replica: {mistake: sudo systemctl stop patroni, names: PostgreSQL still runs}
+upgrade-stop: {mistake: [" -D /pgdata/17/shop", ""], names: PostgreSQL is still running}
+upgrade-stop-replica: {mistake: sudo systemctl stop patroni, names: PostgreSQL is still running}
 upgrade-run: {mistake: [--link, --check --link], names: was not upgraded}
 upgrade-keys: {mistake: ["{d,z}", status], names: still has the identifier}
 upgrade-new: {mistake: "sed -i 's|pgdata/17/|pgdata/18/|' /pgha/config/patroni.yaml", names: bin_dir}
 upgrade-replica:
   mistake: sed -i 's|pgdata/17/|pgdata/18/|' /pgha/config/patroni.yaml
-  names: does not stream with version 18
+  names: is not streaming with version 18
   solution: |
     /opt/postgresql/18/bin/pg_basebackup -h pgha4 -U replicator -c fast -R -D /pgdata/18/shop
     sed -i 's|postgresql/17|postgresql/18|' /pgha/config/patroni.yaml; sudo systemctl start patroni
 upgrade-statistics: {mistake: "vacuumdb -q -h pgha4 --all --analyze-in-stages --missing-stats-only", names: unrecognized option}
-upgrade-back: {mistake: ["sudo ", ""], names: does not lead with version 17}
+upgrade-back: {mistake: ["sudo ", ""], names: is not the leader with version 17}
 
 inherited-unit: {mistake: [cat patroni, cat postgresql], names: has not printed}
 inherited-list: {mistake: [list, show-config], names: has not printed}
-inherited-no-failover: {mistake: [stop patroni, stop postgresql], names: Patroni still runs}
+inherited-no-failover: {mistake: [stop patroni, stop postgresql], names: Patroni is still running}
 inherited-reason: {mistake: patronictl list, names: has not printed}
 inherited-return: {mistake: [start patroni, start postgresql], names: is not the leader}
 inherited-settings: {mistake: "grep -E 'failsafe_mode|synchronous_mode' /pgha/config/patroni.yaml", names: has not printed}
@@ -506,7 +506,7 @@ answers-priority:
   mistake: ['"  failover', '"failover']
   names: begins with two spaces
   undo: sed -i /^failover/d /pgha/config/patroni.yaml
-answers-kill: {mistake: [patroni postgres, patroni], names: PostgreSQL still runs}
+answers-kill: {mistake: [patroni postgres, patroni], names: PostgreSQL is still running}
 answers-return: {mistake: ["sudo ", ""], names: Patroni is not running}
 answers-reload: {mistake: ["\npatronictl reload pgha_patroni_cluster --force | grep Reload", ""], names: Was its Patroni reloaded}
 answers-reconnect: {mistake: [pg_stat_replication, pg_stat_wal_receiver], names: does not exist}
