@@ -231,7 +231,7 @@ class ClassService:
         if command.action == "helped":
             for participant in participants:
                 self.set_help(participant, needed=False)
-            return f"{_name(participants)} no longer waits for help."
+            return f"{_name(participants)} is no longer waiting for help."
         if command.action == "diagnose":
             return await self._diagnose(participants[0])
         if command.action == "remove":

@@ -133,7 +133,7 @@ def _server_alerts(rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
             text = f"clients cannot write to {row.name}: {row.refusal}"
             alerts.append(ClusterAlert("refusal", "critical", text, (row.name,)))
         if row.sync_wait:
-            text = f"writes on {row.name} wait for a synchronous standby: {row.sync_wait}"
+            text = f"writes on {row.name} are waiting for a synchronous standby: {row.sync_wait}"
             alerts.append(ClusterAlert("sync-wait", "critical", text, (row.name,)))
         if row.full:
             text = f"PostgreSQL on {row.name} refuses connections: max_connections is reached"
@@ -275,10 +275,10 @@ def _unstarted_alert(member: EtcdMember, view: EtcdView) -> ClusterAlert:
 
 
 def describe_wait(view: EtcdView) -> str:
-    """Return `waits for a majority, 1 of 3`, or that members with a majority have not elected a leader yet."""
+    """Return `is waiting for a majority, 1 of 3`, or that members with a majority have not elected a leader yet."""
     if view.members and view.alive >= view.majority:
         return "has a majority but no leader yet"
-    return "waits for a majority" + (f", {view.alive} of {view.majority}" if view.members else "")
+    return "is waiting for a majority" + (f", {view.alive} of {view.majority}" if view.members else "")
 
 
 def describe_lost_quorum(view: EtcdView) -> str:
@@ -372,7 +372,7 @@ def _describe_missing_patroni(row: NodeHealth, member: PatroniMember | None) -> 
     if row.patroni == "stopped":
         return "Patroni is not running on {}"
     if row.patroni == "running" and member is None:
-        return "Patroni on {} runs but is not a member of the cluster"
+        return "Patroni on {} is running but is not a member of the cluster"
     return "Patroni on {} does not answer"
 
 
@@ -387,7 +387,7 @@ def _replica_alerts(view: PatroniView, nodes: Sequence[ClusterAlert]) -> list[Cl
             continue
         if member.state != "streaming":
             is_running = member.state == "running"
-            problem = "is running but not streaming" if is_running else f"does not stream (state: {member.state})"
+            problem = "is running but not streaming" if is_running else f"is not streaming (state: {member.state})"
             alerts.append(ClusterAlert("replica", "warning", f"{member.name} {problem}", (member.name,)))
     return alerts
 

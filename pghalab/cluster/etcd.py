@@ -36,7 +36,7 @@ ASK_PEER_AFTER: Final = 0.7
 _SERVICE: Final = "etcd"
 _NO_USER: Final = "user name is empty"
 """Part of etcd's error if authentication is enabled (`etcdctl auth enable`)."""
-WAITING_TEXT: Final = "waits for a majority of the members"
+WAITING_TEXT: Final = "is waiting for a majority of the members"
 FIRST_PAUSE: Final = 0.5
 LONGEST_PAUSE: Final = 5.0
 """Seconds between attempts on all nodes while no member serves the watch."""

@@ -18,7 +18,7 @@ Facts = Mapping[tuple[str, str], str]
 
 _SILENT: Final = frozenset({"down", "lost"})
 """Values for a missing answer, which count only after two polls in a row."""
-_NO_LEADER: Final = ", but none leads"
+_NO_LEADER: Final = ", but none is the leader"
 """The end of the number of members if they are a majority."""
 _FAILED: Final = frozenset({"stopped", "crashed", "initdb failed", "custom bootstrap failed", "start failed",
                             "restart failed", "stop failed"})  # fmt: skip
@@ -242,7 +242,7 @@ def _describe_etcd(node: str, before: str, now: str) -> tuple[EventKind, str, bo
     if now == "foreign":
         return "etcd", f"etcd on {node} belongs to another cluster", False
     if now == "waiting":
-        return "etcd", f"etcd on {node} runs and waits for a majority", True
+        return "etcd", f"etcd on {node} is running and waiting for a majority", True
     return "etcd", f"etcd on {node} " + ("answers" if now == "up" else "does not answer"), now == "up"
 
 
@@ -256,9 +256,13 @@ def _describe_quorum(before: str, now: str, had_quorum: bool, members: str) -> t
 
 def _describe_writes(node: str, before: str, now: str) -> tuple[EventKind, str, bool] | None:
     if now == "waits":
-        return "writes", f"writes on {node} wait for a synchronous standby", False
+        return "writes", f"writes on {node} are waiting for a synchronous standby", False
     if now == "writes":
-        return "writes", f"writes on {node} no longer wait" if before == "waits" else f"{node} accepts writes", True
+        return (
+            "writes",
+            f"writes on {node} are no longer waiting" if before == "waits" else f"{node} accepts writes",
+            True,
+        )
     if before not in ("writes", "waits"):
         return None  # it did not accept writes before; the member has its own event
     reason = {

@@ -104,7 +104,7 @@ def _all_stopped(nodes: Nodes, services: Sequence[tuple[NodeHealth, str]]) -> bo
 def build_headline(
     lab: str, cluster: ClusterState, lab_error: str = "", paused: bool = False, empty_text: str = "reading…"
 ) -> Line:
-    """Return `lab pgha · ● the shop writes to pgha1 · ● 5 of 5 nodes up · etcd 5 of 5, quorum · ★ pgha1 leads, …`.
+    """Return `lab pgha · ● the shop is writing to pgha1 · ● 5 of 5 nodes up · etcd 5 of 5 · ★ leader pgha1, …`.
 
     The statements that matter most are bold. An empty `lab` leaves its name out. `lab_error` is why the lab
     cannot be used, `empty_text` the text until the first reading.
@@ -126,12 +126,14 @@ def build_headline(
     is_split = len(find_writers(rows)) > 1
     parts += primaries if writes is None or (is_split and writes.tone == "ok") else (writes, *primaries)
     parts += [
-        Cell(f"writes on {row.name} wait for a standby", "bad", "bad", bold=True) for row in rows if row.sync_wait
+        Cell(f"writes on {row.name} are waiting for a standby", "bad", "bad", bold=True)
+        for row in rows
+        if row.sync_wait
     ]
     parts += [Cell(f"{row.name} refuses connections", "bad", "bad", bold=True) for row in rows if row.full]
     # Clients that are connected already may still write, so the line must not claim the opposite.
     parts += [Cell(f"new clients cannot write to {row.name}", "bad", "bad", bold=True) for row in rows if row.refusal]
-    parts += [Cell(f"{row.name} gets no WAL", "warn", "warn") for row in rows if row.stalled]
+    parts += [Cell(f"{row.name} is not receiving WAL", "warn", "warn") for row in rows if row.stalled]
     parts.append(_nodes_cell(rows))
     etcd, patroni = cluster.etcd.value, cluster.patroni.value
     # A second cluster runs only while a lesson is about it, so a narrow line leaves it out later than the others.
@@ -191,8 +193,8 @@ def _leader_cell(view: PatroniView) -> Cell:
     timeline = f", timeline {holder.timeline}" if holder.timeline else ""
     replicas = [member for member in view.members if member is not holder]
     streaming = sum(member.state == "streaming" and member.answers for member in replicas)
-    role = "is standby leader" if view.is_standby else "leads"
-    return Cell(f"{view.leader} {role}{timeline}, {streaming} streaming", "ok", "star")
+    role = "standby leader" if view.is_standby else "leader"
+    return Cell(f"{role} {view.leader}{timeline}, {streaming} streaming", "ok", "star")
 
 
 def list_other_clusters(cluster: ClusterState) -> list[OtherCluster]:
@@ -213,9 +215,9 @@ def _other_cell(cluster: OtherCluster) -> Cell:
     leader = cluster.leader
     if leader is None:
         return Cell(f"{cluster.scope}: no leader", "bad", "bad")
-    role = "leads" if leader.role == "Leader" else "is standby leader"
+    role = "leader" if leader.role == "Leader" else "standby leader"
     streaming = sum(member.state == "streaming" for member in cluster.members if member is not leader)
-    return Cell(f"{cluster.scope}: {leader.name} {role}, {streaming} streaming", "ok", "star")
+    return Cell(f"{cluster.scope}: {role} {leader.name}, {streaming} streaming", "ok", "star")
 
 
 NO_NODES: Final = "No nodes yet. Create them with the deploy step or in the lab menu (L)."
@@ -321,7 +323,7 @@ def _service_cell(service: Service, node: NodeHealth) -> Cell:
         return state_cell("stopped")
     if node.container == "paused":
         return state_cell("paused")
-    return state_cell("waits" if service == "waiting" else service)
+    return state_cell(service)
 
 
 def _etcd_cell(node: NodeHealth, etcd: Etcd) -> Cell:
@@ -341,7 +343,7 @@ def _etcd_cell(node: NodeHealth, etcd: Etcd) -> Cell:
 
 def _waiting_cell(view: EtcdView) -> Cell:
     """Return the state of a member that answers other members but no clients: with a majority, it waits for nothing."""
-    return state_cell("no answer" if view.has_quorum else "waits")
+    return state_cell("no answer" if view.has_quorum else "waiting")
 
 
 def _patroni_cell(node: NodeHealth, patroni: Patroni, brief: bool) -> Cell:
@@ -406,7 +408,7 @@ def _describe_counts(view: EtcdView) -> str:
 
 def _quorum_cell(view: EtcdView) -> Cell:
     if view.waits:
-        return Cell(describe_wait(view), "warn", "half", bold=True)
+        return Cell(describe_wait(view).removeprefix("is "), "warn", "half", bold=True)
     if view.unsure:
         return Cell("quorum unknown: other members do not answer", "warn", "ask", bold=True)
     if not view.has_quorum:
@@ -632,7 +634,7 @@ def describe_writer(writer: WriterStatus, count: int = 4) -> Line:
     elif outage:
         facts = [Cell(f"no row accepted for {writer.silent:.0f} s", "bad", "bad", bold=True)]
     else:
-        facts = [Cell(f"{writer.server} accepts rows", "ok", "on")]
+        facts = [Cell(f"{writer.server} is accepting rows", "ok", "on")]
     if writer.lost is not None:
         text = f"{format_count(writer.lost, 'row')} lost"
         facts.append(Cell(text, "bad", "bad", bold=True) if writer.lost else Cell(text, "ok"))

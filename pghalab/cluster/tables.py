@@ -106,7 +106,7 @@ _STATES: Final[dict[str, tuple[str, Tone]]] = {
     "connecting": ("half", "warn"),
     "created": ("half", "warn"),
     "starting": ("half", "warn"),
-    "waits": ("half", "warn"),
+    "waiting": ("half", "warn"),
     "restarting": ("half", "warn"),
     "starting after custom bootstrap": ("half", "warn"),
     "initializing new cluster": ("half", "warn"),

@@ -60,7 +60,7 @@ def judge_writes(cluster: ClusterState) -> WriteStatus | None:
     # The shop notices a dead server only after a while.
     alive = {row.name for row in cluster.nodes.value or () if row.postgres == "running"}
     if used := sorted({writer.server for writer in running} & alive):
-        subject = "the shop writes" if len(running) == 1 else f"{len(running)} programs write"
+        subject = "the shop is writing" if len(running) == 1 else f"{len(running)} programs are writing"
         return WriteStatus("accepted", f"{subject} to {join_words(used)}")
     return servers
 

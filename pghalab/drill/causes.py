@@ -149,7 +149,7 @@ def _quote_output(output: Sequence[str]) -> Sequence[str]:
 
 
 def _count_waiting(sockets: Sequence[Socket]) -> str:
-    return "1 connection still waits" if len(sockets) == 1 else f"{len(sockets)} connections still wait"
+    return "1 connection is still waiting" if len(sockets) == 1 else f"{len(sockets)} connections are still waiting"
 
 
 def _format_time(seconds: float) -> str:

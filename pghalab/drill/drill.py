@@ -107,7 +107,7 @@ async def _repair_cluster(setup: Setup, display: Display, earlier: Sequence[Outc
     async def has_beat() -> bool:
         return bool(setup.log.beats) and setup.log.leader == cluster.first.name
 
-    display.show_activity(f"Waiting until {cluster.first.name} leads with two replicas")
+    display.show_activity(f"Waiting until {cluster.first.name} is the leader with two replicas")
     if earlier and earlier[-1].failure in KILLS_LEADER:
         await cluster.revive_first(is_replaced=earlier[-1].leader not in ("", cluster.first.name))
     await cluster.make_healthy(synchronous=synchronous)

@@ -209,7 +209,7 @@ class HistoryScreen(ConsoleScreen):
                 plain(f"$ {line}" if not number else f"> {line}") for number, line in enumerate(_split_command(last))
             ]
             if last.ended and last.ended > at:
-                lines.append(plain("it runs", WARN))
+                lines.append(plain("still running", WARN))
             lines += [plain(shorten(line), QUIET) for line in self._output.split("\n")[-LINES:] if self._output]
             if not last.ended or last.ended <= at:
                 lines += [

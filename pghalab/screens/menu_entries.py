@@ -67,7 +67,7 @@ MENU_ENTRIES = (
         warning="This starts what has stopped, ends an unfinished lesson, and runs the missing steps.",
     ),
     MenuEntry("Export lab", "as Compose file and shell script", _export, changes=False),
-    MenuEntry("Restart this lesson…", "and put back what it has changed", dialog="lesson"),
+    MenuEntry("Restart this lesson…", "and undo its changes", dialog="lesson"),
     MenuEntry(
         "Reset progress",
         "of the whole course, not the lab",

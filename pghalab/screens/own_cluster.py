@@ -74,8 +74,8 @@ def _create_dialog(
         )
     at = time.strftime("%H:%M on %d %b", time.localtime(snapshot.made))
     choices = [
-        ("keep", "Keep the cluster, and only read"),
-        ("restore", f"Restore the snapshot of {at}; later changes are lost"),
+        ("keep", "Keep the cluster, and only read the lesson"),
+        ("restore", f"Restore the snapshot from {at}; later changes are lost"),
         ("new", "Prepare a new lab; all data and snapshots are lost"),
     ]
     return Choose(problem, choices)

@@ -75,7 +75,7 @@ class PaneScreen(ConsoleScreen):
         self.reveal(name)
         pane = self.query_one(f"#{name}", LivePane)
         if not pane.available:
-            self.show_notice(f"The {pane.TITLE} pane appears while a writer runs.")
+            self.show_notice(f"The {pane.TITLE} pane appears while a writer is running.")
             return
         if self.maximized not in (None, pane):
             self.minimize()

@@ -195,7 +195,7 @@ async def wait_for_replicas(lab: LocalLab, snapshot: SnapshotInfo, report: Repor
     nodes = await lifecycle.fetch_nodes(engine, lab.settings)
     members = {name: nodes[name] for name in snapshot.patroni if name in nodes}
     if late := await wait_on_nodes(engine, members, scripts.HEALTHY, REPLICA_SECONDS):
-        report(f"PostgreSQL does not run yet on {lifecycle.join_names(late)}\n")
+        report(f"PostgreSQL is not running yet on {lifecycle.join_names(late)}\n")
 
 
 async def _create_nodes(lab: LocalLab, runner: Runner, report: Report, *, has_data: bool) -> None:

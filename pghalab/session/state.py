@@ -274,7 +274,9 @@ class SessionState:
         if reading.error:
             reason = reading.error.splitlines()[0].rstrip(".")
         elif reading.value is None:
-            reason = "the cluster has not been read yet" if self.cluster.nodes.value is None else "no cluster runs yet"
+            reason = (
+                "the cluster has not been read yet" if self.cluster.nodes.value is None else "no cluster is running yet"
+            )
         else:
             reason = "the cluster has no leader" if placeholder == "leader" else "no replica is streaming"
         return f"<{placeholder}> is unknown: {reason}"

@@ -98,7 +98,7 @@ ETCD = (
     Mistake("port-taken", "port 2379 of etcd is used by python3",
             f"{END_ETCD}; $ nohup python3 -m http.server 2379 > /dev/null 2>&1 &",
             f"pkill -f [h]ttp.server; $ {START_ETCD}"),
-    Mistake("etcd-root", "etcd runs as root", f"{END_ETCD}; {START_ETCD}",
+    Mistake("etcd-root", "etcd is running as root", f"{END_ETCD}; {START_ETCD}",
             f"{END_ETCD}; {AS_POSTGRES}; $ {START_ETCD}"),
     Mistake("etcd-log-owner", "cannot write etcd's log", f"{END_ETCD}; chown root {LOG}",
             f"{AS_POSTGRES}; $ {START_ETCD}"),
@@ -119,7 +119,7 @@ ETCD = (
             "rm -rf /pgha/data/etcd/member; sed -i 's/^initial-cluster-state: .*/initial-cluster-state: existing/' "
             f"{ETCD_YAML}; $ until etcdctl --endpoints={{first}}:2379 member add {{third}}"
             f" --peer-urls=http://{{address}}:2380; do sleep 0.3; done; {START_ETCD}"),
-    Mistake("etcd-not-joined", "waits for members that do not answer",
+    Mistake("etcd-not-joined", "is waiting for members that do not answer",
             f"{END_ETCD}; {move('/pgha/data/etcd/member')[0]}; "
             + edit(ETCD_YAML, 's|^initial-cluster-state: .*|initial-cluster-state: new|; s|^initial-cluster: .*|'
                               'initial-cluster: {third}=http://{address}:2380,test=http://{address}:12380|')[0]

@@ -66,7 +66,7 @@ class MonitorLog:
         return [value.text for what, value in self.updates[since:] if what == "event"]
 
     def waiting(self, members):
-        """Return whether this number of etcd members waits for a majority."""
+        """Return whether this number of etcd members is waiting for a majority."""
         view = self.value("etcd")
         return bool(view) and view.waits and view.alive == members
 
@@ -171,7 +171,7 @@ async def _start_services(lab, monitor, log):
         await log.until(partial(log.waiting, number))
         words = {value.value[number - 1].etcd for kind, value in log.updates[since:] if kind == "nodes"}
         assert words <= {"starting", "waiting"}
-        assert f"etcd waits for a majority, {number} of 3" in log.headline()
+        assert f"etcd is waiting for a majority, {number} of 3" in log.headline()
         await log.until(partial(log.etcd_is, number, "waiting"))
     log.keep("waiting", "two of five etcd members were started for the first time")
     await _on(lab, names[2:], START_ETCD)

@@ -63,7 +63,7 @@ def test_examples_pass_and_fail_as_the_manual_says(drills, tmp_path):
     junit = tmp_path / "drill.xml"
     options = ("--only", "power-cut", "--max-outage", "40", "--junit", junit)
     failed = drills.run(*options, "--", sys.executable, EXAMPLES / "orders.py")
-    assert failed.returncode == 1 and "not after" in failed.stdout and "1 connection still waits" in failed.stdout
+    assert failed.returncode == 1 and "not after" in failed.stdout and "1 connection is still waiting" in failed.stdout
     assert len(list(ElementTree.parse(junit).iter("failure"))) == 1
 
 

@@ -94,7 +94,7 @@ def test_audience_follows_copies_and_votes(console, url):
         for page in pages:
             current = page.locator("article[aria-current]")
             expect(current.locator(".output pre")).to_have_text("started")
-            expect(current.locator(".checks")).to_contain_text("✓ etcd runs on pgha1")
+            expect(current.locator(".checks")).to_contain_text("✓ etcd is running on pgha1")
             expect(current.locator(".checks")).to_be_in_viewport()
             current.get_by_role("button", name="Copy").click()
             assert page.evaluate("navigator.clipboard.readText()").startswith("nohup etcd --config-file")

@@ -86,7 +86,7 @@ async def test_solution_appears_with_the_last_hint(console):
         screen = await at_step(console, pilot, "third-repair")
         await until(pilot, lambda: "0 of 1 pass" in shown(console))
         assert TASK in shown(console) and SOLUTION not in shown(console)
-        assert "etcd runs" not in shown(console), "the check would name the fault"
+        assert "etcd is running" not in shown(console), "the check would name the fault"
         assert "The member is still missing." in shown(console)
         assert [str(one.id) for one in screen.step_view.query(Button) if one.display] == ["run", "stop"]
         assert "r: solution" in screen.step_view.border_subtitle
@@ -95,7 +95,7 @@ async def test_solution_appears_with_the_last_hint(console):
         assert screen.hint_controller._diagnosis is None, "it would name the fault"
         await pilot.press("h")
         assert SOLUTION in shown(console) and TASK not in shown(console)
-        assert "etcd runs" in shown(console)
+        assert "etcd is running" in shown(console)
         await until(pilot, lambda: screen.step_view.diagnosed)
 
 

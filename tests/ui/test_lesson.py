@@ -143,11 +143,11 @@ async def test_enter_walks_through_a_lesson(folder):
         await pilot.press("down", "enter")
         await until(pilot, lambda: "✓ Right. Five members have a majority of three." in shown(console))
         await pilot.press("enter")
-        await until(pilot, lambda: "○ not yet  etcd runs" in shown(console))
+        await until(pilot, lambda: "○ not yet  etcd is running" in shown(console))
         assert "postgres@pgha1 $ nohup etcd" in shown(console)
         await pilot.press("enter")
         await until(pilot, lambda: "✓ done · 0." in shown(console))
-        assert "✓ ok  etcd runs  pgha1-3" in shown(console)
+        assert "✓ ok  etcd is running  pgha1-3" in shown(console)
         assert f"l opens the log: {next(folder.rglob('*.log')).name}" in shown(console)
         assert screen.query_one(OutputView).text == "started"
         assert screen.query_one(".after").display and not screen.query_one(".correction").display
@@ -321,7 +321,7 @@ async def test_failures_name_their_reason(folder):
         node.script = lambda node, command: [Output("stderr", "denied [13]\n"), CommandResult("exited", 1, 0.1)]
         await pilot.press("r")
         await until(pilot, lambda: "✗ failed · the command ended with an error (status 1)" in shown(console))
-        assert "✗ failed  etcd runs  passes on pgha1, pgha3" in shown(console)
+        assert "✗ failed  etcd is running  passes on pgha1, pgha3" in shown(console)
         assert "     etcd is not running on pgha2; expected: running as postgres" in shown(console)
         assert "denied [13]" in screen.query_one(OutputView).text
         console.start_etcd()
@@ -430,7 +430,7 @@ async def test_unreachable_node_is_no_failure(folder):
     console.lab.put("paused", "pgha3")
     async with console.app.run_test(size=(120, 40)) as pilot:
         await at_step(console, pilot, "second-start")
-        await until(pilot, lambda: "? cannot be checked  etcd runs" in shown(console))
+        await until(pilot, lambda: "? cannot be checked  etcd is running" in shown(console))
         assert "pgha3 is paused" in shown(console) and "✗" not in shown(console)
 
 

@@ -206,7 +206,7 @@ async def test_writes_pane_appears_while_there_is_a_writer(folder):
         console.feed(views.nodes(), views.etcd(), views.patroni())
         pane = screen.query_one(WritesPane)
         await pilot.press("9")
-        await until(pilot, lambda: "appears while a writer runs" in notified(console))
+        await until(pilot, lambda: "appears while a writer is running" in notified(console))
         assert not pane.display
         console.feed(views.writes())
         summary = pane.query_one(".pane-summary", Static)
@@ -214,7 +214,7 @@ async def test_writes_pane_appears_while_there_is_a_writer(folder):
         await until(pilot, lambda: 0 < len(str(summary.content).partition("\n")[0]) == pane.content_size.width < 60)
         strip, facts = str(summary.content).splitlines()
         assert strip.endswith("▄")
-        assert facts.startswith("● pgha2 accepts rows · ✗ 471 rows lost")
+        assert facts.startswith("● pgha2 is accepting rows · ✗ 471 rows lost")
         await pilot.press("9", "z")
         await until(pilot, lambda: screen.maximized is pane)
         console.feed(("writes", Reading((), None, time.monotonic())))
@@ -237,7 +237,7 @@ def test_headline_summarizes_the_lab():
     assert "✗ No engine answers." in line(ClusterState(), "No engine answers.\nInstall it.")
     assert line(ClusterState(nodes, etcd, patroni)) == (
         "lab pgha · ● pgha1 accepts writes · ● 5 of 5 nodes up · etcd 5 of 5, quorum"
-        " · ★ pgha1 leads, timeline 1, 2 streaming"
+        " · ★ leader pgha1, timeline 1, 2 streaming"
     )
     lost = Reading(EtcdView((EtcdEndpoint("pgha1", "pgha1:2379"),), 5, 2), None, 0.0)
     assert "! 2 of 5 nodes up · etcd 2 of 5, NO QUORUM" in line(ClusterState(views.nodes(containers=2)[1], lost))

@@ -147,7 +147,7 @@ async def test_keys_of_a_remote_are_enough(console):
         await tester.wait_for_text(START[:46])
         await tester.press("pagedown")
         await tester.wait_for("seen")
-        await tester.wait_for_text("started", "1 of 1 pass", "etcd runs")
+        await tester.wait_for_text("started", "1 of 1 pass", "etcd is running")
         (entered,) = tester.shell.entered
         assert entered.replace("\\\n", "") == START and console.runner.ran == []
         # The start button of a remote, which sends F5 and then Escape, runs nothing.

@@ -86,7 +86,7 @@ def _mark_member(row: EtcdEndpoint, view: EtcdView) -> Cell:
 def _describe_quorum(view: EtcdView, *, brief: bool) -> Cell:
     if view.waits:
         is_counted = not brief and view.alive < view.majority
-        return Cell(f"no majority: {view.alive} up, {view.majority} needed" if is_counted else "waits", "warn")
+        return Cell(f"no majority: {view.alive} up, {view.majority} needed" if is_counted else "waiting", "warn")
     if view.unsure:
         return Cell("quorum unknown", "warn")
     if not view.has_quorum:
@@ -104,7 +104,7 @@ def draw_key(cluster: ClusterState, width: int) -> Line:
     if view is None or not view.exists:
         return ()
     if cluster.patroni.error:
-        return (label, Cell("unknown, etcd does not serve it", "warn", "ask"))
+        return (label, Cell("unknown, cannot read it from etcd", "warn", "ask"))
     if view.leader is None:
         return (label, Cell("free: no leader", "bad", bold=True) if view.system_id else Cell("free", "quiet"))
     holder = (label, Cell(view.leader, "accent", "star"))

@@ -21,6 +21,9 @@ SHORT_TEXTS: Final = {
     "quorum replica": "◆ quorum",
     "sync replica": "◆ sync",
     "has the key": "has key",
+    "not a member": "non-member",
+    "etcd is running": "etcd is up",
+    "etcd is waiting": "etcd waiting",
     "no database": "no DB",
     "✗ power off": "✗ off",
 }
@@ -158,7 +161,7 @@ def _describe_node(row: NodeHealth, cluster: ClusterState) -> tuple[Cell, Cell] 
         # One text for all states of the connection, which change with every attempt.
         return Cell("connecting" if row.ssh != "refused" else "no login", "warn"), Cell("?", "quiet")
     if row.postgres == "none" or not _has_database(row, cluster):
-        etcd = {"running": Cell("etcd runs", "ok"), "waiting": Cell("etcd waits", "warn")}.get(row.etcd)
+        etcd = {"running": Cell("etcd is running", "ok"), "waiting": Cell("etcd is waiting", "warn")}.get(row.etcd)
         return (etcd, Cell("no database", "quiet")) if etcd else (Cell("empty", "quiet"), NOTHING)
     if row.postgres == "stopped" and row.patroni in ("stopped", "none"):
         return Cell("stopped", "bad", "bad", bold=True), NOTHING
@@ -172,7 +175,7 @@ def _describe_role(row: NodeHealth, member: PatroniMember | None, cluster: Clust
     if row.patroni == "no answer":
         return Cell("no answer", "warn")
     if member is None:
-        return Cell("?" if row.patroni == "unknown" else "no member", "quiet")
+        return Cell("?" if row.patroni == "unknown" else "not a member", "quiet")
     if is_own and cluster.patroni.error:
         # Without the key, only the server's own role is known.
         return Cell("primary" if row.writes else "replica" if row.writes is False else "?", "quiet")

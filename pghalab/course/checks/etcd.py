@@ -115,7 +115,7 @@ async def _check_quorum_lost(
         return CheckResult(check, False, _explain_no_answer(missing), expected, known=False)
     total = len(await ctx.probe.etcd_members(ctx.probe.lab.nodes[members[0].node]))
     lost = len(members) + unseen <= total // 2
-    saw = f"{len(members)} of {total} members run" + (f", {unseen} did not answer" if unseen else "")
+    saw = f"{len(members)} of {total} members are running" + (f", {unseen} did not answer" if unseen else "")
     return CheckResult(check, lost, saw, expected, known=lost or len(members) > total // 2)
 
 
@@ -165,7 +165,7 @@ async def etcd_member(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[
             return state == "stopped" or not has_data, f"the member on {node.name} {what}"
         founder = member.member_id == compute_member_id(f"http://{node.address}:2380", TOKEN)
         what = "is a founding member" if founder else "was added later"
-        return state == "replaced" and not founder, f"{node.name} {what}{' and runs' if runs else ''}"
+        return state == "replaced" and not founder, f"{node.name} {what}{' and is running' if runs else ''}"
 
     return await ctx.per_node(params.get("on"), f"etcd's member: {_STATES[state]}", _STATES[state], check_node)
 
@@ -190,7 +190,9 @@ def _check_leader(members: Sequence[EtcdEndpoint], missing: list[str]) -> CheckR
         return CheckResult(check, False, _explain_no_answer(missing), expected)
     leaders = [endpoint.node for endpoint in members if endpoint.is_leader]
     terms = _get_terms(members)
-    who = f"{' and '.join(leaders)} {'leads' if len(leaders) == 1 else 'lead'}" if leaders else "no leader"
+    who = (
+        f"{' and '.join(leaders)} {'is the leader' if len(leaders) == 1 else 'are leaders'}" if leaders else "no leader"
+    )
     saw = f"{who}, {'term' if len(terms) == 1 else 'terms'} {', '.join(map(str, terms))}" if terms else who
     return CheckResult(check, len(leaders) == 1 and len(terms) == 1, saw, expected)
 

@@ -42,9 +42,9 @@ async def containers(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[C
             has = f"has the address {container.address}" if container.address else "is not on the lab's network"
             return False, f"{node.name} {has}"
         await ctx.probe.processes(node)
-        return True, f"runs at {container.address}, reachable by ssh"
+        return True, f"running at {container.address}, reachable by ssh"
 
-    return await ctx.per_node("all", "the node runs", "running at its own address, reachable by ssh", check_node)
+    return await ctx.per_node("all", "the node is running", "running at its own address, reachable by ssh", check_node)
 
 
 async def resolves(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
@@ -282,11 +282,11 @@ async def process(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
         if not owners:
             return not running, f"{label} is not running on {node.name}"
         if running and user and user not in owners:
-            return False, f"{label} runs as {', '.join(sorted(owners))} on {node.name}"
-        return bool(running), f"{label} runs on {node.name}"
+            return False, f"{label} is running as {', '.join(sorted(owners))} on {node.name}"
+        return bool(running), f"{label} is running on {node.name}"
 
     expected = (f"running as {user}" if user else "running") if running else "not running"
-    check = f"{label} {'runs' if running else 'does not run'}"
+    check = f"{label} {'is running' if running else 'is not running'}"
     return await ctx.per_node(params.get("on"), check, expected, check_node)
 
 

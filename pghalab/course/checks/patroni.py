@@ -71,7 +71,7 @@ async def cluster(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
         saw += f"; {_describe_timelines({name: up[name] for name in (*leaders, *replicas)})}"
     results = [
         CheckResult(
-            "the cluster replicates", len(leaders) == 1 and len(replicas) == streaming and len(timelines) == 1,
+            "the cluster is replicating", len(leaders) == 1 and len(replicas) == streaming and len(timelines) == 1,
             saw, f"one leader, {format_count(streaming, 'streaming replica')}, one timeline",
             known=is_conclusive(*answers.values()) or len(leaders) > 1 or len(timelines) > 1,
         )
@@ -99,7 +99,8 @@ def _name_fault(members: int, leaders: int, streaming: int, expected: int) -> st
         return ""
     if members == 1:
         return "the replicas are missing"
-    return {0: "no replica streams", 1: "1 replica streams"}.get(streaming, f"{streaming} replicas stream")
+    few = {0: "no replica is streaming", 1: "1 replica is streaming"}
+    return few.get(streaming, f"{streaming} replicas are streaming")
 
 
 def _check_lag(
@@ -115,7 +116,7 @@ def _check_lag(
     ]
     keep_up = bool(lags) and all(lag is not None and lag <= most for lag in lags.values())
     return CheckResult(
-        "the replicas keep up",
+        "the replicas are keeping up",
         keep_up,
         ", ".join(lag_texts) or "no replica is streaming",
         f"at most {most} bytes behind",
@@ -142,7 +143,7 @@ async def failover(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Che
     saw += f"; former leader down: {', '.join(down)}" if down else "; no former leader is down"
     unseen = [member.reason for member in situation.members if member.data == "unknown"]
     ok, conclusive = bool(down and situation.leader), bool(down) or not unseen
-    expected = "the former leader is down and another node leads"
+    expected = "the former leader is down and another node is the leader"
     return [CheckResult("another server has taken over", ok, "; ".join([saw, *unseen]), expected, known=conclusive)]
 
 

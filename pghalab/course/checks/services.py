@@ -73,7 +73,7 @@ async def service(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
             return False, "; ".join(filter(None, (f"{label} is not running on {node.name}", memory, last)))
         oldest = max(processes, key=lambda process: process.age)
         if user and user not in {process.user for process in processes}:
-            return False, f"{label} runs as {oldest.user} on {node.name}"
+            return False, f"{label} is running as {oldest.user} on {node.name}"
         if oldest.age < _STARTING[name]:
             starting.add(node.name)
         if name == "etcd":
@@ -81,14 +81,14 @@ async def service(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
         return await (_check_patroni if name == "patroni" else _check_postgres)(ctx.probe, node, oldest)
 
     expected = f"running{f' as {user}' if user else ''} for several seconds"
-    results = await ctx.per_node(params.get("on"), f"{label} runs", expected, check_node)
+    results = await ctx.per_node(params.get("on"), f"{label} is running", expected, check_node)
     return [replace(result, begins=not result.ok and result.node in starting) for result in results]
 
 
 def _check_age(name: str, node: Node, process: Process, but: str, seconds: int = 0) -> tuple[bool, str]:
     """Accept a process that is not ready yet once it has run for some seconds."""
     if process.age >= (seconds or STABLE_AFTER[name]):
-        return True, f"{LABELS[name]} runs on {node.name}; {but}"
+        return True, f"{LABELS[name]} is running on {node.name}; {but}"
     return False, f"{LABELS[name]} was started {process.age} s ago on {node.name}; {but}"
 
 
@@ -100,11 +100,11 @@ async def _check_etcd(probe: ClusterProbe, node: Node, process: Process) -> tupl
     if endpoint.waits:
         # It has read its files and serves the other members. Errors in either would have stopped it.
         wrong = await _describe_separate_cluster(probe, node, endpoint)
-        return not wrong, wrong or f"etcd runs on {node.name} and {endpoint.errors}"
+        return not wrong, wrong or f"etcd is running on {node.name} and {endpoint.errors}"
     if endpoint.errors or not endpoint.member_id:
         return _check_age("etcd", node, process, endpoint.errors or "it is not answering yet")
     wrong = await _describe_unexpected_cluster(probe, node, endpoint)
-    return not wrong, wrong or f"etcd runs on {node.name} and answers"
+    return not wrong, wrong or f"etcd is running on {node.name} and answering"
 
 
 async def _describe_unexpected_cluster(probe: ClusterProbe, node: Node, endpoint: EtcdEndpoint) -> str:
@@ -148,7 +148,7 @@ async def _check_patroni(probe: ClusterProbe, node: Node, process: Process) -> t
     if unlocked and process.age < _PATRONI_STABLE_AFTER:
         return False, f"Patroni on {node.name} is not ready: the cluster has no leader yet, and PostgreSQL is {state}"
     if state == "running" and process.age >= _FIRST_LOOP:
-        return True, f"Patroni runs on {node.name} and answers"
+        return True, f"Patroni is running on {node.name} and answering"
     return _check_age("patroni", node, process, f"its PostgreSQL is {state}")
 
 
@@ -159,7 +159,7 @@ async def _check_postgres(probe: ClusterProbe, node: Node, process: Process) -> 
         # A refusal by pg_hba proves that the server runs. One that is starting or stopping is not ready.
         if "FATAL" not in error.what or "the database system is" in error.what:
             return False, f"PostgreSQL on {node.name} does not accept connections: {error.what}"
-    return True, f"PostgreSQL runs on {node.name} and accepts connections"
+    return True, f"PostgreSQL is running on {node.name} and accepting connections"
 
 
 async def describe_oom_kills(probe: ClusterProbe, node: Node) -> str:
@@ -230,10 +230,10 @@ async def job(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRes
     async def check_node(node: Node) -> tuple[bool, str]:
         processes = await ctx.probe.processes(node)
         runs = any(process.user == "postgres" and process.line.startswith(command) for process in processes)
-        return runs == running, f"{name} {'runs' if runs else 'is not running'} on {node.name}"
+        return runs == running, f"{name} {'is running' if runs else 'is not running'} on {node.name}"
 
     expected = "running" if running else "not running"
-    check = f"{name} {'runs' if running else 'is not running'}"
+    check = f"{name} {'is running' if running else 'is not running'}"
     return await ctx.per_node(params.get("on"), check, expected, check_node)
 
 

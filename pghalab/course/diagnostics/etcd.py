@@ -99,8 +99,8 @@ _REPLACE_MEMBER = (
     "--peer-urls=URL). Then start it with `initial-cluster-state: existing`, as in lesson 16."
 )
 _NEW_CLUSTER = (
-    "The other members are no majority, so they cannot remove or add any. Create a new etcd cluster, as in lesson 20. "
-    "Your databases are not affected."
+    "The other members are not a majority, so they cannot remove or add any. "
+    "Create a new etcd cluster, as in lesson 20. Your databases are not affected."
 )
 
 
@@ -259,7 +259,7 @@ def _remove_command(member: EtcdMember) -> str:
 MISTAKES: Mapping[str, MistakeType] = {
     "etcd-root": MistakeType(
         on_nodes(etcd_as_root, all_nodes),
-        "etcd runs as {detail} on {nodes}, so postgres cannot use the files that it writes.",
+        "etcd is running as {detail} on {nodes}, so postgres cannot use the files that it writes.",
         f"Run this as root on {{nodes}}, then start etcd as postgres: pkill -x etcd; {_CHOWN}",
         explains=NO_ETCD,
     ),
@@ -277,7 +277,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "etcd-twice": MistakeType(
         on_nodes(started_twice, all_nodes),
-        "etcd was started twice on {nodes}. The first process still runs; the second emptied its log and exited.",
+        "etcd was started twice on {nodes}. The first process is still running; the second emptied its log and exited.",
         "No data is lost.",
         todo_in_step="No data is lost. This step is about {meant}: check the node name in the prompt.",
         severity="notice",
@@ -318,7 +318,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "etcd-waits": MistakeType(
         no_quorum,
-        "etcd has no quorum ({detail}). It runs only on {command}.",
+        "etcd has no quorum ({detail}). It is running only on {command}.",
         "Start etcd on the next node that still has its data. Until then, it answers no requests.",
         severity="critical",
         scope=once_quorum_existed,
@@ -326,14 +326,14 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "etcd-stranger": MistakeType(
         separate_cluster,
-        "etcd on {nodes} runs in a separate cluster ({detail}), created from old data.",
+        "etcd on {nodes} is running in a separate cluster ({detail}), created from old data.",
         f"Stop etcd there, delete {ETCD_MEMBER_DIR}, and start etcd again.",
         severity="critical",
         explains=("etcd-member",),
     ),
     "etcd-not-joined": MistakeType(
         not_joined,
-        "etcd runs on {nodes}, but waits for members that do not answer.",
+        "etcd is running on {nodes}, but is waiting for members that do not answer.",
         "Compare `initial-cluster` in its etcd.yaml with that of another node. Correct it, then replace the member as "
         "in lesson 16.",
         scope=no_nodes,
@@ -349,7 +349,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "etcd-no-space": MistakeType(
         no_space,
-        "The etcd database is full (alarm NOSPACE). All members run, but refuse writes.",
+        "The etcd database is full (alarm NOSPACE). All members are running, but refuse writes.",
         f"Free space and clear the alarm. Run this as postgres on any node: {FREE_SPACE}",
         severity="critical",
         explains=("etcd-alarm",),

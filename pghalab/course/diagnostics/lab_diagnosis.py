@@ -167,7 +167,7 @@ def _describe_failures(probe: ClusterProbe, detections: Sequence[Detection]) -> 
             reason = error.what.removeprefix(f"{node}: ").removeprefix("PostgreSQL: ")
             reason = reason.replace(f"{node} did not answer", "no answer")
             if isinstance(error, ServiceNotRunning):
-                reason = "it runs, but does not listen on its port"
+                reason = "it is running, but not listening on its port"
             groups.setdefault((LABELS.get(program, "some commands"), reason), []).append(node)
     return [f"{label} on {join_words(nodes)}: {reason}" for (label, reason), nodes in groups.items()]
 

@@ -124,7 +124,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "watchdog-missing": MistakeType(
         on_nodes(lacks_watchdog, data_nodes),
-        "No server can lead on {nodes}: patroni.yaml requires a watchdog, but Patroni cannot use {detail}.",
+        "{nodes} cannot become the leader: patroni.yaml requires a watchdog, but Patroni cannot use {detail}.",
         "Load a watchdog driver and give postgres the right to write to the device. Or set `mode: automatic` under "
         f"`watchdog`, and restart Patroni there: {RESTART_PATRONI}",
         severity="critical",

@@ -349,7 +349,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "server-hangs": MistakeType(
         server_hangs,
-        "PostgreSQL runs on {nodes}, but does not answer{detail}.",
+        "PostgreSQL is running on {nodes}, but does not answer{detail}.",
         "{command}",
         explains=("member", "replica", "leader-silent", "no-writer", "refusal"),
     ),
@@ -403,7 +403,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "writer-elsewhere": MistakeType(
         on_nodes(writer_elsewhere, _other_nodes),
-        "The writer runs on {nodes}, but belongs on {detail}, which has no database to take down.",
+        "The writer is running on {nodes}, but belongs on {detail}, which has no database to take down.",
         "Run this as postgres on {nodes}, then start the writer on {detail}: writer stop",
         severity="notice",
     ),

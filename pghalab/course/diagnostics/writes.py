@@ -110,7 +110,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "standby-missing": MistakeType(
         standby_missing,
-        "Commits on {nodes} wait for a synchronous standby that does not stream: {detail}.",
+        "Commits on {nodes} are waiting for a synchronous standby that is not streaming: {detail}.",
         "Start that standby, or undo the setting where it was set.",
         severity="critical",
         explains=("sync-wait",),
@@ -131,7 +131,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "restore-hangs": MistakeType(
         on_nodes(restore_hangs, data_nodes),
-        "PostgreSQL on {nodes} waits for its restore_command, which hangs: {detail}",
+        "PostgreSQL on {nodes} is waiting for its restore_command, which hangs: {detail}",
         f"Correct the command, then end the hanging program on {{nodes}}. {EDIT_CONFIG}",
         explains=("leader-read-only", "no-writer", "replica"),
     ),

@@ -95,7 +95,7 @@ ONE, TWO = servers(server("pgha1", True), server("pgha2", False)), servers(serve
         pytest.param([{}, etcd("", quorum=False), etcd("123")], [], id="silent only at the start"),
         pytest.param(
             [etcd("123"), *2 * [waiting("1")], etcd("123")],
-            ["etcd on pgha1 runs and waits for a majority", LOST, *SILENT, "etcd on pgha1 answers", *AGAIN],
+            ["etcd on pgha1 is running and waiting for a majority", LOST, *SILENT, "etcd on pgha1 answers", *AGAIN],
             id="members restarted",
         ),
         pytest.param(
@@ -146,7 +146,7 @@ ONE, TWO = servers(server("pgha1", True), server("pgha2", False)), servers(serve
         ),
         pytest.param(
             [ONE, servers(server("pgha1", True, sync_wait="x")), ONE],
-            ["! writes on pgha1 wait for a synchronous standby", "writes on pgha1 no longer wait"],
+            ["! writes on pgha1 are waiting for a synchronous standby", "writes on pgha1 are no longer waiting"],
             id="waiting writes",
         ),
         pytest.param(
@@ -206,4 +206,6 @@ def test_configuration_change_names_the_settings():
 
 def test_majority_without_a_leader_did_not_lose_its_quorum():
     alone = etcd("123", leader="", quorum=False)
-    assert changes(etcd("123"), alone, alone) == ["! etcd lost its leader: 3 of 3 members alive, but none leads"]
+    assert changes(etcd("123"), alone, alone) == [
+        "! etcd lost its leader: 3 of 3 members alive, but none is the leader"
+    ]

@@ -114,8 +114,10 @@ def _texts(*rows):
 def test_waiting_commits_and_used_up_connections_are_critical():
     setting = "synchronous_standby_names = 'x', set by ALTER SYSTEM"
     found, line, pane = _texts(_node("pgha1", writes=True, sync_wait=setting))
-    assert found == f"critical: writes on pgha1 wait for a synchronous standby: {setting}"
-    assert "✗ writes on pgha1 wait for a standby" in line and "✗ writes wait" in pane and "read-write" not in pane
+    assert found == f"critical: writes on pgha1 are waiting for a synchronous standby: {setting}"
+    assert (
+        "✗ writes on pgha1 are waiting for a standby" in line and "✗ writes wait" in pane and "read-write" not in pane
+    )
     found, line, pane = _texts(_node("pgha1", writes=True, full=True))
     assert found == "critical: PostgreSQL on pgha1 refuses connections: max_connections is reached"
     assert "✗ pgha1 refuses connections" in line and "✗ full" in pane
@@ -162,7 +164,7 @@ def test_leader_of_a_standby_cluster_is_healthy():
     )
     assert find_alerts(ClusterState(nodes=nodes, patroni=view)) == ()
     line = "".join(map(format_cell, build_headline("pgha", ClusterState(nodes=nodes, patroni=view))))
-    assert "★ pgha1 is standby leader" in line
+    assert "★ standby leader pgha1" in line
 
 
 def test_unreadable_leader_key_is_not_absent():
@@ -238,7 +240,9 @@ def _silent(node):
 
 
 def _waiting(node):
-    return EtcdEndpoint(node, f"{node}:2379", errors="waits for a majority of the members", cluster_id="aa", waits=True)
+    return EtcdEndpoint(
+        node, f"{node}:2379", errors="is waiting for a majority of the members", cluster_id="aa", waits=True
+    )
 
 
 def _etcd(view):
@@ -249,16 +253,16 @@ def test_members_waiting_for_a_majority():
     rows = (_waiting("pgha1"), *(EtcdEndpoint(f"pgha{n}", f"pgha{n}:2379") for n in (2, 3, 4, 5)))
     view = build_etcd_view(rows, listed(5))
     assert (view.waits, view.alive, view.has_quorum) == (True, 1, False)
-    assert "members 5, majority 3, alive 1, ◐ waits for a majority, 1 of 3" in _etcd(view)
+    assert "members 5, majority 3, alive 1, ◐ waiting for a majority, 1 of 3" in _etcd(view)
     line = "".join(
         map(format_cell, build_headline("pgha", ClusterState(nodes=_reading((_node("pgha1"),)), etcd=_reading(view))))
     )
-    assert "◐ etcd waits for a majority, 1 of 3" in line and "NO QUORUM" not in line
+    assert "◐ etcd is waiting for a majority, 1 of 3" in line and "NO QUORUM" not in line
     (trouble,) = find_alerts(ClusterState(etcd=_reading(view)))
     assert (trouble.kind, trouble.severity) == ("etcd-waits", "warning")
     assert (
         format_table(render.build_node_table(ClusterState(nodes=_reading((_node("pgha1", etcd="waiting"),)))))[1].count(
-            "◐ waits"
+            "◐ waiting"
         )
         == 1
     )
@@ -338,8 +342,8 @@ def test_initializing_cluster_is_no_failure():
 
 def test_top_line_names_the_second_cluster_first():
     seen = moment("second-cluster")
-    assert "pgha1 leads" in seen.headline()
-    assert "★ shop: pgha4 leads, 1 streaming" in "".join(map(format_cell, fit_line(build_headline("pgha", seen), 90)))
+    assert "leader pgha1" in seen.headline()
+    assert "★ shop: leader pgha4, 1 streaming" in "".join(map(format_cell, fit_line(build_headline("pgha", seen), 90)))
 
 
 def test_top_line_does_not_deny_the_writes_that_it_reports():

@@ -99,7 +99,7 @@ def test_standby_cluster_is_exempt():
 def test_running_shop_decides():
     tone, text = judge(shop=1)
     assert tone == "bad" and text.startswith("the shop cannot write: down ")
-    assert judge(shop=2, writes=False) == ("ok", "the shop writes to pgha2")
+    assert judge(shop=2, writes=False) == ("ok", "the shop is writing to pgha2")
 
 
 def test_nothing_is_claimed_before_the_cluster_exists_or_was_read():
@@ -109,5 +109,5 @@ def test_nothing_is_claimed_before_the_cluster_exists_or_was_read():
 
 def test_shop_does_not_write_to_a_dead_server():
     writes = views.writes(0)[1]
-    assert writes.value[0].server == "pgha1" and judge(shop=0) == ("ok", "the shop writes to pgha1")
+    assert writes.value[0].server == "pgha1" and judge(shop=0) == ("ok", "the shop is writing to pgha1")
     assert judge(shop=0, writes=None, postgres="stopped") == ("bad", "no server accepts writes")

@@ -75,7 +75,7 @@ def test_single_writer_has_a_strip_and_its_facts():
     assert len(strip) == 60 and set(strip) == set("█▄×") and strip.startswith("×" * 26)
     (after,) = AFTER
     assert facts == (
-        f"● {after.server} accepts rows · ✗ {after.lost} rows lost · longest gap {after.gap:.1f} s · 100 rows/s"
+        f"● {after.server} is accepting rows · ✗ {after.lost} rows lost · longest gap {after.gap:.1f} s · 100 rows/s"
     )
     assert shown(OUTAGE)[1] == "✗ no row accepted for 24 s · 100 rows/s"
     assert shown(STOPPED)[1].startswith("○ writer stopped · ")
@@ -94,7 +94,7 @@ def test_several_writers_get_a_line_each(width):
     other = replace(AFTER[0], name="pooled", lost=None, per_second=(100,) * 5)
     lines = shown((other, *AFTER), width)
     assert [line.split()[0] for line in lines] == ["pooled", "writer"]
-    assert all(f" {AFTER[0].server} accepts" in line for line in lines)
+    assert all(f" {AFTER[0].server} is accepting" in line for line in lines)
     assert len({line.index(" ● ") for line in lines}) == 1, "the strips are aligned"
     assert not width or max(map(len, lines)) <= width
     assert ("rows lost" in lines[1]) == (width not in (38, 44))

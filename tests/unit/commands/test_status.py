@@ -184,13 +184,13 @@ def test_status_with_diagnoses(lab, as_json, capsys, tmp_path):
         stopped, found = told["why"]["found"]
         assert (stopped["name"], stopped["nodes"]) == ("node-stopped", ["pgha3"])
         assert (found["name"], found["nodes"], found["severity"]) == ("etcd-root", ["pgha2"], "warning")
-        assert found["says"].startswith("etcd runs as root on pgha2") and "chown" in found["todo"]
+        assert found["says"].startswith("etcd is running as root on pgha2") and "chown" in found["todo"]
         assert told["why"]["unseen"] == ["pgha5 is unreachable: no answer"]
     else:
         assert "★ Leader" in shown.out
         assert shown.out.splitlines()[-3:] == [
             "why: Not running: pgha3 (stopped).",
-            "why: etcd runs as root on pgha2, so postgres cannot use the files that it writes.",
+            "why: etcd is running as root on pgha2, so postgres cannot use the files that it writes.",
             "not checked: pgha5 is unreachable: no answer",
         ]
 
@@ -207,7 +207,7 @@ def test_doctor_diagnoses_the_lab_on_request(lab, monkeypatch, capsys):
         printed = capsys.readouterr().out.splitlines()
         assert printed[0] == "ok  engine  answers for demo"
         assert printed[1].startswith("NO  lab     Not running: pgha3 (stopped)")
-        assert printed[3].startswith("NO  lab     etcd runs as root on pgha2") and "chown" in printed[4]
+        assert printed[3].startswith("NO  lab     etcd is running as root on pgha2") and "chown" in printed[4]
         assert printed[5] == "NO  lab     not checked: pgha5 is unreachable: no answer"
     monkeypatch.setattr(OpenedLab, "wait_for_connections", _fails)
     assert cli.main(["doctor", "--lab", "demo", "--json"]) == 1

@@ -22,10 +22,10 @@ LEFT_REPLICA = {"server_errors": {"pgha2": [REFUSAL]}, "sockets": [AT_LEADER]}
 @pytest.mark.parametrize(
     ("changes", "code", "text"),
     [
-        ({"sockets": [SENDING, SENDING]}, "waits-for-dead-server", "2 connections still wait for pgha1"),
+        ({"sockets": [SENDING, SENDING]}, "waits-for-dead-server", "2 connections are still waiting for pgha1"),
         ({"sockets": [IDLE]}, "idle-connection", "never notices"),
         ({"sockets": [replace(IDLE, keepalive=7020)]}, "idle-connection", "in 117 minutes"),
-        ({"sockets": [IDLE], "failure": "freeze"}, "waits-for-frozen-server", "1 connection still waits"),
+        ({"sockets": [IDLE], "failure": "freeze"}, "waits-for-frozen-server", "1 connection is still waiting"),
         ({"sockets": [replace(IDLE, connecting=True)]}, "still-connecting", "pgha1"),
         ({"server_errors": {"pgha2": [REFUSAL]}}, "read-only-server", "pgha2"),
         ({"server_errors": {"pgha2": [REFUSAL]}, "via": "pgbouncer"}, "proxy-to-replica", "PgBouncer"),

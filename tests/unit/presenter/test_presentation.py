@@ -170,7 +170,7 @@ async def test_step_goes_through_its_phases(bench):
         tester.show.next()
         await tester.wait_for("seen")
         assert tester.shell.entered == ["start etcd"] and tester.session.state.steps["start"] == "done"
-        assert [(held.check, held.ok) for held in tester.status.checks] == [("etcd runs", True)]
+        assert [(held.check, held.ok) for held in tester.status.checks] == [("etcd is running", True)]
         assert [command.text for command in tester.status.commands] == ["start etcd"]
         assert bench.runner.ran == [], "the console ran no command"
         tester.show.next()
@@ -503,7 +503,9 @@ async def test_failed_check_stops_the_presentation(bench, monkeypatch):
         await tester.wait_for("say")
         await tester.run_command()
         await tester.wait_for("stopped")
-        assert tester.status.warnings[0] == "etcd is not running on pgha1 (expected etcd runs: running as postgres)"
+        assert (
+            tester.status.warnings[0] == "etcd is not running on pgha1 (expected etcd is running: running as postgres)"
+        )
         assert tester.status.does == "next step, although this one failed"
         tester.advance(600.0)
         assert tester.is_at("stopped"), "the presenter decides when to continue"
@@ -653,7 +655,9 @@ async def test_guard_stops_a_dangerous_command(bench):
         await tester.wait_for("say")
         tester.show.next()
         await tester.wait_for("stopped")
-        assert tester.status.warnings[0].startswith("It would take the data of a server that runs. Found: etcd runs")
+        assert tester.status.warnings[0].startswith(
+            "It would take the data of a server that runs. Found: etcd is running"
+        )
         assert tester.board.front is None, "no command was typed"
         bench.lab.nodes["pgha1"].processes.clear()
         tester.show.back()

@@ -70,7 +70,9 @@ async def test_wrong_diagnosis_fails(tmp_path, monkeypatch):
         return [CommandResult("exited", 0, 0.1)]
 
     (proof,) = await proofs(tmp_path / "root", as_root, knows)
-    assert proof.faults[0].startswith("reports a mistake that was not made: etcd-root: etcd runs as root on pgha1")
+    assert proof.faults[0].startswith(
+        "reports a mistake that was not made: etcd-root: etcd is running as root on pgha1"
+    )
     assert not proof.ok and to_tap(1, proof).startswith("not ok 1 - start: fails before, done, passes after")
 
 

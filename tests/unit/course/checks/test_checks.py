@@ -88,10 +88,10 @@ async def test_process(lab, sources):
     etcd = {"on": ["pgha1", "pgha2"], "name": "etcd", "user": "postgres"}
     lab.nodes["pgha1"].processes["etcd"] = "root"
     assert failed(await look(lab, sources, "process", etcd)) == (
-        "etcd runs as root on pgha1; etcd is not running on pgha2"
+        "etcd is running as root on pgha1; etcd is not running on pgha2"
     )
     assert failed(await look(lab, sources, "process", on=["pgha1"], name="etcd", running=False)) == (
-        "etcd runs on pgha1"
+        "etcd is running on pgha1"
     )
     for name in ("pgha1", "pgha2"):
         lab.nodes[name].processes["etcd"] = "postgres"
@@ -245,8 +245,8 @@ async def test_etcd(lab, sources):
     ("leader", "second", "terms", "saw"),
     [
         ("nobody", "", {}, f"no leader, term {TERM}"),
-        ("pgha2", "pgha4", {}, f"pgha2 and pgha4 lead, term {TERM}"),
-        ("pgha2", "", {"pgha3": TERM + 4}, f"pgha2 leads, terms {TERM}, {TERM + 4}"),
+        ("pgha2", "pgha4", {}, f"pgha2 and pgha4 are leaders, term {TERM}"),
+        ("pgha2", "", {"pgha3": TERM + 4}, f"pgha2 is the leader, terms {TERM}, {TERM + 4}"),
     ],
 )
 async def test_etcd_has_one_leader_and_one_term(lab, sources, leader, second, terms, saw):
@@ -266,7 +266,7 @@ async def test_member_of_another_cluster_is_not_counted(lab, sources):
     sources.also_leads = ""
     assert failed(await look(lab, sources, "etcd")) == f"no leader, term {TERM}"
     sources.waiting = {"pgha5"}
-    words = "3 healthy members; etcd on pgha5 waits for a majority of the members"
+    words = "3 healthy members; etcd on pgha5 is waiting for a majority of the members"
     assert words in failed(await look(lab, sources, "etcd", healthy=5))
 
 
@@ -478,7 +478,7 @@ async def test_job_matches_start_of_command_line(lab, sources):
         assert failed(await look(lab, sources, "job", job, running=False)) == ""
     node.lines["bash"] = "bash writer.sh 1"
     assert failed(await look(lab, sources, "job", job)) == ""
-    assert failed(await look(lab, sources, "job", job, running=False)) == "`bash writer.sh` runs on pgha4"
+    assert failed(await look(lab, sources, "job", job, running=False)) == "`bash writer.sh` is running on pgha4"
     assert all(command.startswith("ps ") for command in node.ran), "the list of processes is enough"
 
 
@@ -608,7 +608,7 @@ async def test_stopped_service_names_a_lack_of_memory(lab, sources):
 
 @pytest.mark.parametrize(
     ("name", "running", "check"),
-    [("writer", False, "the writer is not running"), ("shop", True, "the writer `shop` runs")],
+    [("writer", False, "the writer is not running"), ("shop", True, "the writer `shop` is running")],
 )
 async def test_job_is_named_with_its_expected_state(lab, sources, name, running, check):
     command = f"/opt/patroni/bin/python3 /usr/local/bin/writer run --name {name}"

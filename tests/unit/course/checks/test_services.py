@@ -16,9 +16,9 @@ async def saw(lab, sources, name):
 async def test_answering_etcd_passes_at_any_age(lab, sources):
     cluster_of_three(lab, sources)
     lab.nodes["pgha1"].ages["etcd"] = 0
-    assert await saw(lab, sources, "etcd") == (True, "etcd runs on pgha1 and answers")
+    assert await saw(lab, sources, "etcd") == (True, "etcd is running on pgha1 and answering")
     lab.nodes["pgha1"].processes["etcd"] = "root"
-    assert await saw(lab, sources, "etcd") == (False, "etcd runs as root on pgha1")
+    assert await saw(lab, sources, "etcd") == (False, "etcd is running as root on pgha1")
 
 
 @pytest.mark.parametrize(("age", "holds"), [(0, False), (2, False), (3, True), (90, True)])
@@ -27,7 +27,7 @@ async def test_silent_etcd_passes_after_some_seconds(lab, sources, age, holds):
     sources.silent = {"pgha1"}
     lab.nodes["pgha1"].ages["etcd"] = age
     assert [one.begins for one in await look(lab, sources, "service", NODE, name="etcd")] == [not holds]
-    words = "etcd runs on pgha1" if holds else f"etcd was started {age} s ago on pgha1"
+    words = "etcd is running on pgha1" if holds else f"etcd was started {age} s ago on pgha1"
     assert await saw(lab, sources, "etcd") == (holds, f"{words}; it is not answering yet")
 
 
@@ -35,7 +35,10 @@ async def test_waiting_etcd_passes_at_any_age(lab, sources):
     cluster_of_three(lab, sources)
     lab.nodes["pgha1"].ages["etcd"] = 0
     sources.waiting = {"pgha1", "pgha2"}
-    assert await saw(lab, sources, "etcd") == (True, "etcd runs on pgha1 and waits for a majority of the members")
+    assert await saw(lab, sources, "etcd") == (
+        True,
+        "etcd is running on pgha1 and is waiting for a majority of the members",
+    )
     sources.clusters["pgha1"] = "c9"
     ok, words = await saw(lab, sources, "etcd")
     assert not ok
@@ -45,7 +48,7 @@ async def test_waiting_etcd_passes_at_any_age(lab, sources):
 async def test_etcd_without_leader_passes_after_some_seconds(lab, sources):
     cluster_of_three(lab, sources)
     sources.errors = {"pgha1": "etcdserver: no leader"}
-    assert await saw(lab, sources, "etcd") == (True, "etcd runs on pgha1; etcdserver: no leader")
+    assert await saw(lab, sources, "etcd") == (True, "etcd is running on pgha1; etcdserver: no leader")
     lab.nodes["pgha1"].ages["etcd"] = 1
     assert await saw(lab, sources, "etcd") == (False, "etcd was started 1 s ago on pgha1; etcdserver: no leader")
 
@@ -86,7 +89,7 @@ async def test_replaced_etcd_member_passes(lab, sources):
 @pytest.mark.parametrize(
     ("truth", "age", "holds", "words"),
     [
-        ({"state": "running", "role": "primary"}, 3, True, "Patroni runs on pgha1 and answers"),
+        ({"state": "running", "role": "primary"}, 3, True, "Patroni is running on pgha1 and answering"),
         ({"state": "running", "role": "primary"}, 2, False, "Patroni was started 2 s ago on pgha1"),
         ({"state": "initializing new cluster", "role": "uninitialized", "cluster_unlocked": True}, 300, False,
          "is not ready: initializing new cluster"),
@@ -94,8 +97,8 @@ async def test_replaced_etcd_member_passes(lab, sources):
          "the cluster has no leader yet, and PostgreSQL is stopped"),
         ({"state": "running", "role": "primary", "cluster_unlocked": True}, 59, False,
          "the cluster has no leader yet, and PostgreSQL is running"),
-        ({"state": "running", "role": "primary", "cluster_unlocked": True}, 60, True, "and answers"),
-        ({"state": "running", "role": "replica", "cluster_unlocked": True}, 3, True, "and answers"),
+        ({"state": "running", "role": "primary", "cluster_unlocked": True}, 60, True, "and answering"),
+        ({"state": "running", "role": "replica", "cluster_unlocked": True}, 3, True, "and answering"),
         ({"state": "creating replica", "role": "uninitialized"}, 11, False, "its PostgreSQL is creating replica"),
         ({"state": "creating replica", "role": "uninitialized"}, 12, True, "its PostgreSQL is creating replica"),
     ],
@@ -122,7 +125,7 @@ async def test_postgresql_passes_when_it_accepts_connections(lab, sources, error
         raise LabError(error, node="pgha1")
 
     cluster_of_three(lab, sources)
-    assert await saw(lab, sources, "postgres") == (True, "PostgreSQL runs on pgha1 and accepts connections")
+    assert await saw(lab, sources, "postgres") == (True, "PostgreSQL is running on pgha1 and accepting connections")
     monkeypatch.setattr(sources, "query", refused)
     ok, words = await saw(lab, sources, "postgres")
     assert ok is holds

@@ -45,7 +45,7 @@ async def test_unreachable_node_is_unknown_and_stopped_container_fails(lab, sour
     (result,) = await check(lab, sources, *ETCD)
     assert (result.verdict, result.saw, result.ok) == (verdict, saw, False)
     if verdict == "unknown":
-        assert explain(result) == f"“etcd runs” cannot be checked: {saw}"
+        assert explain(result) == f"“etcd is running” cannot be checked: {saw}"
 
 
 async def test_stopped_service_fails(lab, sources):
@@ -120,7 +120,7 @@ async def test_guard_names_its_finding(tmp_path, lab):
     lab.nodes["pgha3"].processes["postgres"] = "postgres"
     end = (await events(runner(tmp_path, lab, STEP + GUARD)))[-1]
     assert end.code == "guard"
-    assert end.reason.startswith("pgha3 lives. Found: PostgreSQL runs on pgha3")
+    assert end.reason.startswith("pgha3 lives. Found: PostgreSQL is running on pgha3")
     assert end.reason.endswith("Leave it alone.")
 
 

@@ -236,7 +236,9 @@ async def test_quorum_counts_agree_in_all_diagnoses(lab, sources):
     for name in ("pgha3", "pgha4", "pgha5"):
         del lab.nodes[name].processes["etcd"]
     (waits,) = await problems(lab, sources, "etcd-waits", "patroni-no-majority")
-    assert waits.startswith("etcd has no quorum (running members: 2, needed: 3). It runs only on pgha1 and pgha2.")
+    assert waits.startswith(
+        "etcd has no quorum (running members: 2, needed: 3). It is running only on pgha1 and pgha2."
+    )
     sources.rows = {(name, "pg_is_in_recovery"): [(True,)] for name in ("pgha1", "pgha2", "pgha3")}
     assert await problems(lab, sources, "nobody-writes") == [waits], "it follows from the lost quorum"
     lab.nodes["pgha1"].link = "down"
@@ -261,7 +263,7 @@ async def test_member_outside_of_the_cluster_is_reported(lab, sources):
     assert await problems(lab, sources, "etcd-not-joined") == []
     sources.waiting = {"pgha5"}
     (words,) = await problems(lab, sources, "etcd-not-joined")
-    assert words.startswith("etcd runs on pgha5, but waits")
+    assert words.startswith("etcd is running on pgha5, but is waiting")
 
 
 async def test_unreachable_nodes_have_no_diagnoses(lab, sources):
@@ -440,7 +442,7 @@ async def test_writer_missing_or_on_wrong_node(lab, sources):
     assert await problems(lab, sources, "writer-missing", "writer-elsewhere") == []
     lab.nodes["pgha1"].lines["writer"], lab.nodes["pgha1"].processes["writer"] = line, "postgres"
     (words,) = await problems(lab, sources, "writer-missing", "writer-elsewhere")
-    assert words.startswith("The writer runs on pgha1, but belongs on pgha4")
+    assert words.startswith("The writer is running on pgha1, but belongs on pgha4")
 
 
 BAD = '[1-1] user=,db=,host= FATAL:  could not access file "pg_stat_statementz": No such file or directory\n'

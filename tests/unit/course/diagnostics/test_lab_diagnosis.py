@@ -114,8 +114,8 @@ async def test_diagnoses_are_sorted_by_severity(lab, sources):
     found = await seen(lab, sources)
     assert [one.name for one in found.diagnoses if one.name != "hba-old"] == ["hba-no-localhost", "etcd-root", "paused"]
     assert [fact.ok for fact in to_findings(found, ())][-1:] == [True]
-    root = next(fact for fact in to_findings(found, ()) if "runs as root" in fact.found)
-    assert not root.ok and root.found.startswith("etcd runs as root on pgha2") and "chown" in root.todo
+    root = next(fact for fact in to_findings(found, ()) if "running as root" in fact.found)
+    assert not root.ok and root.found.startswith("etcd is running as root on pgha2") and "chown" in root.todo
 
 
 async def test_doctor_repeats_problems_of_status_by_severity(lab, sources):
@@ -127,7 +127,7 @@ async def test_doctor_repeats_problems_of_status_by_severity(lab, sources):
         ClusterAlert("unseen", "notice", "etcd: no answer"),
     ]
     facts = [(fact.ok, fact.found) for fact in to_findings(await seen(lab, sources), problems)]
-    assert facts[0] == (False, "two servers accept writes") and facts[1][1].startswith("etcd runs as root")
+    assert facts[0] == (False, "two servers accept writes") and facts[1][1].startswith("etcd is running as root")
     assert facts[2:4] == [(True, "no failover"), (False, "etcd: no answer")]
 
 
@@ -350,7 +350,7 @@ async def test_hanging_server_is_a_finding(lab, sources, monkeypatch, state, rea
 
     monkeypatch.setattr(node, "run", with_state)
     assert await list_problems(lab, sources) == [
-        f"PostgreSQL runs on pgha2, but does not answer{reason}.",
+        f"PostgreSQL is running on pgha2, but does not answer{reason}.",
         "not checked: PostgreSQL on pgha2: no answer within 3 s",
     ]
 

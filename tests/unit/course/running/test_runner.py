@@ -107,7 +107,7 @@ async def test_failed_check_is_explained(make, lab):
     events = await run(make(START), "start")
     ended = end(events)
     assert ended.outcome == "failed"
-    assert ended.reason == "etcd is not running on pgha1 (expected etcd runs: running as postgres)"
+    assert ended.reason == "etcd is not running on pgha1 (expected etcd is running: running as postgres)"
     looks = [event for event in events if isinstance(event, ChecksSeen)]
     assert [look.final for look in looks] == [False, True], "an unchanged evaluation is not published"
 
@@ -190,7 +190,7 @@ async def test_guard_refuses_a_run(make, lab):
     lab.nodes["pgha1"].processes["postgres"] = "postgres"
     ended = end(await run(make(guarded), "start"))
     assert ended.outcome == "refused"
-    assert ended.reason.startswith("No. Found: PostgreSQL runs on pgha1")
+    assert ended.reason.startswith("No. Found: PostgreSQL is running on pgha1")
     assert "start etcd" not in lab.nodes["pgha1"].ran
 
 

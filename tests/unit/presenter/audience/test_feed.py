@@ -124,7 +124,7 @@ async def test_page_has_the_map_of_the_console_and_an_alarm_while_the_shop_is_do
             status.map.small == draw_map(cluster, SMALL_COLUMNS) and "471 rows lost" in read_lines(status.map.large)[0]
         )
         assert "pgha1: leader" in status.map.description and "key ★ pgha1" in status.map.description
-        assert "the shop writes to pgha2" in status.cluster and not status.alarm
+        assert "the shop is writing to pgha2" in status.cluster and not status.alarm
         assert "nodes up" not in status.cluster, "the map shows that"
         session.state.cluster = observe(2)
         assert feed._build_status() == status, "a quiet cluster sends nothing"

@@ -50,4 +50,4 @@ def test_member_of_another_cluster_only_does_not_answer():
     assert "other cluster" not in text and "another cluster" not in text and "no answer" in text
     (*others, last) = cluster.nodes.value
     nodes = replace(cluster.nodes, value=(*others, replace(last, etcd="waiting")))
-    assert "waits" not in all_texts(hide_causes(replace(cluster, nodes=nodes)))
+    assert "waiting" not in all_texts(hide_causes(replace(cluster, nodes=nodes)))
