@@ -9,6 +9,7 @@ from pghalab.course.kept_values import find_values
 from pghalab.course.reading.loader import LESSONS_FOLDER as LESSONS_FOLDER
 from pghalab.course.running.preparation import find_building_steps
 from pghalab.course.steps import EditStep, QuestionStep, WaitStep
+from tests import inherited_files
 from tests.paths import ROOT
 from tests.shipped import shipped_course
 
@@ -241,6 +242,11 @@ def test_correct_answers_cannot_be_guessed(course):
         assert len(found) <= len(asked) * share, found
     told = re.compile(r"\b(first|second|third|fourth|last)\b.*\banswer", re.IGNORECASE)
     assert [step.id for step, _ in asked if any(told.search(hint) for hint in step.hints)] == []
+
+
+def test_fact_sheet_says_where_its_backup_commands_work():
+    sheet = (inherited_files.FOLDER / "facts.yaml").read_text(encoding="utf-8")
+    assert "is-enabled pgbackrest-backup.timer" in sheet.partition("on the machine that has the backups")[2]
 
 
 def test_answer_for_the_manager_has_the_lost_orders(course):
