@@ -122,7 +122,10 @@ class ProgressActions:
         """
         if isinstance(step.kind, ReadStep):
             self.mark_read(step.id)
-        elif (step.kind == ActionStep("build") and self._state.statuses[step.id].prepared) or (self._state.find_earlier_guess(step) is not None and not self._state.is_done(step.id)):
+            return
+        is_built_image = step.kind == ActionStep("build") and self._state.statuses[step.id].prepared
+        is_left_out = self._state.find_earlier_guess(step) is not None and not self._state.is_done(step.id)
+        if is_built_image or is_left_out:
             self._save(step.id, lambda runner: runner.tracker.mark_done(step.id))
 
     def save_hints(self, step_id: str, count: int) -> None:
