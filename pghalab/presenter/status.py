@@ -150,7 +150,9 @@ class PresentationChanged(SessionEvent):
 
 
 _LEADS = re.compile(
-    r"\|\s*(?P<row>[\w-]+)\s*\|[^|\n]*\|\s*Leader\s*\||I am \((?P<log>[\w-]+)\), the leader|\b(?P<prose>[\w-]+) leads\b"
+    r"\|\s*(?P<row>[\w-]+)\s*\|[^|\n]*\|\s*Leader\s*\|"
+    r"|I am \((?P<log>[\w-]+)\), the leader"
+    r"|\b(?P<prose>[\w-]+) (?:leads|is the leader)\b"
 )
 """Texts that name the leader: a row of `patronictl list`, a line of Patroni's log, a sentence."""
 _CONDITIONAL = re.compile(

@@ -9,7 +9,9 @@ from typing import Protocol
 
 from pghalab.course.command_lines import split_commands
 from pghalab.course.models import Step
-from pghalab.course.steps import ActionStep, WaitStep, is_page
+from pghalab.course.running.needed_commands import keep_needed_commands
+from pghalab.course.running.runner import Runner
+from pghalab.course.steps import ActionStep, CommandTarget, WaitStep, is_page
 from pghalab.lab.types import ContainerState, LabError, User
 from pghalab.presenter.notices import Notices
 from pghalab.presenter.playlist import is_typed, only_reports
@@ -223,11 +225,14 @@ class StepPlayer:
         if session.state.backend is None or session.state.read_only:
             raise LabError(session.task_runner.refusal())
         runner = session.state.backend.runner
-        where = await runner.fetch_target(step)
+        where = await self._fetch_needed_target(runner, step)
         if refusal := await runner.find_refusal(step.id):
             raise LabError(refusal)
         self._text = _typed(step, where.command)
-        if is_typed(step):
+        if is_typed(step) and not self._text:
+            # No command is needed, but the checks may still have to wait for the effect of an earlier one.
+            await self._enter(step)
+        elif is_typed(step):
             is_opening = True
             message = f"Still waiting for a prompt on {where.node}."
             slow = asyncio.get_running_loop().call_later(
@@ -250,6 +255,13 @@ class StepPlayer:
         else:
             self._on_phase("ready")
 
+    async def _fetch_needed_target(self, runner: Runner, step: Step) -> CommandTarget:
+        target = await runner.fetch_target(step)
+        if self._session.state.recorded:
+            # A recording has no cluster to ask, and plays only the whole command.
+            return target
+        return await keep_needed_commands(step, target, runner.evaluator)
+
     async def _is_done(self, step: Step, printed: bool) -> bool:
         """Check now whether a step needs no run. Earlier results do not count: the lab may have changed since."""
         state = self._session.state
@@ -265,12 +277,12 @@ class StepPlayer:
         # Check again: minutes may have passed since the command was typed.
         if refusal := await runner.find_refusal(step.id):
             raise LabError(refusal)
-        where = await runner.fetch_target(step)
+        where = await self._fetch_needed_target(runner, step)
         if _typed(step, where.command) != self._text:
             raise LabError(
-                "The leader has changed since the command was typed.", todo="Press `a` to run the step again."
+                "The cluster has changed since the command was typed.", todo="Press `a` to run the step again."
             )
-        if is_typed(step):
+        if is_typed(step) and self._text:
             if problem := self._board.problem:
                 raise LabError(problem)
             runner.repeat(step.id)

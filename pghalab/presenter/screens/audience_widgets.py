@@ -39,7 +39,7 @@ from pghalab.widgets.common import replace_children
 from pghalab.widgets.lesson.command import CommandView
 from pghalab.widgets.lesson.lesson_text import LessonText
 from pghalab.widgets.lesson.output import OutputView
-from pghalab.widgets.lesson.output_layout import OutputWords, find_output_words, lay_out
+from pghalab.widgets.lesson.output_layout import OutputRow, OutputWords, find_output_words, lay_out
 from pghalab.widgets.lesson.step_card import TaskProgressBar
 from pghalab.widgets.lesson.step_widgets import create_widget
 from pghalab.widgets.shell.shell_pane import ShellPane
@@ -132,7 +132,7 @@ class ExplainedOutput(Widget):
         if len(rows) > self._most_rows > FEWEST_ROWS:
             # Small gaps are not folded, which here would cost the text another page.
             rows = lay_out(self._lines, width, height=self._most_rows - 1, mentions=self._mentions)
-        return [Content.styled(row.text, QUIET) if row.line < 0 else Content(row.text) for row in rows]
+        return [_format_row(row) for row in rows]
 
     def render(self) -> Content:
         """Return the rows for the current width."""
@@ -141,6 +141,12 @@ class ExplainedOutput(Widget):
     def get_content_height(self, container: Size, viewport: Size, width: int) -> int:
         """Return the number of rows at this width."""
         return len(self._list_rows(width))
+
+
+def _format_row(row: OutputRow) -> Content:
+    if row.line < 0:
+        return Content.styled(row.text, QUIET)
+    return Content.styled(row.text, "bold on $accent 25%") if row.is_marked else Content(row.text)
 
 
 REPEATED_ROWS = 2
@@ -236,7 +242,9 @@ def _format_lesson_title(playlist: Playlist, lesson: Lesson, state: SessionState
     return Content.assemble(plain(state.text(lesson.title)), (f" · {position}" if position else "", QUIET))
 
 
-def build_text(playlist: Playlist, step: Step, state: SessionState, remark: str = "") -> list[Widget]:
+def build_text(
+    playlist: Playlist, step: Step, state: SessionState, remark: str = "", *, with_correction: bool = False
+) -> list[Widget]:
     """Return the text of a step before its command, with an optional remark below its title.
 
     Only the first page of a lesson is headed by the lesson's title. On the others, the bottom line has it.
@@ -254,7 +262,7 @@ def build_text(playlist: Playlist, step: Step, state: SessionState, remark: str 
         parts.append(create_widget(step.widget))
     if isinstance(step.kind, EstimateStep):
         parts.append(Static(paragraph(state.text(step.kind.text)).stylize("bold"), classes="asked"))
-    if isinstance(step.kind, ReadStep) and step.correction:
+    if with_correction and isinstance(step.kind, ReadStep) and step.correction:
         parts.append(_build_correction(step, state))
     if step.kind.exercise:
         goals = [GoalStatus(state.text(goal.text), reached=False) for goal in list_goals(step, StepStatus())]
@@ -262,9 +270,9 @@ def build_text(playlist: Playlist, step: Step, state: SessionState, remark: str 
     return parts
 
 
-def has_explanation(step: Step) -> bool:
+def has_explanation(step: Step, *, with_correction: bool) -> bool:
     """Return whether a step has a text to show after its command."""
-    return bool(step.after.strip() or step.correction)
+    return bool(step.after.strip() or (with_correction and step.correction))
 
 
 def build_result(
@@ -276,12 +284,14 @@ def build_result(
     return [*parts, *_build_output(lesson, step, state, run)]
 
 
-def build_explanation(lesson: Lesson, step: Step, state: SessionState, run: LiveRun | None) -> list[Widget]:
+def build_explanation(
+    lesson: Lesson, step: Step, state: SessionState, run: LiveRun | None, *, with_correction: bool
+) -> list[Widget]:
     """Return the output of a step's `run` with its explanation and correction."""
     parts = [Static(format_step_title(step, state), classes="head"), *_build_output(lesson, step, state, run)]
     if step.after.strip():
         parts.append(LessonText(state.text(step.after)))
-    if step.correction:
+    if with_correction and step.correction:
         parts.append(_build_correction(step, state))
     return parts
 

@@ -382,7 +382,13 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     def _is_explained_at_once(self) -> bool:
         """Whether the step has ended, and has nothing to show besides the output that its explanation has too."""
         step = self.step
-        return self.phase == "seen" and only_reports(step) and has_explanation(step) and not self._has_figures
+        is_explained = has_explanation(step, with_correction=self._shows_corrections)
+        return self.phase == "seen" and only_reports(step) and is_explained and not self._has_figures
+
+    @property
+    def _shows_corrections(self) -> bool:
+        """Whether the audience sees where the tutorial is wrong. That helps only those who have read it."""
+        return self.console.pane_layout.source_text
 
     @property
     def _next_page(self) -> Step | None:
@@ -431,13 +437,13 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
                 measurement = build_measurement(state, step, presentation.estimates, presentation.votes_by_step)
                 return build_result(self.lesson, step, state, measurement, run)
             case "explanation":
-                return build_explanation(self.lesson, step, state, run)
+                return build_explanation(self.lesson, step, state, run, with_correction=self._shows_corrections)
             case "waiting":
                 return build_waiting_page(playlist, self._awaited_lesson, state, describe_repair(presentation))
             case "end":
                 return build_end_page(playlist.course)
             case _:
-                return build_text(playlist, step, state, self._remark)
+                return build_text(playlist, step, state, self._remark, with_correction=self._shows_corrections)
 
     @property
     def _remark(self) -> str:
@@ -602,7 +608,8 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         return self._turn(-1)
 
     def _has_explanation(self) -> bool:
-        return self.content in ("work", "result") and self.phase == "seen" and has_explanation(self.step)
+        has_ended = self.content in ("work", "result") and self.phase == "seen"
+        return has_ended and has_explanation(self.step, with_correction=self._shows_corrections)
 
     def _turn(self, by: int) -> bool:
         return self.content not in ("work", "live") and self.page.drawn == self._page_key and self.page.turn(by)

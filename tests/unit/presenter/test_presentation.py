@@ -71,6 +71,18 @@ guard:
     otherwise: End it first.
 guard_reason: It would take the data of a server that runs.
 no_check: it empties a directory"""
+ETCD_IS_STOPPED = "process: {on: [pgha1], name: etcd, running: false}"
+ONLY_IF_STOPPED = f"""id: start
+kind: command
+node: pgha1
+command: |
+  start etcd
+  echo started
+only_if:
+  - {ETCD_IS_STOPPED}
+    for: start etcd
+checks:
+  - output: {{contains: ["1"]}}"""
 
 
 class PresentationTester:
@@ -272,6 +284,39 @@ async def test_finished_step_runs_again_only_on_request(bench):
         entries = [entry for entry in bench.runner.journal.entries() if entry.get("step") == "start"]
         assert [entry["event"] for entry in entries][-3:] == ["CommandStarted", "CommandEnded", "StepSeen"]
         assert entries[-1]["state"] == "done", "the journal has the state at the end of the step"
+
+
+async def test_command_that_is_not_needed_is_not_typed(bench):
+    bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    async with presentation(bench, ONLY_IF_STOPPED) as tester:
+        await tester.wait_for("say")
+        await tester.run_command()
+        await tester.wait_for("seen")
+        assert tester.shell.entered == ["echo started"]
+
+
+async def test_step_without_a_needed_command_only_waits_for_its_checks(bench):
+    bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    async with presentation(bench, f"{START}\nonly_if:\n  - {ETCD_IS_STOPPED}") as tester:
+        await tester.wait_for("say")
+        tester.show.next()
+        await tester.wait_for("seen")
+        tester.show.again()
+        await tester.until(lambda: tester.status.commands and tester.is_at("seen"))
+        assert tester.board.front is None
+        assert [command.text for command in tester.status.commands] == [""]
+
+
+async def test_typed_command_is_not_entered_when_it_is_no_longer_needed(bench):
+    async with presentation(bench, ONLY_IF_STOPPED) as tester:
+        await tester.wait_for("say")
+        tester.show.next()
+        await tester.wait_for("ready")
+        bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        tester.show.next()
+        await tester.wait_for("stopped")
+        assert tester.shell.entered == []
+        assert "The cluster has changed since the command was typed." in " ".join(tester.status.warnings)
 
 
 async def test_step_is_done_only_according_to_a_new_check(bench):
