@@ -104,3 +104,6 @@ replication-create: |
   psql -h {{replica}} -c "select datname from pg_stat_database"
   psql -h {{leader}} -c "select application_name, client_addr, state, sync_state, replay_lsn from pg_stat_replication order by 1"
   psql -h {{replica}} -c "create temporary table report (id int)"
+why-night: |
+  writer start > /dev/null && touch /tmp/night && fault night && echo "Last evening, {{leader}} was the leader." &&
+    writer report --wait | grep 'longest gap'
