@@ -23,15 +23,14 @@ from pghalab.course.reading.loader import load_course
 from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import load_settings
-from pghalab.lab.types import (
-    Node,
-)
+from pghalab.lab.types import CommandOutput, Node
 from tests.fake_lab.recording import PASSWORD, fingerprint
 
 LONGEST = 4000
 """Longest recorded output, in characters."""
 MOST = 40
 """Most recorded rows of a query."""
+TIMED_OUT = CommandOutput(124, "", "", 0.0)
 
 
 class RecordingNode:
@@ -45,6 +44,8 @@ class RecordingNode:
         return getattr(self._node, name)
 
     async def run(self, command, **options):
+        # A command that never ends counts as failed. Without a recorded answer, it would succeed in the fake lab.
+        self.commands.setdefault(command, TIMED_OUT)
         self.commands[command] = result = await self._node.run(command, **options)
         return result
 

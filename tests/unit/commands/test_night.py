@@ -184,6 +184,7 @@ def test_console_returns_after_a_night_with_its_error(screen, monkeypatch):
         next_console = next_course = ""
         return_code = 0
         is_web = False
+        unfinished_lessons = ()
         session = SimpleNamespace(state=SimpleNamespace(cluster=ClusterState()))
 
         def __init__(self, lab, *, notice, **options):

@@ -428,7 +428,7 @@ async def test_no_snapshot_while_a_typed_command_runs(saving_bench):
         terminal.begin("dd if=/dev/zero of=big")
         await tester.published.until(lambda: tester.session.command_tracker.describe_running_command())
         assert not tester.session.snapshot_controller.save("half")
-        why = "`dd if=/dev/zero of=big` runs in the shell postgres@pgha2. Wait for it to end."
+        why = "`dd if=/dev/zero of=big` is running in the shell postgres@pgha2. Wait for it to end."
         assert tester.published.notices()[-1] == why == tester.session.snapshot_controller.refusal_to_save()
         assert (await finished(tester.session, tester.published, "pgha1")).outcome == "done"
         assert tester.published.notices()[-1] == f"No snapshot was saved before this lesson: {why}"
@@ -466,6 +466,6 @@ async def test_idle_nested_shell_allows_a_snapshot(saving_bench):
         await tester.session.task_runner.wait()
         outer.say(mark("C", *within.who, 0, ""))
         await tester.published.until(lambda: tester.session.command_tracker.describe_running_command())
-        assert tester.session.command_tracker.describe_running_command() == "a command runs in the shell postgres@pgha3"
+        assert tester.session.command_tracker.describe_running_command() == "a command is running in the shell postgres@pgha3"
         outer.end(None)
         await tester.published.until(lambda: not tester.session.command_tracker.describe_running_command())

@@ -235,6 +235,8 @@ async def test_quorum_counts_agree_in_all_diagnoses(lab, sources):
         sources.errors[name] = "etcdserver: no leader"
     for name in ("pgha3", "pgha4", "pgha5"):
         del lab.nodes[name].processes["etcd"]
+        # With its data directory, the stopped member itself would be the diagnosis.
+        lab.nodes[name].recorded = {}
     (waits,) = await problems(lab, sources, "etcd-waits", "patroni-no-majority")
     assert waits.startswith(
         "etcd has no quorum (running members: 2, needed: 3). It is running only on pgha1 and pgha2."

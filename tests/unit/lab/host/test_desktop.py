@@ -189,7 +189,7 @@ def no_window(monkeypatch):
 
 def test_demo_opens_its_notes_in_a_window(tmp_path, monkeypatch):
     begun = []
-    monkeypatch.setattr("pghalab.commands.demo.console", lambda lab, begins: begun.append(lab) or 0)
+    monkeypatch.setattr("pghalab.commands.demo.console", lambda lab, begins, **options: begun.append(lab) or 0)
     monkeypatch.setattr("pghalab.commands.demo.open_window", lambda argv: not begun.append(argv))
     monkeypatch.setenv("PGHALAB_STATE_DIR", str(tmp_path))
     assert cli.main(["--lab", "mine", "demo", "welcome", "--notes"]) == 0
