@@ -64,7 +64,7 @@ def _is_building(state: SessionState) -> bool:
     required = (step for step in lesson.steps if not step.optional)
     starts = [step for step in required if any(spec.name == "service" for spec in step.checks)]
     has_nodes = all(row.container == "running" for row in state.cluster.nodes.value or ())
-    last_done_at = max(state.statuses[step.id].at for step in lesson.steps if step.kind.acts)
+    last_done_at = max((state.statuses[step.id].at for step in lesson.steps if step.kind.acts), default=0.0)
     is_settling = time.time() - last_done_at < SETTLE_SECONDS
     return has_nodes and (is_settling or not all(state.is_done(step.id) for step in starts))
 

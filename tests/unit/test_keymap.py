@@ -59,6 +59,10 @@ def test_keys_of_a_screen_are_unique() -> None:
         assert len(set(keys)) == len(keys), place.title
 
 
+def test_key_that_goes_on_in_the_shell_yields_to_the_keymap() -> None:
+    assert read(keymap('shell.leave = "ctrl+o"')) == ({"shell.leave": ("ctrl+o",), "typing.go-on": (NO_KEY,)}, [])
+
+
 def test_new_key_yields_to_the_keymap(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(ACTIONS, "lesson.notes", ACTIONS["lesson.notes"]._replace(keys="N,ctrl+n", added=("ctrl+n",)))
     monkeypatch.setitem(ACTIONS, "lesson.skip", ACTIONS["lesson.skip"]._replace(keys="ctrl+k", added=("ctrl+k",)))

@@ -77,3 +77,19 @@ def test_lessons_that_a_release_had_finished_stay_finished(course, lab, tmp_path
     open_steps = [name for name, record in records.items() if not (record.done or record.skipped)]
     assert [name for name in open_steps if not course.step(name).optional] == []
     assert runner.find_unfinished_lesson() is None
+
+
+def test_released_last_step_of_the_tutorial_still_creates_the_database(course):
+    commands = [step.kind.target.command for step in select_steps(course, to="replication-stat")]
+    assert "create database foobar" in commands[-1]
+    assert not any("drop database foobar" in command for command in commands)
+
+
+def test_page_that_was_read_does_not_complete_the_command_that_replaced_it(course, lab, tmp_path):
+    saved = Progress.load(tmp_path / "progress.json")
+    saved.record("etcd-five").read = True
+    saved.mark_done("etcd-five")
+    saved.save()
+    step = course.step("etcd-five")
+    assert step.kind.acts
+    assert not runner_on(lab, FakeSources(), tmp_path, course).progress.record(step.id).done

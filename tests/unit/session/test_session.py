@@ -170,6 +170,12 @@ async def test_left_out_step_is_named_as_a_cause(bench):
         assert await session.diagnose("later") == ()
 
 
+async def test_left_out_step_that_only_reads_is_not_a_cause(bench):
+    reads = "id: look\nkind: command\nnode: pgha1\ncommand: cat rules\nchecks: [{output: {contains: [host]}}]"
+    async with opened(bench, reads, START) as (session, _):
+        assert await session.diagnose("start") == ()
+
+
 async def test_error_ends_only_the_step(bench):
     def lost(node, command):
         raise LabError("the connection was lost.", node="pgha1", todo="Start the node.")

@@ -466,6 +466,9 @@ async def test_idle_nested_shell_allows_a_snapshot(saving_bench):
         await tester.session.task_runner.wait()
         outer.say(mark("C", *within.who, 0, ""))
         await tester.published.until(lambda: tester.session.command_tracker.describe_running_command())
-        assert tester.session.command_tracker.describe_running_command() == "a command is running in the shell postgres@pgha3"
+        assert (
+            tester.session.command_tracker.describe_running_command()
+            == "a command is running in the shell postgres@pgha3"
+        )
         outer.end(None)
         await tester.published.until(lambda: not tester.session.command_tracker.describe_running_command())

@@ -175,6 +175,7 @@ async def test_etcd_members_with_alias_pass(lab, sources):
          "nohup: failed to run command 'etcd': No such file or directory"),
         ("2026-11-25 ERROR: a\n  File x\nFileNotFoundError: [Errno 2] '/x'\n2026-11-25 INFO: removing\n",
          "FileNotFoundError: [Errno 2] '/x'"),
+        ("nohup: ignoring input\nopen /pgha/config/etcd.yml: no such file", "open /pgha/config/etcd.yml: no such file"),
         (f"{'x' * 300}", f"{'x' * 199}…"),
     ],
 )  # fmt: skip

@@ -292,6 +292,7 @@ def test_different_state_is_explained():
         ("a=1,b=2,c=3", "a=1,c=3", "nothing instead of `b=2,`"),
         ("at 10:00:00 term 2", "at 11:00:00 term 3", "`3` instead of `2`"),
         ("a 2 at 10:00:00 b 2", "a 3 at 11:00:00 b 3", "`3 at 11:00:00 b 3` instead of `2 at 10:00:00 b 2`"),
+        ("wal_keep_size: 4096", "loop_wait: 10", ""),
         ("one two three " + "x" * 200, "one two four " + "y" * 200, ""),
     ],
 )

@@ -6,7 +6,7 @@ import pytest
 
 from pghalab.cluster.models import ClusterEvent
 from pghalab.course.events import StepState
-from pghalab.course.progress.course_progress import lesson_state, next_step, summary
+from pghalab.course.progress.course_progress import describe_place, lesson_state, next_step, summary
 from pghalab.course.reading.loader import load_course
 from tests.shipped import shipped_course
 from tests.ui.console import COURSE
@@ -120,3 +120,20 @@ def test_only_required_steps_are_left():
     states: dict[str, StepState] = dict.fromkeys(required, "done")
     assert summary(course, states, []).left == 0
     assert {word for lesson, word, _ in summary(course, states, []).lessons if not lesson.optional} == {"done"}
+
+
+@pytest.mark.parametrize(
+    ("route", "lesson", "place"),
+    [
+        ("evening", "first-failure", "1st of 7 lessons"),
+        ("evening", "failover", "3rd of 7 lessons"),
+        ("build", "quorum", "2nd of 17 lessons"),
+        ("build", "replicas", "11th of 17 lessons"),
+        ("build", "failover", "15th of 17 lessons"),
+        ("evening", "quorum", ""),
+    ],
+)
+def test_place_of_a_lesson_is_counted_on_the_route(route, lesson, place):
+    course = shipped_course()
+    lessons_by_id = {lesson.id: lesson for lesson in course.lessons}
+    assert describe_place(course, route, lessons_by_id[lesson]) == place

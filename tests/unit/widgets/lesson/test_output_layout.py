@@ -126,3 +126,27 @@ def test_diagrams_are_not_wrapped():
     blocks = [block for text in texts for block in re.findall(r"^```\n(.*?)^```", text, re.MULTILINE | re.DOTALL)]
     lines = [line for block in blocks for line in block.splitlines() if "   " in line.strip()]
     assert lines and max(map(len, lines)) <= DIAGRAM_WIDTH
+
+
+def test_marked_lines_stay_with_the_lines_below_them():
+    lines = [f"key{number}: value" for number in range(30)]
+    rows = lay_out(lines, 60, height=6, mentions=OutputWords(words=("key2",), marks=("key15:",)).find(lines))
+    assert [row.text for row in rows if row.is_marked] == ["key15: value"]
+    assert [row.line for row in rows if row.line >= 0] == [15, 16, 17, 18]
+
+
+def test_marked_column_stays_and_highlights_no_line():
+    rows = lay_out(MEMBERS, 45, mentions=OutputWords(marks=("State",)).find(MEMBERS))
+    assert "streaming" in rows[4].text
+    assert not any(row.is_marked for row in rows)
+
+
+@pytest.mark.parametrize("size", WIDTHS)
+def test_marks_of_the_lessons_are_never_folded(size):
+    course = shipped_course()
+    for step in course.steps:
+        lines = step.expect.splitlines()
+        mentions = find_output_words(course.lesson_of(step.id), step).find(lines)
+        rows = lay_out(lines, WIDTHS[size], height=8, mentions=mentions)
+        visible = "".join(row.text[: WIDTHS[size]] for row in rows)
+        assert [mark for mark in step.mark if mark not in visible] == [], step.id
