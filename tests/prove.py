@@ -22,6 +22,7 @@ RESULTS = ROOT / "build/proofs.jsonl"
 PYTEST = [sys.executable, "-m", "pytest"]
 CORE = {
     "first start": f"{LIVE}/test_first_start.py::test_console_shows_the_cluster_that_it_has_built",
+    "typed tutorial": f"{LIVE}/test_typed_tutorial.py::test_tutorial_is_typed",
     "snapshot": f"{LIVE}/test_released_commands.py::test_learner_builds_the_cluster_and_gets_it_back",
     "failure lesson": f"{LIVE}/test_lessons.py::test_lesson_is_proven[lost-rows]",
     "presentation": f"{LIVE}/test_terminal.py::test_lessons_are_typed_and_presented",

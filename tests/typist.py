@@ -61,11 +61,8 @@ class Typist(Drawn):
             self.until(lambda screen: _title(screen, title), f"the step “{title}”")
             self._shown = step
 
-    def do(self, step, who, *, then=""):
-        """Do the shown step as `who` (`postgres@pgha1`), and wait until the console reports it as done.
-
-        `then` is another command to type afterwards.
-        """
+    def do(self, step, who):
+        """Do the shown step as `who` (`postgres@pgha1`), and wait until the console reports it as done."""
         if step.kind.stage_work:
             self._watch(step)
             return
@@ -82,7 +79,7 @@ class Typist(Drawn):
             self.press("r")
             self.until(lambda screen: re.search(r"✓ done · [\d.]+ s", screen), f"“{step.id}” done", _patience(step))
         elif step.kind.card is not None and step.kind.card.copyable:
-            self._command(step, who, then)
+            self._command(step, who)
         elif not isinstance(step.kind, ReadStep):
             self._is_done(step)
         self._keep(step, "done")
@@ -168,7 +165,7 @@ class Typist(Drawn):
         if first is shown or BESIDE not in shown:
             self.differs[step.id] = first
 
-    def _command(self, step, who, then):
+    def _command(self, step, who):
         """Insert the step's command, press Enter, and wait until the step is done."""
         if step.kind.exercise:
             # The last hint reveals the command.
@@ -198,9 +195,6 @@ class Typist(Drawn):
         began = time.monotonic()
         self.until(lambda screen: "✓ this step is done" in screen, f"“{step.id}” done", 180)
         self.seconds[step.id] = time.monotonic() - began
-        if then:
-            self.press(f"{then}\r")
-            self.until(lambda screen: _prompt(screen) == who, f"a prompt of {who} after {then}")
         self.press(LEAVE)
         self.until(_leads, "the keys of the lesson")
 

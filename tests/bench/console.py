@@ -164,7 +164,7 @@ async def measure_leader(lab, changes=5):
         for key, value in keys.items():
             await put(key, value)
         app.session.state.keeps_cluster = True
-        app.open_step("replicas-streaming")
+        app.open_step("replicas-list-final")
         await until(lambda: app.screen.query(MapPane), 60)
         shown = {}
 

@@ -188,6 +188,8 @@ class FakeLab:
 
     async def down(self, report: Report = report_nothing, *, volumes: bool = False) -> None:
         """Remove everything."""
+        if volumes:
+            self.created = ""
         await self._told(report, "down volumes" if volumes else "down", "absent")
 
     async def snapshot(

@@ -42,6 +42,7 @@ BUILDING = ("test_recovery", "test_faults_console", "test_image")
 # The longest tests begin first, or the last of them would run on alone. The others follow in their order.
 LONGEST = (
     *BUILDING,
+    "test_typed_tutorial",
     "test_drill",
     "test_diagnoses",
     "test_tutorial",

@@ -45,7 +45,7 @@ async def test_many_snapshots_are_restored(lab):
 
 
 def _kill_while_deploying(lab):
-    lab.pghalab("run", "--to", "deploy-addresses")
+    lab.pghalab("run", "--to", "image-build")
     with lab.console("deploy-up") as terminal:
         wait(lab.containers, "the first container", work=lambda: terminal.read(0.01))
         lab.end(terminal, signal.SIGKILL)
@@ -71,9 +71,9 @@ def _kill_while_bootstrapping(lab):
     with lab.console("leader-start") as terminal:
         wait(has_data, "the data directory", work=lambda: terminal.read(0.01))
         lab.end(terminal, signal.SIGKILL)
-    before = len(lab.events("leader-data"))
+    before = len(lab.events("leader-start"))
     with lab.killed("run", "--lesson", "leader") as run:
-        wait(lambda: len(lab.events("leader-data")) > before or run.poll() is not None, "leader-data", 120)
+        wait(lambda: len(lab.events("leader-start")) > before or run.poll() is not None, "leader-start", 120)
     assert run.returncode == -signal.SIGKILL
     lab.check_files()
 

@@ -139,9 +139,9 @@ async def test_learner_builds_the_cluster_and_gets_it_back(make_user, engine, tm
 
     for line, values in (("pghalab reset etcd-start", ()), ("pghalab reset LESSON", ("8",))):
         user.type(line, *values, status=1)
-    assert "etcd-five" in user.done(), "a reset needs a confirmation"
+    assert "etcd-member-list" in user.done(), "a reset needs a confirmation"
     user.type("pghalab reset [options] [LESSON]", "--yes", "etcd-start")
-    assert "etcd-five" not in user.done() and "leader-list" in user.done()
+    assert "etcd-member-list" not in user.done() and "leader-list" in user.done()
     user.type("pghalab down -f")
     assert (user.containers(), user.volumes()) == ({}, [])
     user.check_all_typed()

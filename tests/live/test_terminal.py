@@ -22,8 +22,6 @@ NEXT, BACK, BLACK, ESCAPE = "\x1b[6~", "\x1b[5~", "b", "\x1b"
 """The keys of a presentation remote."""
 ETCD = ("etcd-config", "etcd-start")
 CLUSTER = ("patroni-config", "leader", "replicas")
-EXTRA = {"etcd-endpoints": ". ~/.profile"}
-"""Commands that the text asks for in addition: the shell is older than the line in the profile."""
 KEEPS_RUNNING = 15.0
 """Seconds after which each step is done: a service has to keep running for some time."""
 
@@ -39,15 +37,6 @@ async def test_lessons_are_typed_and_presented(settings, engine):
     CourseLab(settings, engine).pghalab("goto", ETCD[0])
     type_lessons(settings, ETCD[:1], 120, 40)
     await present_lessons(settings, ETCD[1:], 120, 40)
-
-
-@pytest.mark.soak
-@pytest.mark.parametrize(("columns", "rows"), [(120, 40), (80, 24)])
-async def test_tutorial_is_typed(settings, engine, columns, rows):
-    """`test_typed_lessons.py` types the lessons that follow."""
-    lessons = [lesson.id for lesson in load_course().lessons]
-    CourseLab(settings, engine).pghalab("goto", ETCD[0])
-    type_lessons(settings, lessons[lessons.index(ETCD[0]) : lessons.index("switchover")], columns, rows)
 
 
 @pytest.mark.soak
@@ -72,7 +61,7 @@ def type_lessons(settings, lessons, columns, rows):
         typist.open()
         for step in steps_of(lessons):
             where = step.kind.target
-            typist.do(step, f"{where.user}@{names.adapt_text(where.node)}", then=EXTRA.get(step.id, ""))
+            typist.do(step, f"{where.user}@{names.adapt_text(where.node)}")
     finally:
         typist.close()
     # The console runs stage work, and a command for all nodes.

@@ -56,7 +56,7 @@ def build_board():
     }
     undone = tuple(
         UndoneStep(name, f"{course.lesson_of(name).number} {course.step(name).title}")
-        for name in ("etcd-log", "etcd-member-list")
+        for name in ("etcd-start-rest", "etcd-member-list")
     )
     teams[0] = replace(teams[0], help_since=NOW - 180)
     statuses[teams[2].lab] = replace(statuses[teams[2].lab], undone=undone)

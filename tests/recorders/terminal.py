@@ -1,7 +1,7 @@
 """Record the output of terminal programs on a real node, and the screen that tmux shows for it.
 
 `python -m tests.recorders.terminal --lab NAME` writes `tests/recordings/terminal/*.json`. It needs tmux, and a lab on
-which the course was run up to `leader-bootstrapped`. The lab is not changed.
+which the course was run up to `leader-list`. The lab is not changed.
 """
 
 from __future__ import annotations

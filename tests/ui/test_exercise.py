@@ -132,7 +132,7 @@ async def test_checks_do_not_name_the_fault_before_its_repair(console):
         await at_step(console, pilot, "third-break")
         await pilot.press("r")
         await until(pilot, lambda: "✗ failed" in shown(console) and "0 of 1 pass" in shown(console))
-        text = shown(console).partition("✗ failed")[2].partition("2 Nodes")[0]
+        text = shown(console).partition("✗ failed")[2].partition("[2] Nodes")[0]
         assert "etcd" not in text
         page = console.app.page_feed
         page.update()
@@ -167,7 +167,7 @@ async def test_stopped_lab_offers_to_continue_the_unfinished_lesson(console, tmp
     text = LESSON.replace("credit:", "end: third-end\ncredit:").replace("drill:", "needed_until: third-repair\ndrill:")
     (tmp_path / "lessons/03-third.md").write_text(f"{text}\n## End\n\n{end}")
     console.done = ["third-break"]
-    words = "The lab is stopped. Press B to continue lesson 3."
+    words = "The lab is stopped. Press B to continue your lesson."
     async with console.app.run_test(size=(80, 24)) as pilot:
         await opened(console, pilot)
         state = console.app.session.state

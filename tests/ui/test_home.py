@@ -114,7 +114,7 @@ async def test_key_pressed_before_the_course_is_read_works_then(folder, key, scr
         connected.set()
         await until(pilot, lambda: isinstance(console.app.screen, screen))
         assert not notified(console)
-        assert session.task_runner.lab_command == ("Prepare lesson 36" if screen is LessonScreen else "")
+        assert session.task_runner.lab_command == ("Prepare the lesson" if screen is LessonScreen else "")
 
 
 async def test_lessons_are_listed_by_part(folder, tmp_path):
@@ -364,7 +364,7 @@ async def test_new_user_begins_with_a_failure(folder, key):
         await pilot.press(key)
         await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
         assert console.app.screen.lesson.id == FIRST_FAILURE
-        assert console.app.session.task_runner.lab_command == "Prepare lesson 36"
+        assert console.app.session.task_runner.lab_command == "Prepare the lesson"
 
 
 async def test_ready_made_cluster_of_an_earlier_release_can_be_removed(folder):
@@ -375,7 +375,7 @@ async def test_ready_made_cluster_of_an_earlier_release_can_be_removed(folder):
     async with console.app.run_test(size=(100, 30)) as pilot:
         await at_step(console, pilot, "names-dns")
         assert isinstance(console.app.screen, LessonScreen)
-        console.app.open_step("deploy-addresses")
+        console.app.open_step("deploy-up")
         await until(pilot, lambda: isinstance(console.app.screen, Confirm))
         await pilot.press("y")
         await until(pilot, lambda: not console.app.session.state.is_done("deploy-up"))
@@ -389,11 +389,11 @@ async def test_route_is_followed_and_saved(folder):
         await opened(console, pilot)
         await pilot.press("r")
         await until(pilot, lambda: isinstance(console.app.screen, Choose))
-        await pilot.press("down", "enter")
+        await pilot.press("down", "down", "enter")
         await until(pilot, lambda: continue_label(console).startswith("Continue Your first failure"))
         await pilot.press("enter")
         await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
-        assert console.app.session.task_runner.lab_command == "Prepare lesson 36"
+        assert console.app.session.task_runner.lab_command == "Prepare the lesson"
     again = Console(folder, lessons=LESSONS_FOLDER)
     async with again.app.run_test(size=(100, 30)) as pilot:
         await opened(again, pilot)
@@ -411,7 +411,7 @@ async def test_route_is_listed_in_its_order(folder):
         await at_step(console, pilot, "welcome-plan")
         await pilot.press("escape", "r")
         await until(pilot, lambda: isinstance(console.app.screen, Choose))
-        await pilot.press("down", "down", "enter")
+        await pilot.press("down", "down", "down", "enter")
         await until(pilot, lambda: continue_label(console).startswith("Continue Your first failure"))
         keys = [option.id for option in console.app.screen.query_one(HomeList).options]
         assert keys[2 : len(route) + 3] == ["group:route", *(f"group:route {key}" for key in route)]
@@ -428,7 +428,7 @@ async def test_finished_route_leads_to_the_next_one(folder):
         await opened(console, pilot)
         await pilot.press("r")
         await until(pilot, lambda: isinstance(console.app.screen, Choose))
-        await pilot.press("down", "enter")
+        await pilot.press("down", "down", "enter")
         await until(pilot, lambda: continue_label(console).endswith("“One evening” is done"))
         await until(pilot, lambda: list_lines(console)[1].endswith("are missing 10 min The night that ends the route"))
         assert list_lines(console)[2].endswith("7 of 7 done")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 
 from textual.binding import Binding
@@ -13,6 +14,7 @@ from pghalab.actions.purposes import PURPOSES
 from pghalab.app import PghalabApp
 from pghalab.keymap import format_key
 from pghalab.lab.host.paths import user_settings_file
+from pghalab.lab.types import CommandResult
 from pghalab.screens.dialogs import About, Choose, Confirm, HelpScreen
 from pghalab.screens.doctor import DoctorScreen
 from pghalab.screens.home import HomeScreen
@@ -41,14 +43,14 @@ async def test_keys_of_the_settings_work_and_are_named_everywhere(folder):
         screen = await at_step(console, pilot, "second-start")
         await until(pilot, lambda: "F10: next" in (screen.step_view.border_subtitle or ""))
         keys = line(console)
-        assert list(keys)[:4] == ["Continue", "Run", "Next", "Prev"], "in their usual order"
-        assert (keys["Run"], keys["Next"], keys["Hint"]) == ("R", "f10", "n")
+        assert list(keys)[:4] == ["Continue", "Hint", "Shell", "Next"], "in their usual order"
+        assert keys["Hint"] == "n"
         assert "Stuck? n shows a hint" in shown(console)
         await pilot.press("r", "h")
         assert not console.app.session.task_runner.busy and screen.step_view.hints_shown == 0
         await pilot.press("n", "question_mark")
         await until(
-            pilot, lambda: isinstance(console.app.screen, HelpScreen) and re.search("F10 K +Next step", shown(console))
+            pilot, lambda: isinstance(console.app.screen, HelpScreen) and re.search("F10 K +Next page", shown(console))
         )
         assert screen.step_view.hints_shown == 1
         await pilot.press("escape", "s")
@@ -89,19 +91,31 @@ async def test_line_of_keys_is_complete_and_can_be_clicked(folder):
             return screen._compositor.render_strips()[bar.region.y].text
 
         await until(pilot, lambda: "Next" in line(console))
-        assert "Run" not in line(console)
+        assert "Stop" not in line(console)
         # No binding is active while the terminal window has no focus.
         console.app.post_message(AppBlur())
         await until(pilot, lambda: not console.app.app_focus)
         screen.go_to("second-start")
         await until(pilot, lambda: "Start etcd on pgha1" in shown(console))
+        ended = asyncio.Event()
+
+        async def wait_for_end(node, command):
+            await ended.wait()
+            yield CommandResult("exited", 0, 0.1)
+
+        console.lab.nodes["pgha1"].script = wait_for_end
+        console.app.session.task_runner.run_step("second-start")
+        await until(pilot, lambda: "◐ running" in shown(console))
         console.app.post_message(AppFocus())
-        await until(pilot, lambda: "Run" in line(console))
+        await until(pilot, lambda: "Stop" in line(console))
+        console.start_etcd()
+        ended.set()
+        await until(pilot, lambda: "Stop" not in line(console))
         for width in (60, 120, 80):
             await pilot.resize_terminal(width, 24)
             await until(pilot, lambda: "esc Home ? Help" in row() and row().endswith("▏^p palette "))
             assert all(row()[at:].startswith(f"{key.name} {key.label}") for at, key in bar.visible_keys)
-            assert ("Wide" in line(console)) is (width > 80)
+            assert ("Leave shell" in line(console)) is (width > 80)
         places = {key.label: at for at, key in bar.visible_keys}
         await pilot.click(KeyLine, offset=(places["Help"] - 1, 0))
         assert console.app.screen is screen, "between two keys there is none"
@@ -118,7 +132,7 @@ def test_help_names_real_actions_and_few_of_them():
         names = [name for purpose, labels in purposes.items() if purpose != "Symbols" for name in labels]
         assert place in PLACES and len(names) <= 11
         for name in set(names) - {"Enter"}:
-            assert name in ACTIONS and name.partition(".")[0] in (place, "app", "panes", "shell"), name
+            assert name in ACTIONS and name.partition(".")[0] in (place, "app", "panes", "shell", "typing"), name
 
 
 async def test_help_lists_every_key_of_the_screen(folder):

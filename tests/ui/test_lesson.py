@@ -138,7 +138,7 @@ async def test_enter_walks_through_a_lesson(folder):
         await pilot.press("enter", "enter")
         await until(pilot, lambda: "Choose with" in notified(console))
         await pilot.press("a")
-        await until(pilot, lambda: "✗ Not so. Three members survive one failure." in shown(console))
+        await until(pilot, lambda: "✗ Not quite. Three members survive one failure." in shown(console))
         assert state_of(console, "first-question") == "todo"
         await pilot.press("down", "enter")
         await until(pilot, lambda: "✓ Right. Five members have a majority of three." in shown(console))
@@ -246,7 +246,7 @@ async def test_running_command_is_shown_everywhere_and_stopped_once(folder):
         await until(pilot, lambda: len(screen.query_one(OutputView).text.splitlines()) == LIVE_LINES + 1)
         await pilot.press("n")
         await until(pilot, lambda: screen.step.id == "second-edit" and screen.query_one("#run", Button).disabled)
-        running = "◐ 2 Starting etcd › Start etcd on pgha1 · "
+        running = "◐ Starting etcd › Start etcd on pgha1 · "
         await until(pilot, lambda: running in shown(console) and "x stops it" in shown(console))
         await pilot.press("L")
         await until(pilot, lambda: isinstance(console.app.screen, LabMenuScreen) and running in shown(console))
@@ -554,5 +554,5 @@ async def test_enter_prepares_a_lesson_that_cannot_begin_yet(folder):
         await at_step(console, pilot, "switchover-replicas")
         await until(pilot, lambda: console.app.session.state.obstacle)
         await pilot.press("enter")
-        await until(pilot, lambda: console.app.session.task_runner.lab_command == "Prepare lesson 14")
+        await until(pilot, lambda: console.app.session.task_runner.lab_command == "Prepare the lesson")
         assert "switchover-replicas" not in [run.step for run in console.runner.ran]

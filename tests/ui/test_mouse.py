@@ -43,7 +43,7 @@ async def test_hint_that_names_a_key_is_a_link(folder):
         await until(pilot, lambda: "Hint 1 of 3" in shown(console))
         await pilot.click(offset=find_text(console, "Outline"))
         await until(pilot, lambda: screen.focus_manager.area == "outline")
-        await pilot.click(offset=find_text(console, "1 Lesson"))
+        await pilot.click(offset=find_text(console, "[1] Lesson"))
         await until(pilot, lambda: screen.focus_manager.area == "lesson")
 
 

@@ -43,7 +43,7 @@ async def test_home_shows_only_the_lessons_of_the_route(folder):
         await opened(console, pilot)
         await pilot.press("r")
         await asks(console, pilot, Choose)
-        await pilot.press("down", "enter")
+        await pilot.press("down", "down", "enter")
         await until(pilot, lambda: continue_label(console).endswith("“One evening” is done"))
         assert list_counted(console) == dict.fromkeys(EVENING, "done")
         assert next(line for line in list_lines(console) if line.startswith("Build it ›")).endswith("2 of 17 done")
@@ -51,14 +51,15 @@ async def test_home_shows_only_the_lessons_of_the_route(folder):
 
 async def test_search_does_not_move_the_place(folder):
     console = console_after(folder, "welcome", last="first-kill")
-    number = list_step_ids("first-failure").index("first-kill") + 1
+    course = shipped_course()
+    number = course.lesson_of("first-kill").number_page(course.step("first-kill"))
     async with console.app.run_test(size=(80, 24)) as pilot:
         screen = await at_step(console, pilot, "first-kill")
         assert "Your place" not in shown(console)
         await open_first_hit(console, pilot, "system id", "system ID mismatch")
         await until(pilot, lambda: "another initdb" in shown(console))
         await pilot.press("p")
-        await until(pilot, lambda: f"Your place is lesson 36, step {number}. Press M" in shown(console))
+        await until(pilot, lambda: f"Your place is “Your first failure”, step {number}. Press M" in shown(console))
         await pilot.press("n", "escape")
         await until(pilot, lambda: continue_label(console).startswith("Continue Your first failure"))
         await at_step(console, pilot, "answers-system-id")
@@ -75,10 +76,10 @@ async def test_building_lesson_gets_a_new_lab_after_a_question(folder, monkeypat
     monkeypatch.setattr(lab_tasks, "prepare_lab", prepare_lab)
     console = console_after(folder, "deploy", "failover")
     async with console.app.run_test(size=(80, 24)) as pilot:
-        screen = await at_step(console, pilot, list_step_ids("etcd-config")[2])
+        screen = await at_step(console, pilot, "etcd-yaml-pgha1")
         assert console.app.screen is screen, "a look asks nothing"
         await pilot.press("enter")
-        assert "To do lesson 7 yourself" in await asks(console, pilot, Confirm)
+        assert "To do this lesson yourself" in await asks(console, pilot, Confirm)
         await pilot.press("n", "escape")
         for title in ("Build it ›", "#7"):
             await select(console, pilot, title)

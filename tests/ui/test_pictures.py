@@ -100,7 +100,7 @@ def test_lesson_shell_and_cluster(folder, snap_compare, size, theme, monkeypatch
         terminal.say(SHELL.lstrip("\n").replace("\n", "\r\n").encode())
         await until(pilot, lambda: area.view is not None and area.view.accepts_pastes and not area.view.backlog)
         step = console.app.screen.query_one(StepView)
-        await until(pilot, lambda: "The shell has the keys" in (step.border_subtitle or ""))
+        await until(pilot, lambda: "Typing goes to the shell" in (step.border_subtitle or ""))
 
     assert snap_compare(console.app, terminal_size=size, run_before=run)
 

@@ -271,9 +271,9 @@ async def test_keys_for_panes_lessons_and_questions(console):
         await tester.press("L", "D", "T", "B", "exclamation_mark", "ctrl+p", "tab", "H")
         assert console.app.screen is tester.screen and console.app.focused is None, "keys of the console are disabled"
         await tester.press("c")
-        await tester.wait_for_text("6 Patroni", "members 5, majority 3", "pgha2 ← pgha1")
+        await tester.wait_for_text("[6] Patroni", "members 5, majority 3", "pgha2 ← pgha1")
         await tester.press("0")
-        await tester.until(lambda: "6 Patroni" not in tester.text and "copies from pgha1" in tester.text)
+        await tester.until(lambda: "[6] Patroni" not in tester.text and "copies from pgha1" in tester.text)
         await tester.press("5")
         await tester.until(lambda: "copies from" not in tester.text and "members 5, majority 3" in tester.text)
         await tester.press("5")
@@ -302,26 +302,28 @@ async def test_keys_for_panes_lessons_and_questions(console):
 async def test_named_pane_is_shown_with_its_step(console, size, beside):
     async with presentation(console, size) as tester:
         await tester.type_command()
-        await tester.wait_for_text(START[:46], "5 etcd", "members 5, majority 3")
-        assert "6 Patroni" not in tester.text and "hidden" not in tester.text
+        await tester.wait_for_text(START[:46], "[5] etcd", "members 5, majority 3")
+        assert "[6] Patroni" not in tester.text and "hidden" not in tester.text
         pane, shells = tester.screen.query_one("#etcd").region, tester.screen.shells.region
         assert pane.x >= shells.right if beside else pane.y >= shells.bottom
         assert shells.width >= 80 and shells.height >= 3, "room for the command"
         await tester.press("right")
         await tester.wait_for("seen")
         await tester.press("right")
-        await tester.wait_for_text("The process goes on after the command has ended.", "5 etcd")
+        await tester.wait_for_text("The process goes on after the command has ended.", "[5] etcd")
         # The keys for panes still fill the screen.
         await tester.press("6")
-        await tester.wait_for_text("6 Patroni")
-        assert "5 etcd" not in tester.text and "The process goes on" not in tester.text
+        await tester.wait_for_text("[6] Patroni")
+        assert "[5] etcd" not in tester.text and "The process goes on" not in tester.text
         await tester.press("6", "right")
         await tester.wait_for("say", "second-edit")
         await tester.wait_for_text("Change the configuration")
-        assert "5 etcd" not in tester.text
+        assert "[5] etcd" not in tester.text
 
 
 async def test_explanation_keeps_the_output(console, monkeypatch):
+    console.app.pane_layout.show_source_text(True)
+
     def obeys(line):
         console.start_etcd()
         return "".join(f"line {number} of the output\n" for number in range(1, 13))
@@ -349,7 +351,7 @@ async def test_audience_sees_how_long_the_lease_of_a_dead_leader_lasts(console):
         await tester.skip_to("second-edit")
         name, reading = views.patroni()
         console.feed((name, replace(reading, value=replace(reading.value, lease_left=17))))
-        await tester.wait_for_text("6 Patroni", "expires in 17 s")
+        await tester.wait_for_text("[6] Patroni", "expires in 17 s")
         await tester.press("6")
         await tester.wait_for_text("the leader key expires within 17 s")
         assert tester.text.count("expires") == 1

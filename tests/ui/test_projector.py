@@ -177,7 +177,7 @@ async def test_map_has_its_boxes_while_the_cluster_changes(crash, size):
         assert tester.text.count("expires") == 1
         assert tester.screen.shells.size.height == 2, "the command and the next prompt"
         has_tables = size[1] >= 40
-        assert ("6 Patroni" in tester.text) is has_tables
+        assert ("[6] Patroni" in tester.text) is has_tables
         assert ("pgha5:2379" in tester.text) is has_tables
         crash.feed(*load_state("no-majority").readings.items())
         await tester.until(lambda: tester.text.count("╭") == 5 and "no majority" in tester.text)
@@ -187,7 +187,7 @@ async def test_view_of_the_whole_cluster_has_the_boxes_and_both_tables(crash):
     async with presentation(crash, (100, 28)) as tester:
         await tester.wait_for("say")
         await tester.press("c")
-        await tester.wait_for_text("╭", "6 Patroni", "pgha5:2379")
+        await tester.wait_for_text("╭", "[6] Patroni", "pgha5:2379")
 
 
 async def test_countdown_is_in_the_bottom_line_without_a_map(crash):

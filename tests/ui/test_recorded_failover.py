@@ -16,7 +16,7 @@ def test_outage_is_the_recorded_one():
     measured = float(re.search(r"longest gap +([\d.]+) s", recorded.steps[STEP].output)[1])
     assert sum(not moment.accepts_writes for moment in moments) == round(measured) > 15
     assert [moments[at].accepts_writes for at in (0, -1)] == [True, True]
-    assert draw(moments[:1]).plain.endswith("The application writes.")
+    assert draw(moments[:1]).plain.endswith("The application is writing.")
 
 
 async def test_failover_is_played_again(monkeypatch):
@@ -29,7 +29,7 @@ async def test_failover_is_played_again(monkeypatch):
     app = Console()
     async with app.run_test() as pilot:
         # Without animations, the end is shown at once.
-        while "writes again" not in (text := str(app.query_one(Static).visual)):
+        while "is writing again" not in (text := str(app.query_one(Static).visual)):
             await pilot.pause()
         app.query_one(Static).update("")
         await pilot.click(Button)

@@ -99,8 +99,9 @@ async def test_lesson_is_prepared_after_a_question(console):
         screen.go_to("first-read")
         await until(pilot, lambda: "What is read" in shown(console))
         screen.go_to("fourth-stop")
-        await until(pilot, lambda: banner(console) == "! Lesson 3 is unfinished. Press B to prepare lesson 4.")
-        assert "Your place is lesson 3, step 1. Press M to return there." in shown(console)
+        words = "! The lesson “A test of third” is unfinished. Press B to prepare this lesson."
+        await until(pilot, lambda: banner(console) == words)
+        assert "Your place is “A test of third”, step 1. Press M to return there." in shown(console)
         assert console.app.session.state.steps["fourth-stop"] == "todo", "it was the other lesson that stopped etcd"
         # The step would be refused, so its key asks the same question.
         for key, answer in (("r", "n"), ("B", "y")):
@@ -108,7 +109,7 @@ async def test_lesson_is_prepared_after_a_question(console):
             assert "“Put everything back”" in await asks(console, pilot)
             await pilot.press(answer)
             await until(pilot, lambda: console.app.screen is screen)
-        await until(pilot, lambda: "Prepare lesson 4: done" in notified(console) and not banner(console))
+        await until(pilot, lambda: "Prepare the lesson: done" in notified(console) and not banner(console))
         assert console.runner.ran == [Ran("third-stop"), Ran("third-end", free_subnet=True)]
 
 

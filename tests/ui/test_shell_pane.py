@@ -20,7 +20,7 @@ from pghalab.widgets.keys import KeyLine
 from pghalab.widgets.live_pane import MapPane
 from pghalab.widgets.shell.shell_pane import Tab
 from pghalab.widgets.shell.terminal import TerminalView
-from tests.fake_lab.shell import mark
+from tests.fake_lab.board import BECOMES, BashTerminal
 from tests.fake_lab.shop_lesson import SHOP, write_shop
 from tests.substitution import substitute
 from tests.ui import views
@@ -157,23 +157,6 @@ async def test_command_is_inserted_but_not_run(folder):
         assert b"edit-config --apply - --force <<'PATCH'" in terminal.typed
 
 
-async def test_first_shell_has_the_environment_of_the_step(folder):
-    console = Console(folder)
-    async with console.app.run_test(size=(120, 40)) as pilot:
-        await at_step(console, pilot, "second-start")
-        await pilot.press("i")
-        await until(pilot, lambda: any(tab.shell.state == "open" for tab in area(console).query(Tab)))
-        (terminal,) = [one for node in console.lab.nodes.values() for one in node.shells]
-        assert terminal.who[1:] == ("root", "pgha1")
-        terminal.prompt()
-        terminal.say(READY)
-        await until(pilot, lambda: terminal.typed == b"sudo -E -u postgres /bin/bash -l\r")
-        terminal.begin("sudo -E -u postgres /bin/bash -l")
-        terminal.say(mark("A", "f" * 16, "postgres", "pgha1") + b"$ " + mark("B", "f" * 16))
-        await until(pilot, lambda: terminal.typed.endswith(b"\x1b[201~"))
-        assert b"etcd" in terminal.typed
-
-
 async def test_shell_is_always_that_of_the_step(folder, tmp_path):
     lessons = tmp_path / "lessons"
     shutil.copytree(COURSE, lessons)
@@ -226,21 +209,29 @@ async def test_shell_follows_the_leader_and_a_wrong_kill_is_named(folder, tmp_pa
         await until(pilot, lambda: area(console).shell is not None and area(console).shell.node == "pgha2")
 
 
-async def test_command_that_needs_the_environment_gets_a_new_shell(folder, tmp_path):
+@pytest.mark.parametrize("key", ["s", "i"])
+async def test_command_that_needs_roots_environment_gets_another_shell(folder, tmp_path, key):
     lessons = tmp_path / "lessons"
     shutil.copytree(COURSE, lessons)
     second = lessons / "02-second.md"
-    step = "id: second-start\n"
+    step = "id: second-optional\n"
     second.write_text(substitute(second.read_text(), {step: f"{step}diagnoses: [nodelist-lost]\n"}))
     console = Console(folder, lessons=lessons)
     async with console.app.run_test(size=(120, 40)) as pilot:
-        await at_step(console, pilot, "second-start")
+        screen = await at_step(console, pilot, "second-start")
         login = await entered(console, pilot)
         await leave(console, pilot)
-        await pilot.press("i")
+        screen.go_to("second-optional")
+        await until(pilot, lambda: "This shell lacks a variable" in line(console))
+        console.lab.nodes["pgha1"].opens = BashTerminal
+        await pilot.press(key)
         shells = console.lab.nodes["pgha1"].shells
-        await until(pilot, lambda: len(shells) == 2)
-        assert login.typed == b"" and shells[1].who[1] == "root", "only root can pass its environment with sudo -E"
+        await until(pilot, lambda: len(shells) == 2 and shells[1].who[1] == "postgres")
+        assert shells[1].typed.startswith(f"{BECOMES}\r".encode()), "only root can pass its environment with sudo -E"
+        assert login.typed == b""
+        await until(pilot, lambda: "lacks" not in line(console))
+        if key == "i":
+            await until(pilot, lambda: shells[1].line == b"cat /etc/hosts")
 
 
 async def test_failed_insertion_returns_to_the_lesson(folder, monkeypatch):
@@ -271,9 +262,9 @@ async def test_typed_command_completes_the_step(folder):
         terminal.finish()
         await until(pilot, lambda: "done by your command in postgres@pgha1" in shown(console))
         assert "typed in postgres@pgha1" in shown(console)
-        await until(pilot, lambda: line(console).startswith("✓ this step is done · Ctrl-] leaves"))
+        await until(pilot, lambda: line(console).startswith("✓ this step is done · Ctrl+O continues"))
         await leave(console, pilot)
-        await until(pilot, lambda: line(console).startswith("Ctrl-]"))
+        await until(pilot, lambda: line(console) == "s returns to the shell")
         # A shell that connects to another node gets that node's name.
         terminal.begin("ssh a-node-with-a-longer-name")
         terminal.who = ("00000000000000aa", "root", "a-node-with-a-longer-name")

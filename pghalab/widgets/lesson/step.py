@@ -481,8 +481,11 @@ class StepView(KeyScroll, can_focus=True):
         return [part for part in self.query(RESULTS) if part.display and part.size] if self.ready else []
 
     def _keep_output_in_view(self) -> None:
-        """Scroll back if the explanation has pushed out the beginning of a finished command's result."""
-        if self._run is None or self._run.active:
+        """Scroll back if the explanation has pushed out the beginning of a finished command's result.
+
+        After a failure, the reason below the output matters more.
+        """
+        if self._run is None or self._run.active or self._run.outcome == "failed":
             return
         for output in self.query("StepCard OutputView.-some").results(OutputView):
             if output.display and output.size:
