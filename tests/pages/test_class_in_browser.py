@@ -357,7 +357,7 @@ async def test_participant_follows_the_recorded_course_over_https(classes, brows
     await shown.until_shown("The instructor sees that you need help.")
     for _ in range(4):
         await page.keyboard.press("]")
-    await shown.until_shown("5 Names and addresses")
+    await shown.until_shown("Names and addresses · 5th of")
     await page.keyboard.press("y")
     await shown.until_shown("Copied the command.")
     assert (await page.evaluate("navigator.clipboard.readText()")).startswith("getent hosts pgha1")

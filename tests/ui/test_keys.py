@@ -115,7 +115,7 @@ async def test_line_of_keys_is_complete_and_can_be_clicked(folder):
             await pilot.resize_terminal(width, 24)
             await until(pilot, lambda: "esc Home ? Help" in row() and row().endswith("▏^p palette "))
             assert all(row()[at:].startswith(f"{key.name} {key.label}") for at, key in bar.visible_keys)
-            assert ("Leave shell" in line(console)) is (width > 80)
+            assert ("Leave shell" in line(console)) is (width > 60)
         places = {key.label: at for at, key in bar.visible_keys}
         await pilot.click(KeyLine, offset=(places["Help"] - 1, 0))
         assert console.app.screen is screen, "between two keys there is none"
