@@ -144,8 +144,9 @@ class ShellArea(ShellPane):
         location = session.get_shell_location(step)
         is_chosen = self._entered_for == (step.id, location) and not _shows_command(step)
         self._entered_for = step.id, location
-        if session.stage_work.is_busy and find_placeholders(session.state.get_target(step).node):
-            # The stage work may decide on the node. The keys that follow are kept for its shell.
+        has_node = location is not None or bool(find_placeholders(session.state.get_target(step).node))
+        if session.stage_work.is_busy and has_node:
+            # The step needs what the stage work prepares, which may even be its node. So the keys that follow wait.
             self._show_shells()
             self.open_placeholder()
             self._start_worker(self._enter_after_stage_work())

@@ -118,6 +118,23 @@ async def test_browsing_runs_nothing_and_a_key_catches_up(shop, key):
             assert not shop.lab.nodes["pgha1"].shells
 
 
+async def test_keys_typed_ahead_wait_for_the_stage_work(folder, tmp_path):
+    console = Console(folder, lessons=write_shop(tmp_path / "lessons", SHOP.replace('"{{victim}}"', "pgha2")))
+    console.end_etcd(*console.lab.nodes)
+    play_on(console.lab)
+    node = console.lab.nodes["pgha2"]
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        await at_step(console, pilot, "shop-begin")
+        gate, console.runner.recognise_cluster = held_back(console.runner.recognise_cluster)
+        await pilot.press("enter")
+        await at_page(console, pilot, "kill")
+        await pilot.press("s", "l", "s")
+        assert not node.shells
+        gate.set()
+        await until(pilot, lambda: node.shells and node.shells[0].typed == b"ls")
+        assert ran(console) == ["open", "fill"]
+
+
 async def test_failed_stage_work_can_be_read_and_repeated(shop):
     async with shop.app.run_test(size=(120, 40)) as pilot:
         await at_step(shop, pilot, "shop-begin")
