@@ -510,7 +510,10 @@ class StepView(KeyScroll, can_focus=True):
     def _count_rows_below(self) -> float:
         """Return how many rows of the text, the results and the diagnoses are below the screen."""
         end = 0
-        for part in (*self.query_children("LessonText, .diagnoses"), *self._list_results()):
+        for part in (
+            *self.query_children("LessonText, QuorumTable, RecordedFailover, .diagnoses"),
+            *self._list_results(),
+        ):
             if part.display:
                 empty_rows = 1 if isinstance(part, LessonText) else 0
                 end = max(end, self._find_row(part) + part.size.height - empty_rows)
