@@ -16,7 +16,7 @@ ALARM = re.compile(r"^ *[✗!] .*Press B", re.MULTILINE)
 PRESS_AGAIN_AFTER_SECONDS = 1.5
 """A learner presses the key again if the screen has not changed."""
 _PROMPT = re.compile(r"\s*(\w+@\w+):\S*[#$] ?")
-_SHELL_LINE = "Ctrl-] leaves"
+_SHELL_LINE = "· Ctrl-] leaves"
 
 
 class ShellLearner(Drawn):

@@ -12,8 +12,8 @@ def see_a_cluster(lab):
     with closing(Drawn([*PGHALAB, "--lab", lab], 200, 50, {})) as console:
         console.until(lambda screen: "no nodes" in screen and "▸ See a failover" in screen, "the first screen", 120)
         console.press("\r")
-        console.until(lambda screen: "Prepare lesson" in screen, "the preparation", 120)
-        console.until(lambda screen: "Prepare lesson" not in screen, "its end", 600)
+        console.until(lambda screen: "Prepare the lesson" in screen, "the preparation", 120)
+        console.until(lambda screen: "Prepare the lesson" not in screen, "its end", 600)
         console.until(lambda screen: f"{lab}1 accepts writes" in screen, "the leader", 60)
 
 

@@ -192,7 +192,7 @@ def export_journal(user, folder):
     assert str(lab_folder(user.lab)) in user.type("pghalab journal")
     user.type("pghalab journal export runbook.md")
     for runbook in ((folder / "runbook.md").read_text(), user.type("pghalab journal export")):
-        assert "etcd --config-file" in runbook and "pg_stat_replication" in runbook
+        assert "etcd --config-file" in runbook and "create database foobar" in runbook
         assert user.settings.password not in runbook
     (folder / "runbook.md").unlink()
     user.type("pghalab journal export --from etcd-config --to replicas runbook.md")
