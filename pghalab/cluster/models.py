@@ -207,6 +207,10 @@ class EtcdView:
         """Whether the member belongs to another cluster."""
         return row.cluster_id is not None and self.cluster_id is not None and row.cluster_id != self.cluster_id
 
+    def has_joined(self, node: str) -> bool:
+        """Whether the member on a node has ever joined the cluster, even if it is stopped now."""
+        return not self.waits and any(member.name == node and member.client_urls for member in self.listed)
+
     @property
     def majority(self) -> int:
         """floor(N/2)+1 of the members."""

@@ -79,8 +79,7 @@ def _mark_member(row: EtcdEndpoint, view: EtcdView) -> Cell:
     if row.runs and not view.is_foreign(row) and not view.has_quorum:
         return Cell("◐", "warn")
     # While the cluster is founded, a member that has not started yet is no fault.
-    has_joined = not view.waits and any(member.name == row.node and member.client_urls for member in view.listed)
-    return Cell("✗", "bad") if has_joined else Cell("○", "quiet")
+    return Cell("✗", "bad") if view.has_joined(row.node) else Cell("○", "quiet")
 
 
 def _describe_quorum(view: EtcdView, *, brief: bool) -> Cell:

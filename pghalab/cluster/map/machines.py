@@ -24,6 +24,7 @@ SHORT_TEXTS: Final = {
     "not a member": "non-member",
     "etcd is running": "etcd is up",
     "etcd is waiting": "etcd waiting",
+    "etcd is stopped": "etcd stopped",
     "no database": "no DB",
     "✗ power off": "✗ off",
 }
@@ -161,11 +162,19 @@ def _describe_node(row: NodeHealth, cluster: ClusterState) -> tuple[Cell, Cell] 
         # One text for all states of the connection, which change with every attempt.
         return Cell("connecting" if row.ssh != "refused" else "no login", "warn"), Cell("?", "quiet")
     if row.postgres == "none" or not _has_database(row, cluster):
-        etcd = {"running": Cell("etcd is running", "ok"), "waiting": Cell("etcd is waiting", "warn")}.get(row.etcd)
+        etcd = _describe_etcd(row, cluster)
         return (etcd, Cell("no database", "quiet")) if etcd else (Cell("empty", "quiet"), NOTHING)
     if row.postgres == "stopped" and row.patroni in ("stopped", "none"):
         return Cell("stopped", "bad", "bad", bold=True), NOTHING
     return None
+
+
+def _describe_etcd(row: NodeHealth, cluster: ClusterState) -> Cell | None:
+    """Return the state of a machine's etcd; None if it has never run there, or is unknown."""
+    view = cluster.etcd.value
+    if row.etcd == "stopped" and view is not None and view.has_joined(row.name):
+        return Cell("etcd is stopped", "bad")
+    return {"running": Cell("etcd is running", "ok"), "waiting": Cell("etcd is waiting", "warn")}.get(row.etcd)
 
 
 def _describe_role(row: NodeHealth, member: PatroniMember | None, cluster: ClusterState, *, is_own: bool) -> Cell:

@@ -97,6 +97,13 @@ def test_stopped_leader_of_another_cluster_keeps_its_database_and_its_cluster():
     assert text.splitlines()[-2:] == ["key  pgha_patroni_cluster: ★ pgha2", "     billing: no leader"]
 
 
+def test_machine_whose_etcd_was_stopped_is_not_called_empty():
+    founding = load_state("no-majority")
+    assert draw(founding, PROJECTOR).count("empty") == 3
+    founded = replace(founding, etcd=load_state("healthy").etcd)
+    assert draw(founded, PROJECTOR).count("etcd is stopped") == 3
+
+
 def test_long_names_keep_their_numbers():
     cluster = load_state("no-majority")
     long = change_nodes(cluster, **{name: {"name": f"a-lab-with-a-long-name{name[-1]}"} for name in views.NAMES})
