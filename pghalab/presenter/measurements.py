@@ -65,10 +65,12 @@ def has_figures(course: Course, step: Step) -> bool:
 
 
 def _has_report(course: Course, step: Step) -> bool:
+    if is_measuring_step(course, step):
+        return True
     # An output that compares several reports has no single outage.
-    return is_measuring_step(course, step) or (
-        step.expect.startswith(_REPORT_START) and step.expect.count(_REPORT_START) == 1
-    )
+    is_one_report = step.expect.startswith(_REPORT_START) and step.expect.count(_REPORT_START) == 1
+    # The figures come from the saved output, and only an output that a check reads is saved.
+    return is_one_report and step.reads_output
 
 
 def _list_estimates(course: Course, step: Step) -> list[EstimateStep]:

@@ -16,6 +16,7 @@ from tests.shipped import shipped_course
         ("failover-kill", False),
         ("two-result", False),
         ("clients-outages", False),
+        ("quorum-writer-stop", False),
     ],
 )
 def test_step_has_figures_if_it_prints_one_report(step, expected):
