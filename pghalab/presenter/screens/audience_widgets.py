@@ -298,7 +298,8 @@ def build_explanation(
 
 def _build_output(lesson: Lesson, step: Step, state: SessionState, run: LiveRun | None) -> list[Widget]:
     printed = "\n".join(run.buffer.lines[-LINES:]).strip("\n") if run is not None else ""
-    if not printed.strip():
+    # A silent command prints nothing, but its shell may print the number of a job.
+    if step.silent or not printed.strip():
         return []
     return [ExplainedOutput(printed.split("\n"), find_output_words(lesson, step, state.text))]
 
