@@ -162,6 +162,7 @@ async def test_type_ahead_is_not_output(keys):
         ("sleep 0.3; echo one", "one\n", True),
         ("echo two", "two\n", True),
     ]
+    assert [one.may_have_echo for one in keys.ended] == [True, False]
 
 
 async def test_keys_typed_during_a_command_are_not_its_output(keys, tmp_path):
@@ -172,6 +173,7 @@ async def test_keys_typed_during_a_command_are_not_its_output(keys, tmp_path):
     (tmp_path / "go").touch()
     await keys.until(lambda: keys.ended)
     assert (keys.ended[0].output, keys.ended[0].alone) == ("one\n", True)
+    assert keys.ended[0].may_have_echo
 
 
 async def test_removed_prompt_command_hides_the_status(keys):

@@ -401,7 +401,8 @@ class CommandTracker:
         if command.alone and (step.reads_output or is_own):
             comparison = compare_output(self._state, run)
             # Another command may rightly print more or in another format: without `grep`, or with `-w table`.
-            run.comparison = comparison if comparison is not None and (is_own or comparison.fits) else None
+            must_fit = is_own and not command.may_have_echo
+            run.comparison = comparison if comparison is not None and (must_fit or comparison.fits) else None
             if run.comparison is not None and self._state.backend is not None:
                 self._state.backend.runner.journal.record_comparison(step.id, run.comparison)
         self._task_runner.runs[step.id] = run

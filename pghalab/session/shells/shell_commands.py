@@ -50,6 +50,8 @@ class ShellCommand(Run):
     """All of its output was seen, and no other shell ran in between."""
     typed_meanwhile: str = ""
     """The input while it ran, or before it began, that was meant for later commands. The terminal has echoed it."""
+    may_have_echo: bool = False
+    """There was such input. Its echo can be mixed into the output so that it cannot be removed."""
     step_target: CommandTarget | None = None
     """The open step's command when this one began. The leader, and so the step's node, may change meanwhile."""
     cluster: ClusterState = field(default_factory=ClusterState, compare=False, repr=False)
@@ -107,6 +109,7 @@ def join_commands(commands: Sequence[ShellCommand]) -> ShellCommand:
         printed=HeadTailBuffer(),
     )  # fmt: skip
     joined.typed_meanwhile = ""
+    joined.may_have_echo = any(command.may_have_echo for command in commands)
     for command in commands:
         joined.printed.add(command.read_output())
     joined.output = joined.read_output()
@@ -162,6 +165,7 @@ class ShellCommandParser:
                 return
             if running is not None:
                 running.typed_meanwhile = (running.typed_meanwhile + text)[-MAX_TYPED_AHEAD_CHARACTERS:]
+                running.may_have_echo = True
             if "\n" in text:
                 self._set_untracked(self._find_untracked_reason())
             return
@@ -214,6 +218,7 @@ class ShellCommandParser:
             case StartMark(shell, user, node, text):
                 command = ShellCommand("", time.time(), node, user, clean(text).strip(), typed=True, shell=shell)
                 command.typed_meanwhile = self._typed_ahead
+                command.may_have_echo = bool(self._typed_ahead)
                 self._typed_ahead = ""
                 if _READS_PROFILE.fullmatch(command.command):
                     self._profile_read_at[shell] = command.at
