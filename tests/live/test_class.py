@@ -68,7 +68,9 @@ async def test_participants_have_labs_of_their_own_and_get_handouts(address, eng
             await console.until_shown("accepts writes", PATIENCE)
             # The home screen has the step's title, too, but `r` does not run it there.
             await console.until_shown("▶ Run", PATIENCE)
-            await console.until_shown("○ The database foobar", PATIENCE)
+            await console.until_shown("○ The output shows the databases", PATIENCE)
+        await press("n")
+        await shown.until_shown("○ The database foobar", PATIENCE)
         await press("r")
         await shown.until_shown("✓ done", PATIENCE)
         labs = {row["name"]: row["lab"] for row in json.loads(await asyncio.to_thread(run_class, "--json"))["rows"]}

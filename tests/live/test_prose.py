@@ -8,13 +8,13 @@ import shlex
 
 from tests.live.node_reader import Reader
 from tests.live.prose import find_command, read_lesson
+from tests.live.subjects import COURSE
 
 SERVERS = "host=pgha1,pgha2,pgha3 connect_timeout=2 target_session_attrs=read-write"
 STANDBYS = "psql -Atc 'show synchronous_standby_names'"
 STREAMING = "psql -Atc \"select count(*) from pg_stat_replication where state = 'streaming'\" | grep -x 2"
 # Lesson, the first words of a command, and a pattern of its output on the leader.
 QUERIES = (
-    ("leader", "curl http://pgha1:8008", '"role"'),
     ("own-machines", "alerts -q", "pg_replication_slots"),
     ("faults", "etcdctl alarm", r"\A\Z"),
     ("gitlab", "patronictl list", "Leader"),
@@ -59,6 +59,8 @@ async def _read_cluster(reader):
     for lesson, start, pattern in QUERIES:
         command = find_command(read_lesson(lesson), start)
         assert re.search(pattern, await reader.run("pgha1", command)), command
+    status = find_command(COURSE.step("leader-list").notes, "curl http://pgha1:8008")
+    assert '"role"' in await reader.run("pgha1", status)
     position = find_command(read_lesson("gocardless"), "pg_last_wal")
     assert "/" in await reader.run("pgha2", f"psql -Atc 'select {position}'")
     reinit = find_command(read_lesson("gitlab"), "patronictl reinit CLUSTER")
