@@ -84,14 +84,14 @@ async def _create_application_role(reader):
 
 async def _edit_rules(reader):
     """Paste the list of lesson 12 in an editor."""
-    text = read_lesson("pg-hba").replace("{{auth_method}}", "scram-sha-256")
-    (rules,) = re.findall(r"(?s)```yaml\n(.*?)```", text)
+    (command,) = reader.read_commands("hba-edit")
+    edit_config, rules = re.fullmatch(r"(?s)(.*edit-config) .*?\n(  pg_hba:.*\n)PATCH\s*", command).groups()
     await reader.run("pgha1", "cat > /tmp/rules", rules)
     editor = "#!/bin/sh\nsed -i '/^postgresql:/r /tmp/rules' $1\n"
     await reader.run("pgha1", "cat > /tmp/editor && chmod +x /tmp/editor", editor)
     before = await reader.run("pgha1", "patronictl show-config")
     await reader.run("pgha1", "patronictl edit-config --force -s postgresql.pg_hba=null")
-    await reader.run("pgha1", f"EDITOR=/tmp/editor {find_command(text, 'patronictl -c')}", "y\n")
+    await reader.run("pgha1", f"EDITOR=/tmp/editor {edit_config}", "y\n")
     assert await reader.run("pgha1", "patronictl show-config") == before
 
 
