@@ -1,6 +1,7 @@
 """Ctrl+O: from a finished step to the next page and its shell, without leaving the shell."""
 
 import pytest
+from textual import events
 
 from pghalab.widgets.shell.terminal import TerminalView
 from tests.fake_lab.board import BECOMES, BashTerminal
@@ -135,6 +136,22 @@ async def test_keys_typed_ahead_wait_for_the_shell_with_roots_variables(create_c
         await until(pilot, lambda: console.app.session.state.is_done("start-pgha1"))
         (terminal,) = console.lab.nodes["pgha1"].shells
         assert terminal.typed == f"{BECOMES}\rstart etcd\r".encode()
+
+
+async def test_key_that_is_on_its_way_to_the_placeholder_reaches_the_shell(create_console):
+    console = create_console(FIRST)
+    async with console.app.run_test(size=(120, 50)) as pilot:
+        await at_step(console, pilot, "start-pgha1")
+        terminal = await open_shell(console, pilot)
+        shells = area(console)
+        shell = shells.shell
+        shells.open_placeholder()
+        await pilot.press("a")
+        shells.view.post_message(events.Key("b", "b"))
+        shells.close_placeholder(shell)
+        await pilot.press("c")
+        await until(pilot, lambda: terminal.typed.endswith(b"c"))
+        assert terminal.typed == b"abc"
 
 
 async def test_small_terminal_shows_each_page_before_the_shell_covers_it(create_console):

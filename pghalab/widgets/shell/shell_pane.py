@@ -91,6 +91,8 @@ class ShellPane(Vertical):
         self._typed_ahead = b""
         """Keys that were typed before the shell was ready."""
         self._is_holding = False
+        self._replaced_placeholder: TerminalView | None = None
+        """The last empty terminal that a shell has replaced. A key may still be in its queue."""
 
     def compose(self) -> ComposeResult:
         """Create the tabs, the terminals and the status line."""
@@ -171,6 +173,7 @@ class ShellPane(Vertical):
             return
         view.remove()
         if instead is not None:
+            self._replaced_placeholder = view
             self._send_typed_ahead(instead)
         if number := instead.number if instead is not None else next(reversed(self._tabs), 0):
             self.select_shell(number)
@@ -325,6 +328,8 @@ class ShellPane(Vertical):
             self.select_shell(shell.number)
 
     def _send_input(self, view: TerminalView, data: bytes) -> None:
+        if view is self._replaced_placeholder and self.view is not None:
+            view = self.view
         if view is self._views.get(PLACEHOLDER) or (self._is_holding and view is self.view):
             self._typed_ahead += data
         elif (tab := self._tabs.get(self._get_number(view))) is not None:
