@@ -79,10 +79,12 @@ def read_page(learner, page, title):
         learner.until(lambda screen: "skip the question" in screen, "the question")
         learner.press("abcd"[page.kind.right])
         learner.wait_until_done(page)
+    elif page.id == "image-build":
+        # The test's image exists, and the console notices that by itself.
+        learner.wait_until_done(page)
     elif isinstance(page.kind, ActionStep):
-        learner.until(lambda screen: "Enter: run" in screen or "✓ done" in screen, "the step")
-        if not learner.is_done(page):
-            learner.press("r")
+        learner.until(lambda screen: "Enter: run" in screen, "the step")
+        learner.press("r")
         learner.wait_until_done(page)
 
 
