@@ -93,9 +93,9 @@ async def pasted(tester, node, user, command):
     await shell.close()
 
 
-BUILDS_ETCD = {"etcd-endpoints", "etcd-yaml-pgha1", "etcd-yaml-rest", "etcd-start-rest"} | {
-    f"etcd-start-pgha{number}" for number in range(1, 4)
-}
+STARTS_ETCD = ("etcd-start-pgha1", "etcd-start-pgha2", "etcd-start-pgha3", "etcd-start-rest")
+"""`goto` runs these steps side by side, so the journal has them in any order. Their goals need each other."""
+BUILDS_ETCD = {"etcd-endpoints", "etcd-yaml-pgha1", "etcd-yaml-rest", *STARTS_ETCD}
 """The steps without which there is no etcd cluster."""
 
 
@@ -124,6 +124,7 @@ async def test_pasted_journal_builds_the_same_cluster(make_settings, engine, pla
     await session.open()
     try:
         await until(lambda: all(node.link == "up" for node in tester.backend.lab.nodes.values()), 60)
+        unstarted = set(STARTS_ETCD)
         for (user, node, command), act in zip(blocks, acts, strict=True):
             step = load_course().step(act["step"])
             if names_member(step.kind.target.node, step.kind.target.command):
@@ -133,7 +134,13 @@ async def test_pasted_journal_builds_the_same_cluster(make_settings, engine, pla
             session.progress_actions.open_step(step.id)
             for each in settings.node_names if node == "every node" else (node,):
                 await pasted(tester, each, user, command)
-            await checked(tester, act["step"])
+            unstarted.discard(step.id)
+            if step.id not in STARTS_ETCD:
+                await checked(tester, step.id)
+            elif not unstarted:
+                for start in STARTS_ETCD:
+                    session.progress_actions.open_step(start)
+                    await checked(tester, start)
     finally:
         await session.close()
     after = await cluster(settings, place)
