@@ -76,6 +76,12 @@ def replace_lab_values(command: str, names: Mapping[str, str]) -> str:
     """Return a command for any cluster. `names` has texts of the lab, or the names of placeholders."""
     command = PLACEHOLDER.sub(lambda match: names.get(match[1], match[1].upper()), command)
     if names:
-        texts = "|".join(map(re.escape, sorted(names, key=len, reverse=True)))
-        command = re.sub(rf"(?:{texts})(?!\w)", lambda match: names[match[0]], command)
+        texts = "|".join(map(_to_word_pattern, sorted(names, key=len, reverse=True)))
+        command = re.sub(texts, lambda match: names[match[0]], command)
     return _NODE.sub(r"SERVER\1", command)
+
+
+def _to_word_pattern(text: str) -> str:
+    """Return a pattern that finds a text, but not as the end or the beginning of a longer word."""
+    start = r"(?<!\w)" if re.match(r"\w", text) else ""
+    return rf"{start}{re.escape(text)}(?!\w)"
