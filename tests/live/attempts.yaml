@@ -234,7 +234,7 @@ week-setting:
   names: has no `max_connections`
   undo: patronictl edit-config -s max_connections=null --force
 week-pending: {mistake: patronictl show-config, names: has not printed}
-week-replicas: {mistake: [restart pgha_patroni_cluster --role replica --pending, reload pgha_patroni_cluster], names: "100"}
+week-replicas: {mistake: patronictl reload pgha_patroni_cluster --force, names: "100"}
 week-switchover: {mistake: "patronictl switchover --candidate {{leader}} --force", names: "100"}
 week-buffers:
   mistake: |

@@ -107,3 +107,56 @@ replication-create: |
 why-night: |
   writer start > /dev/null && touch /tmp/night && fault night && echo "Last evening, {{leader}} was the leader." &&
     writer report --wait | grep 'longest gap'
+backup-start: |
+  pg_ctl start -s -D /pgha/data/restored -l /tmp/restored.log \
+    -o "-c listen_addresses= -c hba_file=/pgha/data/restored/pg_hba.conf" \
+    -o "-c archive_mode=off -c max_logical_replication_workers=0"
+backup-copy: |
+  pg_dump -t writes | psql -h {{leader}} -q -1
+backup-prices: |
+  pgbackrest --stanza=pgha --pg1-path=/pgha/data/restored --archive-mode=off \
+    --type=time --target={{last_good_moment}} --target-action=promote restore
+  pg_ctl start -s -D /pgha/data/restored -l /tmp/restored.log \
+    -o "-c listen_addresses= -c hba_file=/pgha/data/restored/pg_hba.conf" \
+    -o "-c archive_mode=off -c max_logical_replication_workers=0"
+  psql -At <<< "select 'replaying' where pg_is_in_recovery() \watch min_rows=1"
+  psql -c "\copy prices to /tmp/prices.txt"
+  psql -h {{leader}} <<'END'
+  create temp table saved (like prices);
+  \copy saved from /tmp/prices.txt
+  update prices set cents = saved.cents from saved where saved.item = prices.item;
+  END
+week-replicas: |
+  patronictl restart pgha_patroni_cluster --role replica --pending --force | grep Success
+week-buffers: |
+  patronictl edit-config --pg shared_buffers=160MB --force --quiet
+  psql -h {{replica}} -At <<< "select from pg_settings where name = 'shared_buffers' and not pending_restart \watch min_rows=1"
+  patronictl restart pgha_patroni_cluster --role replica --force | grep Success
+  patronictl switchover --candidate {{replica}} --force | grep Success
+faults-4-repair: |
+  etcdctl compact {{last_revision}}
+  etcdctl defrag --cluster
+  etcdctl alarm disarm
+answers-reload: |
+  . /pgha/config/new-password
+  psql -h {{leader}} -v password="$NEW" <<< "alter role replicator password :'password'"
+  patronictl reload pgha_patroni_cluster --force | grep Reload
+answers-reindex: |
+  psql -v VERBOSITY=terse <<END
+  delete from names where ctid not in
+    (select min(ctid) from names group by name collate "C");
+  reindex table names;
+  alter collation shop refresh version;
+  END
+answers-delayed-drop: |
+  psql -h {{leader}} -c "insert into invoices values (101)" -c "drop table invoices"
+  pg_dump -t invoices | psql -h {{leader}} -q -1
+lag-measure: |
+  du -sh /pgdata/17/data/pg_wal
+  psql -c "select slot_type, slot_name, active, wal_status,
+    round((pg_current_wal_lsn() - restart_lsn) / 2^20) as kept_mb
+    from pg_replication_slots order by slot_name"
+lag-checkpoint: |
+  psql -c checkpoint
+  du -sh /pgdata/17/data/pg_wal
+  psql -c "select wal_status, invalidation_reason from pg_replication_slots where not active"
