@@ -13,7 +13,7 @@ from pghalab.text import Cleaner, clean, one_line, to_ascii
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Container
     from types import TracebackType
     from typing import Any, Literal, Self, TextIO
 
@@ -50,6 +50,8 @@ def _unencodable(error: UnicodeError) -> tuple[str, int]:
 
 PLAIN_TERMINALS = ("dumb", "unknown")
 """The values of TERM for a terminal without cursor control, such as the shell of an editor."""
+CANNOT_RUN_STATUSES = (126, 127)
+"""The exit statuses of a shell that cannot start a program."""
 LONGEST_LINE = 100
 """Characters of a line of formatted text, which is hard to read if it is longer."""
 
@@ -71,6 +73,68 @@ def say_markdown(text: str) -> None:
     with console.capture() as capture:
         console.print(Markdown(clean(text), hyperlinks=False))
     _write(sys.stdout, capture.get())
+
+
+def render_markdown(text: str, style: str) -> list[Text]:
+    """Return the lines of Markdown at the width of the terminal, without spaces at their ends."""
+    from rich.console import Console
+    from rich.markdown import Markdown
+    from rich.text import Text
+    from rich.theme import Theme
+
+    # By default, code in a sentence stands out more than a title or a warning.
+    theme = Theme({"markdown.code": "cyan", "markdown.table.header": "bold", "markdown.table.border": "dim"})
+    console = Console(theme=theme, width=min(LONGEST_LINE, Console().width))
+    lines = []
+    for segments in console.render_lines(Markdown(clean(text), style=style, hyperlinks=False), pad=False):
+        line = Text.assemble(*((segment.text, segment.style or "") for segment in segments))
+        line.rstrip()
+        lines.append(line)
+    return lines
+
+
+def to_control_codes(text: Text) -> str:
+    """Return clean text with the codes for its colours. Only the terminal wraps its long lines."""
+    from rich.console import Console
+
+    console = Console()
+    with console.capture() as capture:
+        console.print(text, soft_wrap=True, end="")
+    return capture.get()
+
+
+def say_paged(text: str) -> None:
+    """Print clean text, which may have colours. If it is higher than the terminal, the user's pager shows it."""
+    if not (can_draw() and _is_higher_than_terminal(text) and _run_pager(text)):
+        _write(sys.stdout, text)
+
+
+def _is_higher_than_terminal(text: str) -> bool:
+    import shutil
+
+    size = shutil.get_terminal_size()
+    rows = sum(len(line) // size.columns + 1 for line in clean(text).splitlines())
+    return rows >= size.lines
+
+
+def _run_pager(text: str) -> bool:
+    """Show text in the user's pager, and return whether that has worked."""
+    import signal
+    import subprocess
+
+    pager = os.environ.get("PAGER", "less")
+    if not pager.strip() or not can_read_key():
+        return False
+    # -R shows colours, and -X leaves the text on the screen.
+    environment = {**os.environ, "LESS": f"{os.environ.get('LESS', '-X')} -R"}
+    data = text.encode(sys.stdout.encoding, sys.stdout.errors or "replace")
+    # Ctrl+C is for the pager, which keeps the terminal until it ends.
+    handler = signal.signal(signal.SIGINT, lambda *_: None)
+    try:
+        done = subprocess.run(pager, shell=True, input=data, env=environment, stderr=subprocess.DEVNULL, check=False)
+    finally:
+        signal.signal(signal.SIGINT, handler)
+    return done.returncode not in CANNOT_RUN_STATUSES
 
 
 def say_error(text: object, *, end: str = "\n") -> None:
@@ -138,6 +202,36 @@ def confirm(question: str) -> bool:
     """Ask a question on the terminal and return whether the answer is yes."""
     say(f"{question} [y/N] ", end="")
     return sys.stdin.readline().strip().lower() in ("y", "yes")
+
+
+def can_read_key() -> bool:
+    """Whether a user sees the output and can press a key, even if standard input is a pipe."""
+    try:
+        # A job in the background would be stopped when it reads.
+        return is_terminal() and os.tcgetpgrp(sys.stdout.fileno()) == os.getpgrp()
+    except OSError:
+        return False
+
+
+def read_key(prompt: str, keys: Container[str]) -> str | None:
+    """Wait for one of some keys on the terminal, and return it. For q, Enter, Escape or Ctrl+D, return None."""
+    import termios
+    import tty
+    from pathlib import Path
+
+    with Path("/dev/tty").open("rb", buffering=0) as terminal:
+        before = termios.tcgetattr(terminal)
+        try:
+            tty.setcbreak(terminal.fileno())
+            say(prompt, end="")
+            # Reading more than one byte keeps the digits of a key's escape sequence from counting.
+            while (key := terminal.read(32).decode(errors="replace")) not in keys:
+                if key in ("", "q", "Q", "\n", "\r", "\x1b", "\x04"):
+                    return None
+            return key
+        finally:
+            termios.tcsetattr(terminal, termios.TCSAFLUSH, before)
+            say()
 
 
 def supports_utf8() -> bool:

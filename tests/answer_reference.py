@@ -3,7 +3,7 @@
 import re
 from itertools import groupby
 
-from pghalab.course.answers.pages import format_page
+from pghalab.course.answers.pages import split_page
 from pghalab.course.places import find_practice_lesson
 from tests.paths import ROOT
 from tests.shipped import shipped_course
@@ -12,31 +12,45 @@ PAGE = ROOT / "docs/answers.md"
 INTRODUCTION = """# Answers
 
 These are the answers of the course, for your own cluster. To find one, press `/` in the console, or run \
-`pghalab ask` with a question or an error message. Words in capitals, such as `LEADER`, stand for your own values.
+`pghalab ask` with a question or a log. Each heading ends with the page's name, which `pghalab ask NAME` opens.
 
-<!-- Written by `python -m tests.answer_reference` from pghalab/lessons/answers. -->
-"""
+[Explanations](#explanations) only read. [Procedures](#procedures) change a cluster, after a check that confirms your \
+case. Tests type all commands as printed, on the machines of `pghalab export --real`: Debian 13 with systemd, TLS and \
+pgBackRest. Run them as `postgres`, unless the text names root, and use [your own values](#placeholders) for the names \
+in capitals.
+
+<!-- Written by `python -m tests.answer_reference` from pghalab/lessons/answers. -->"""
 
 
 def to_markdown():
-    """Return the page, with the answers in the order of their lessons."""
+    """Return the page, with each kind of answers in the order of their lessons."""
     course = shipped_course()
-    order = [*course.definition.parts, ""]
 
     def place(answer):
         lesson = find_practice_lesson(course, answer)
-        return (order.index(lesson.part), lesson.number) if lesson else (order.index(""), 0)
+        return answer.is_procedure, lesson is None, lesson and lesson.number
 
-    contents, pages = [], []
-    for part, answers in groupby(sorted(course.answers, key=place), key=lambda answer: order[place(answer)[0]]):
-        title = course.definition.parts.get(part, "Not in the course")
-        contents.append(f"\n**{title}**\n")
-        pages.append(f"## {title}")
-        for answer in answers:
-            anchor = re.sub(r"[^\w -]", "", answer.question.lower()).replace(" ", "-")
-            contents.append(f"- [{answer.question}](#{anchor})")
-            pages += [f"### {answer.question}", format_page(course, answer)]
-    return INTRODUCTION + "\n".join(contents) + "\n\n" + "\n\n".join(pages) + "\n"
+    blocks = [INTRODUCTION]
+    for is_procedure, answers in groupby(sorted(course.answers, key=place), key=lambda answer: answer.is_procedure):
+        blocks.append("## Procedures" if is_procedure else "## Explanations")
+        blocks += (format_answer(course, answer) for answer in answers)
+    meanings = (f"- `{name}`: {meaning}" for name, meaning in course.definition.placeholders.items())
+    return "\n\n".join([*blocks, "## Placeholders", "\n".join(meanings)]) + "\n"
+
+
+def format_answer(course, answer):
+    """Return a page in the style of the manual, where a paragraph is one line."""
+    lesson = find_practice_lesson(course, answer)
+    practice = f", lesson {lesson.number}" if lesson else ""
+    text = f"### {answer.question} (`{answer.id}`{practice})\n\n"
+    for part in split_page(answer.text):
+        if part.kind == "heading":
+            text += f"##{part.text}\n\n"
+        elif part.kind == "code":
+            text = f"{text.rstrip()}\n```{part.language}\n{part.text}\n```\n"
+        else:
+            text += re.sub(r"(?<!\n)\n *(?![\n|]|- )", " ", part.text) + "\n\n"
+    return text.rstrip()
 
 
 if __name__ == "__main__":

@@ -1,7 +1,8 @@
 """The messages that answers explain, and the real lines that have them."""
 
-from pghalab.course.search.answers import has_message
-from pghalab.course.search.query import split_words
+from collections import Counter
+
+from pghalab.course.search.messages import has_message, to_words
 from tests.paths import ROOT
 
 RECORDING = ROOT / "tests/recordings/messages.txt"
@@ -11,9 +12,13 @@ NOT_IN_THE_LAB = {"ConnectionResetError … Connection reset by peer"}
 
 
 def find_lines(messages, text):
-    """Return the first line of a text for each message; empty if it has none."""
-    lines = [(line.strip(), split_words(line)) for line in dict.fromkeys(text.splitlines())]
-    return {message: next((line for line, words in lines if has_message(words, message)), "") for message in messages}
+    """Return for each message the line of a text that has the fewest other messages; empty if it has none."""
+    words_by_line = {line.strip(): to_words(line) for line in text.splitlines()}
+    matching = {
+        message: [line for line, words in words_by_line.items() if has_message(words, message)] for message in messages
+    }
+    counts = Counter(line for lines in matching.values() for line in lines)
+    return {message: min(lines, key=counts.get, default="") for message, lines in matching.items()}
 
 
 def list_messages(course):

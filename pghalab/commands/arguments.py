@@ -130,11 +130,15 @@ def define_restore(parser: CommandParser) -> None:
 
 def define_ask(parser: CommandParser) -> None:
     parser.describe(
-        "Prints the best answer, and the titles of the next two. It needs no lab. You can paste a whole line of a log.",
+        "Opens an answer by its name, its title or a known message. For other words, it offers the five closest "
+        "questions. Without a question, it reads a log from a pipe, up to a million characters, or else lists all "
+        "questions. It needs no lab.",
         example='pghalab ask "pg_wal fills the disk"',
         exit_statuses={0: "an answer matches", 1: "no answer matches, or the course cannot be used"},
     )
-    parser.add_argument("question", nargs="+", metavar="QUESTION", help="a question, or a message")
+    parser.add_argument(
+        "question", nargs="*", metavar="QUESTION", help="a question or a message; - reads standard input"
+    )
     parser.add_argument("--json", action="store_true", help="print JSON")
 
 

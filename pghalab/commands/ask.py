@@ -1,41 +1,154 @@
-"""`pghalab ask` prints the answer to a question."""
+"""`pghalab ask` prints the answer to a question, or to the messages in a log."""
 
 from __future__ import annotations
 
 import argparse
+import shutil
+import sys
+import textwrap
+from collections.abc import Sequence
 from contextlib import closing
+from typing import Final
 
 from pghalab.commands.course_access import open_course
-from pghalab.course.answers.pages import format_page
+from pghalab.course.answers.pages import Part, format_page, split_page
+from pghalab.course.definition import to_local_id
 from pghalab.course.models import Answer, Course
 from pghalab.course.places import find_practice_lesson
-from pghalab.course.search import CourseSearch
-from pghalab.out import say, say_error, say_json, say_markdown
+from pghalab.course.search import MAX_TEXT_CHARACTERS, CourseSearch, Results, quote_line
+from pghalab.lab.host.files import decode_text
+from pghalab.lab.types import LabError
+from pghalab.out import can_draw, can_read_key, is_terminal, read_key, say, say_error, say_json, say_paged
+from pghalab.text import clean, one_line
+
+MAX_JSON_GUESSES: Final = 3
+MAX_BYTES_PER_CHARACTER: Final = 4
+ALL_QUESTIONS: Final = "`pghalab ask` lists all questions."
 
 
 def ask(arguments: argparse.Namespace) -> int:
-    """Print the best answer, and the titles of the next ones; raises LabError if the course cannot be used."""
+    """Print an answer, the closest questions, or all of them; raises LabError if the course cannot be used."""
+    text = _read_question(arguments.question)
     # The linter's checks would take longer than the search.
     course = open_course(strict=False)
+    if not arguments.question and not text.strip():
+        _list_questions(course, as_json=arguments.json)
+        return 0
     with closing(CourseSearch(course)) as search:
-        results = search.search(" ".join(arguments.question))
-    answers = results.answers
+        results = search.search(text)
     if arguments.json:
-        pages = [_to_json(course, answer) for answer in answers]
-        say_json({"answers": pages, "unknown_words": results.unknown_words}, indent=2)
-    elif not answers:
-        todo = "Try other words, or press / in the console, which lists all questions."
-        say_error(f"{results.notice or 'No answer matches this question.'} {todo}")
+        _say_json(course, results.answers[: max(MAX_JSON_GUESSES, len(results.messages))], results)
+    elif not results.answers:
+        problem = results.notice or "No answer matches this question."
+        say_error("\n".join([*results.notes, f"{problem} Try other words. {ALL_QUESTIONS}"]))
+    elif results.is_exact:
+        _show_exact(course, results)
+    elif can_read_key():
+        _offer_closest(course, results)
     else:
-        best, *others = answers
-        if results.notice:
-            say(f"{results.notice} This is the closest answer:\n")
-        say_markdown(f"**{best.question}**\n\n{format_page(course, best)}")
-        if others:
-            say("\nSee also:" + "".join(f"\n  {answer.question}" for answer in others))
-    return 0 if answers else 1
+        _show_closest(course, results)
+    return 0 if results.answers else 1
+
+
+def _read_question(words: Sequence[str]) -> str:
+    """Return the arguments, or else standard input; raises LabError if that cannot be read."""
+    if words and list(words) != ["-"]:
+        return " ".join(words)
+    if sys.stdin is None or (not words and sys.stdin.isatty()):
+        return ""
+    if sys.stdin.isatty():
+        say_error("Paste the text, and then press Ctrl+D on an empty line.")
+    try:
+        # The search notices the cut by the characters beyond its limit.
+        data = sys.stdin.buffer.read((MAX_TEXT_CHARACTERS + 2) * MAX_BYTES_PER_CHARACTER)
+    except OSError as error:
+        todo = 'Give the question as an argument: pghalab ask "QUESTION"'
+        raise LabError(f"Cannot read standard input: {error.strerror or error}.", todo=todo) from error
+    return decode_text(data, errors="replace")
+
+
+def _list_questions(course: Course, *, as_json: bool) -> None:
+    answers = sorted(course.answers, key=lambda answer: to_local_id(answer.id))
+    if as_json:
+        _say_json(course, answers, Results())
+    elif answers:
+        say_paged(f"Open one with `pghalab ask NAME`, or ask in your own words.\n\n{_format_questions(answers)}\n")
+    else:
+        say("This course has no answers.")
+
+
+def _say_json(course: Course, answers: Sequence[Answer], results: Results) -> None:
+    for note in results.notes:
+        say_error(note)
+    pages = [_to_json(course, answer) for answer in answers]
+    say_json({"answers": pages, "unknown_words": results.unknown_words, "exact": results.is_exact}, indent=2)
 
 
 def _to_json(course: Course, answer: Answer) -> dict[str, object]:
     lesson = find_practice_lesson(course, answer)
     return {"question": answer.question, "text": format_page(course, answer), "lesson": lesson and lesson.number}
+
+
+def _show_exact(course: Course, results: Results) -> None:
+    above = []
+    if results.messages:
+        first, *others = results.messages
+        above.append(f"This answer explains: {quote_line(first.line)}")
+        if others:
+            questions = _format_questions([message.answer for message in others])
+            above.append(f"Your text also has the messages of these answers, the most severe first:\n{questions}")
+    _show_page(course, results.answers[0], [*above, *results.notes])
+
+
+def _offer_closest(course: Course, results: Results) -> None:
+    by_key = {str(number): answer for number, answer in enumerate(results.answers, 1)}
+    for note in results.notes:
+        say(f"{note}\n")
+    say("These are the closest questions:\n")
+    say("\n".join(_format_row(f"  {key}  ", answer.question) for key, answer in by_key.items()))
+    key = read_key(f"\nPress a number to open one, or q to quit. {ALL_QUESTIONS} ", by_key)
+    if key is not None:
+        say()
+        _show_page(course, by_key[key])
+
+
+def _show_closest(course: Course, results: Results) -> None:
+    best, *others = results.answers
+    above = ["This is only the closest answer, and may be about another problem.", *results.notes]
+    below = [f"See also, with `pghalab ask NAME`:\n{_format_questions(others)}"] if others else []
+    _show_page(course, best, above, below)
+
+
+def _show_page(course: Course, answer: Answer, above: Sequence[str] = (), below: Sequence[str] = ()) -> None:
+    """Print a title, and its page between some paragraphs of plain text."""
+    parts = split_page(format_page(course, answer))
+    if can_draw():
+        # Rich is slow to import, and a pipe does not need it.
+        from pghalab.commands.answer_text import to_colours
+
+        title = to_colours(answer, [Part("heading", answer.question)])
+        page = to_colours(answer, parts)
+    else:
+        title = clean(f"**{answer.question}**")
+        page = clean("\n\n".join(map(_to_markdown, parts)))
+    say_paged("\n\n".join([title, *map(clean, above), page, *map(clean, below)]) + "\n")
+
+
+def _to_markdown(part: Part) -> str:
+    """Return a part for a pipe. Code begins in the first column, where a here-document has to end."""
+    return f"```{part.language}\n{part.text}\n```" if part.kind == "code" else part.text
+
+
+def _format_questions(answers: Sequence[Answer]) -> str:
+    names = [one_line(to_local_id(answer.id)) for answer in answers]
+    width = max(map(len, names))
+    rows = (_format_row(f"  {name:<{width}}  ", answer.question) for name, answer in zip(names, answers, strict=True))
+    return "\n".join(rows)
+
+
+def _format_row(label: str, question: str) -> str:
+    """Return a question after its label. On a terminal, its further lines begin below its first word."""
+    if not is_terminal():
+        return label + one_line(question)
+    width = max(shutil.get_terminal_size().columns, 2 * len(label))
+    return textwrap.fill(one_line(question), width, initial_indent=label, subsequent_indent=" " * len(label))

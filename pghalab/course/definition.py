@@ -95,6 +95,8 @@ class CourseDefinition:
     """The lesson or step that answers each question."""
     answer_names: Mapping[str, str] = field(default_factory=dict)
     """Values of the lab, with the names that they have in answers and on the sheet."""
+    placeholders: Mapping[str, str] = field(default_factory=dict)
+    """The names that the reader of an answer replaces, with their meanings."""
     sheet: Sheet = field(default_factory=dict)
     """The commands to keep after the course."""
     failures: tuple[Failure, ...] = ()
@@ -307,6 +309,12 @@ def _read_answer_names(block: LocatedMapping, key: str) -> Mapping[str, str]:
     return dict(names)
 
 
+def _read_placeholders(block: LocatedMapping, key: str) -> Mapping[str, str]:
+    if not _is_text_mapping(meanings := block.data[key]):
+        raise LessonError(block.line(key), f"`{key}` must have lines `NAME: its meaning`")
+    return dict(meanings)
+
+
 def _read_sheet(block: LocatedMapping, key: str) -> Sheet:
     sheet = block.data[key]
     if not isinstance(sheet, dict):
@@ -391,6 +399,7 @@ _READERS = {
     "diagnoses": _read_diagnoses, "nodes": _read_nodes, "data_nodes": _read_nodes, "node_prefix": _read_prefix,
     "packages": _read_packages, "routes": _read_routes, "questions": _read_questions, "at_work": _read_links,
     "synonyms": _read_synonyms, "index": _read_index, "failures": _read_failures, "by_heart": _read_by_heart,
-    "recipes": _read_recipes, "answer_names": _read_answer_names, "sheet": _read_sheet,
+    "recipes": _read_recipes, "answer_names": _read_answer_names, "placeholders": _read_placeholders,
+    "sheet": _read_sheet,
 }  # fmt: skip
 """The keys of `course.yaml` with the functions that read them."""

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
-from typing import Any, Literal
+from typing import Any, Final, Literal
 
 from pghalab.course.definition import CourseDefinition, get_course_id
 from pghalab.course.output_diff.rules import NONE, Rules
@@ -185,6 +185,11 @@ class Lesson:
         return 1 + sum(map(is_page, self.steps[1 : self.steps.index(step) + 1]))
 
 
+SEVERITIES: Final = ("critical", "error", "warning", "normal")
+"""The severities of an answer's messages, the most severe first."""
+DEFAULT_SEVERITY: Final = "error"
+
+
 @dataclass(frozen=True, slots=True)
 class Answer:
     """A page that answers one question, which is a Markdown file."""
@@ -204,6 +209,14 @@ class Answer:
     """The messages of programs that it explains."""
     tested_by: Mapping[str, str] = field(default_factory=dict)
     """For each command that no step runs: its first words, and the test that runs it."""
+    is_builtin: bool = False
+    """It follows the rules of pghalab's own answers."""
+    is_procedure: bool = False
+    """Its commands are steps that change a cluster."""
+    severity: str = DEFAULT_SEVERITY
+    """How severe its messages are: one of `SEVERITIES`."""
+    placeholders: Mapping[str, str] = field(default_factory=dict)
+    """The declared names in its text, with their meanings."""
 
 
 @dataclass(frozen=True, slots=True)

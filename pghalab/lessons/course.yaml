@@ -31,36 +31,36 @@ questions:
   How do I run two data centres, and come back?: data-centres
   Why did the cluster fail over last night?: why-it-failed-over
   How do subscribers and Debezium survive a failover?: subscribers
-  What does "system ID mismatch" mean?: answers-system-id
+  Why does Patroni refuse a server, with "system ID mismatch"?: answers-system-id
   How do I restore the whole cluster?: all-servers-lost
   How do I restore a dropped table?: backup
   Which replica leads next, and can I choose it?: answers-next
-  In which order do I change Patroni's passwords?: answers-password
+  How do I change the password of the replication user?: answers-password
   Why are queries on a replica cancelled?: answers-cancelled
   How do I delay a replica?: answers-delayed
   How do I chain replicas, or cascade them?: answers-chain
-  What does a new operating system do to text indexes?: answers-collation
-  Why does a full disk cause no failover?: answers-full-disk
+  Why are text indexes wrong after a new operating system?: answers-collation
+  The disk is full. Why is there no failover?: answers-full-disk
   What changes if a server gets a new address?: member
   How many rows can a failover lose?: lost-rows
   How do I prevent a split brain?: two-servers
   What if etcd loses its majority for good?: loss-majority
-  Why does a correct pg_hba rule do harm?: hba-trap
+  Why are the replicas refused, although pg_hba allows all?: hba-trap
   How do applications find the leader, also with Java?: clients
   How do I change a setting, such as max_connections?: maintenance
   How do I patch or reboot the servers?: maintenance
-  What does maintenance mode do?: maintenance
+  How do I restart or update Patroni, with maintenance mode?: maintenance
   How do I turn on TLS and passwords?: secure
   How do I renew a certificate?: secure-expiry
   How do I build this on three real machines?: own-machines
   Which values need an alert?: own-machines
-  What if a server shows "start failed"?: faults
+  Why does PostgreSQL not start, or show "start failed"?: faults
   How do I take over an existing server?: existing-server
   How do I get from PostgreSQL 17 to 18?: major-upgrade
   What do I check in a cluster that I did not build?: inherited-cluster
   How do I add a server?: more-servers
   What if PostgreSQL hangs?: hanging
-  What does "Switchover status unknown" mean?: hang-switchover
+  Why does a switchover hang, or end with an unknown status?: hang-switchover
   What if pg_rewind fails?: rewind-fails
   Why does a replica's lag keep growing?: lag
   Why does pg_wal fill the disk, and how do I free the space?: lag-slot
@@ -146,6 +146,43 @@ answer_names:
   last_good_moment: "'TIME'"
   lost_member: ID
   last_revision: REVISION
+placeholders:
+  ALL_HOSTS: the addresses of all servers, with commas between them
+  API_URL: that server's Patroni, such as https://10.0.0.11:8008, or http:// without TLS
+  APP_USER: the application's role
+  BIN_DIR: "`bin_dir` in patroni.yaml"
+  CERT_FILE: the machine's certificate
+  CLUSTER: the name in the heading of `patronictl list`
+  COPY_DIR: a new directory with room for the whole database, which `postgres` may create
+  DATABASE: the name of the database
+  DATA_DIR: "`data_dir` in patroni.yaml"
+  ETCD_DATA_DIR: "`data-dir` in etcd.yaml"
+  ETCD_MEMBER: the name of the lost member
+  ETCD_YAML: the path of etcd's configuration file
+  LEADER: the leader's name in `patronictl list`
+  LEADER_HOST: the leader's Host in `patronictl list`
+  MEMBER_HOST: the address of the lost member
+  MEMBER_ID: its first column in `etcdctl member list`
+  NETWORK: the addresses of the clients, such as 10.0.1.0/24
+  OLD_LEADER: the name of the server that was the leader before
+  OLD_LEADER_HOST: the address of the lost leader
+  OTHER_REPLICA: the name of each further replica
+  PATRONI_YAML: the path of Patroni's configuration file
+  PEER_URL: "`initial-advertise-peer-urls` in its etcd.yaml"
+  PGPASS_FILE: "`pgpass` in patroni.yaml, by default ~/pgpass"
+  PG_LOG: the newest file in PostgreSQL's `log_directory`
+  POOL_HOST: the address of PgBouncer
+  REPLICA: the replica's name in `patronictl list`
+  REPLICATION_USER: the role with which the replicas log in
+  REVISION: the highest revision that the previous command prints
+  SAVE_DIR: a new directory, such as ~/before-change
+  SETTING: the name of a setting of PostgreSQL, in lower case
+  SLOT: the name of the slot
+  STANZA: the cluster's name in pgbackrest.conf
+  TABLE: the table with its schema, such as public.orders
+  TIME: a moment with its zone, such as 2026-03-01 14:30:00+01:00
+  TIMELINE: the leader's TL in `patronictl list`
+  VALUE: the new value
 sheet:
   Look:
     Which server is the leader, and is each replica streaming?: "failover-list: patronictl"
@@ -156,32 +193,14 @@ sheet:
     Which settings are in force?: "inherited-settings: patronictl … show-config"
     Where is the WAL of a replica waiting?: lag-stages
     Which slot keeps WAL?: "lag-measure: psql"
-  Change:
-    Change the leader, to a streaming replica: switchover-pgha2
-    Change a setting of PostgreSQL: week-setting
-    Restart the replicas, then switch over: switchover-replicas
-    Lose no confirmed row in a failover: lost-sync
-    Never confirm a row alone: lost-strict
-    Keep the leader if etcd fails: loss-failsafe
-    Turn failover off for maintenance: week-maintenance
-    Turn it on again: week-resume
-  Repair:
-    Start a server; never start PostgreSQL yourself: failover-return
-    Stop a server cleanly: two-stop
     Was an old leader rewound?: failover-rewind
-    Let a second leader refuse writes: "two-rescue: psql -c \"alter system"
-    Kill a hanging leader, once another server has taken over: hang-kill
-    Delete a replica's data, and copy the leader: "week-reinit: patronictl reinit … --wait"
     Find the ID of an etcd member: member-list
-    Remove a member that has lost its data: "member-replace: etcdctl member remove"
-    Free the space of a full etcd: faults-4-repair
-    Let the second site take over, once the first is fenced: "sites-promote: patronictl promote-cluster … --force"
-  Back up and restore:
     Which backups are there?: "backup-daily: pgbackrest … info"
     Does archiving work? Then it prints nothing: backup-check
-    Restore a copy to a moment, on another machine: "backup-prices: pgbackrest"
-    Start the copy, apart from the cluster: backup-start
-    Copy a dropped table back: backup-copy
+  Change:
+    Lose no confirmed row in a failover: "lost-sync: patronictl … =true"
+    Let commits wait if no replica is left: "lost-strict: patronictl … =true"
+    Keep the leader if etcd fails: "loss-failsafe: patronictl … =true"
 index:
   welcome: [how long the course takes, which lessons to skip, where a beginner starts]
   image: [Dockerfile, the packages to install for PostgreSQL with Patroni and etcd, docker build fails]

@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from itertools import cycle
 from typing import ClassVar
 
 from textual.app import ComposeResult
 from textual.binding import BindingType
+from textual.widget import Widget
 from textual.widgets import Static
 
-from pghalab.course.answers.pages import format_page, list_commands
+from pghalab.course.answers.pages import Part, format_page, list_commands, split_page, to_pattern
 from pghalab.course.models import Answer, Course
 from pghalab.course.places import find_practice
 from pghalab.screens.base import ConsoleScreen
-from pghalab.theme import WARN
+from pghalab.theme import ACCENT, WARN
 from pghalab.widgets.common import KeyScroll
 from pghalab.widgets.keys import KeyLine, bindings
 from pghalab.widgets.lesson.lesson_text import LessonText
@@ -24,28 +27,41 @@ class AnswerScreen(ConsoleScreen):
 
     DEFAULT_CSS = """
     AnswerScreen #head { height: auto; padding: 0 1; text-style: bold; background: $panel; }
-    AnswerScreen #notice { height: auto; padding: 1 1 0 1; }
-    AnswerScreen LessonText { max-width: 110; padding: 1 1 0 1; }
+    AnswerScreen KeyScroll > * { height: auto; max-width: 110; margin: 1 1 0 1; padding: 0; }
     AnswerScreen LessonText > MarkdownBlock:last-child { margin-bottom: 0; }
-    AnswerScreen WrappedFence { margin: 0; padding: 0; }
-    AnswerScreen WrappedFence > Label { padding: 0 1; }
+    AnswerScreen KeyScroll > .heading { color: $text-primary; text-style: bold underline; }
+    AnswerScreen KeyScroll > .warning { color: $text-error; }
+    AnswerScreen KeyScroll > .code { padding: 0 1; background: $panel; }
     """
     BINDINGS: ClassVar[list[BindingType]] = bindings("answer")
 
-    def __init__(self, course: Course, answer: Answer, notice: str = "") -> None:
-        """`notice` names the words of the user's question that the course does not know."""
+    def __init__(self, course: Course, answer: Answer, notes: Sequence[str] = ()) -> None:
+        """`notes` are sentences about the user's text, such as the line that the answer explains."""
         super().__init__()
-        self._course, self._answer, self._notice = course, answer, notice
-        self._practice, self._commands = find_practice(course, answer), list_commands(answer)
+        self._course = course
+        self._answer = answer
+        self._notes = notes
+        self._practice = find_practice(course, answer)
+        self._commands = list_commands(answer)
+        self._next_command = cycle(enumerate(self._commands, 1))
 
     def compose(self) -> ComposeResult:
         """Create the question and the text."""
         yield Static(plain(self._answer.question), id="head")
         with KeyScroll(can_focus=True):
-            if self._notice:
-                yield Static(plain(f"{self._notice} This is the closest answer.", WARN), id="notice")
-            yield LessonText(format_page(self._course, self._answer))
+            for note in self._notes:
+                yield Static(plain(note, WARN))
+            yield from map(self._create_part, split_page(format_page(self._course, self._answer)))
         yield KeyLine()
+
+    def _create_part(self, part: Part) -> Widget:
+        if part.kind == "heading":
+            return Static(plain(part.text.lstrip("# ")), classes=part.kind)
+        if part.kind == "code":
+            # A selection of this text has no line breaks but its own.
+            code = plain(part.text).highlight_regex(to_pattern(self._answer.placeholders), style=f"bold {ACCENT}")
+            return Static(code, classes=part.kind)
+        return LessonText(part.text, classes=part.kind)
 
     def on_mount(self) -> None:
         """Let the keys scroll."""
@@ -63,8 +79,12 @@ class AnswerScreen(ConsoleScreen):
             console.open_step(self._practice.id)
 
     def action_copy(self) -> None:
-        """Copy the commands of the answer."""
-        self.console.copy("\n".join(self._commands), "the commands")
+        """Copy the commands. Those of a procedure come one by one, so that no paste runs past a failed check."""
+        if not self._answer.is_procedure:
+            self.console.copy("\n".join(self._commands), "the commands")
+            return
+        number, command = next(self._next_command)
+        self.console.copy(command, f"command {number} of {len(self._commands)}")
 
     def action_find(self) -> None:
         """Ask another question."""

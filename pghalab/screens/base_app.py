@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any, Literal, NamedTuple, TypeVar
 
 from textual import constants, on, work
+from textual.command import CommandPalette
 from textual.events import Event, Key, MouseDown, Paste
 from textual.message import Message
 from textual.screen import ModalScreen, Screen
@@ -23,6 +24,7 @@ from pghalab.lab.host.paths import lab_folder, layout_file
 from pghalab.lab.types import LabError
 from pghalab.policy import UNRESTRICTED, ConsolePolicy
 from pghalab.screens.base import ConsoleScreen, to_message
+from pghalab.screens.pasted_lines import PastedLines
 from pghalab.screens.root_app import RootApp
 from pghalab.screens.shutdown import ConsoleDriver
 from pghalab.session.backend import Connect, RecordingInfo
@@ -86,6 +88,7 @@ class BaseApp(RootApp):
         self.user_keymap: Keymap = {}
         """The user's own keys, by action id."""
         self.pane_layout = Layout(layout_file())
+        self.pasted_lines = PastedLines()
         self._waiting_keys: deque[Key | Paste] = deque()
         """What was typed after the key that is being handled."""
         self._key_timeout: asyncio.TimerHandle | None = None
@@ -178,6 +181,8 @@ class BaseApp(RootApp):
         self._presses += 1
         if isinstance(event, Key) and isinstance(self.screen, ConsoleScreen):
             self.screen.note_key(event)
+        if isinstance(event, Paste) and isinstance(self.screen, CommandPalette):
+            event.text = self.pasted_lines.shorten(event.text)
         target = self.focused or self.screen
         await super().on_event(event)
         if target.post_message(KeyHandled()):

@@ -12,7 +12,7 @@ from textual.command import CommandPalette, DiscoveryHit, Hit, Hits, Provider
 
 from pghalab.course.models import Answer, Course
 from pghalab.course.places import find_practice_lesson
-from pghalab.course.search import CourseSearch, Results
+from pghalab.course.search import CourseSearch, Results, quote_line
 from pghalab.course.search.steps import list_questions
 from pghalab.screens.answer import AnswerScreen
 from pghalab.screens.base_app import BaseApp
@@ -62,22 +62,28 @@ class LessonSearch(Provider):
         if course is None or self._indexing is None:
             return
         # Each key cancels the search before it.
-        results = (await asyncio.shield(self._indexing)).search(query)
+        index = await asyncio.shield(self._indexing)
+        results = index.search(self._console.pasted_lines.expand(query))
         for rank, entry in enumerate(self._list_entries(course, results), 1):
             title = plain(entry.title, entry.style)
             yield Hit(_BEST_SCORE / rank, title, entry.open, entry.title, escape(entry.description))
 
     def _list_entries(self, course: Course, results: Results) -> Iterator[_Entry]:
         text = self._console.session.state.text
+        lines = {message.answer.id: quote_line(message.line) for message in results.messages}
         for answer in results.answers:
-            lesson = find_practice_lesson(course, answer)
-            description = f"Answer, from lesson {lesson.number}" if lesson else "The course does not practise this"
-            yield _Entry(answer.question, description, partial(self._open_answer, course, answer, results.notice))
+            notes = list(results.notes)
+            if answer.id in lines:
+                description = f"Explains: {lines[answer.id]}"
+                notes.append(f"This answer explains: {lines[answer.id]}")
+            else:
+                description = _describe_answer(course, answer, results)
+            yield _Entry(answer.question, description, partial(self._open_answer, course, answer, notes))
         for hit in results.steps:
             yield _Entry(text(hit.title), text(hit.description), partial(self._console.open_step, hit.step.id))
 
-    def _open_answer(self, course: Course, answer: Answer, notice: str) -> None:
-        screen = AnswerScreen(course, answer, notice)
+    def _open_answer(self, course: Course, answer: Answer, notes: list[str]) -> None:
+        screen = AnswerScreen(course, answer, notes)
         if isinstance(self.app.screen, AnswerScreen):
             self.app.switch_screen(screen)
         else:
@@ -85,16 +91,21 @@ class LessonSearch(Provider):
 
 
 class QuestionSearch(LessonSearch):
-    """Also names the words that the course does not know, and offers all questions if nothing matches."""
+    """If nothing matches, also names the words that the course does not know, and offers all questions."""
 
     def _list_entries(self, course: Course, results: Results) -> Iterator[_Entry]:
         entries = list(super()._list_entries(course, results))
-        if results.notice and results.answers:
-            # Enter opens the first line.
-            yield _Entry(results.notice, "Enter opens the closest answer", entries[0].open, WARN)
-        elif results.notice:
-            yield _Entry(results.notice, "Enter lists all questions", self._console.open_search, WARN)
+        # Without an answer, no page shows the notes.
+        for note in () if results.answers else filter(None, (*results.notes, results.notice)):
+            yield _Entry(note, "Enter lists all questions", self._console.open_search, WARN)
         yield from entries or super()._list_entries(course, _list_all_questions(course))
+
+
+def _describe_answer(course: Course, answer: Answer, results: Results) -> str:
+    is_guess = answer in results.guesses
+    kind = "Closest question" if is_guess else "Answer"
+    lesson = find_practice_lesson(course, answer)
+    return f"{kind}, from lesson {lesson.number}" if lesson else f"{kind}, which the course does not practise"
 
 
 def _list_all_questions(course: Course) -> Results:

@@ -3,7 +3,8 @@
 import threading
 
 from textual.command import CommandPalette
-from textual.widgets import OptionList
+from textual.events import Paste
+from textual.widgets import Input, OptionList
 
 from pghalab.course.reading.loader import LESSONS_FOLDER
 from pghalab.course.search import CourseSearch
@@ -30,10 +31,13 @@ async def test_question_opens_its_answer_and_leads_to_its_lesson(folder):
         await opened(console, pilot)
         place = console.app.session.state.backend.runner.progress.last
         await open_first_hit(console, pilot, "reinit", "rebuild a broken replica")
-        await until(pilot, lambda: "patronictl reinit CLUSTER REPLICA" in shown(console))
+        await until(pilot, lambda: "Only if" in shown(console))
         assert "Practise: lesson 24" in " ".join(shown(console).split())
+        # The change of a procedure is never copied together with its check.
         await pilot.press("y")
-        await until(pilot, lambda: console.app.clipboard.startswith("patronictl reinit CLUSTER REPLICA"))
+        await until(pilot, lambda: console.app.clipboard == "patronictl list")
+        await pilot.press("y", "y")
+        await until(pilot, lambda: console.app.clipboard == "patronictl reinit CLUSTER REPLICA --wait")
 
         # The next answer replaces this one.
         await open_first_hit(console, pilot, "system id", "system ID mismatch")
@@ -51,7 +55,7 @@ async def test_question_opens_its_answer_and_leads_to_its_lesson(folder):
         assert console.app.session.state.backend.runner.progress.last == place
 
 
-async def test_unknown_word_is_named(folder):
+async def test_unknown_word_is_named_if_nothing_matches(folder):
     console = Console(folder, lessons=LESSONS_FOLDER)
     async with console.app.run_test(size=(100, 30)) as pilot:
         await opened(console, pilot)
@@ -61,8 +65,20 @@ async def test_unknown_word_is_named(folder):
         await pilot.press("escape")
         await until(pilot, lambda: isinstance(console.app.screen, HomeScreen))
 
-        await open_first_hit(console, pilot, "citus watchdog", "No lesson mentions “citus”.\nEnter opens the closest")
-        await until(pilot, lambda: "No lesson mentions “citus”. This is the closest answer." in shown(console))
+        await open_first_hit(console, pilot, "citus watchdog", "how do I set it up?\nClosest question")
+
+
+async def test_whole_pasted_log_is_searched(folder):
+    console = Console(folder, lessons=LESSONS_FOLDER)
+    async with console.app.run_test(size=(100, 30)) as pilot:
+        await opened(console, pilot)
+        await type_question(console, pilot, "")
+        log = "INFO: no action. I am (db1), the leader with the lock\r" * 500 + "CRITICAL: system ID mismatch [b]"
+        console.app.post_message(Paste(log))
+        await until(pilot, lambda: "Explains: CRITICAL: system ID mismatch [b]" in list_hits(console)[0])
+        assert console.app.screen.query_one(Input).value == "[paste 1: 501 lines]"
+        await pilot.press("enter")
+        await until(pilot, lambda: "This answer explains: CRITICAL: system ID mismatch [b]" in shown(console))
 
 
 async def test_question_can_be_typed_before_the_index_is_ready(folder, monkeypatch):

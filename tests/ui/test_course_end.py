@@ -38,7 +38,7 @@ async def test_finished_route_tells_exercises_apart_and_ends_with_its_night(fold
         assert "Go home to continue" not in text
         assert "Your exercises: 1 alone, 1 with hints, 1 with the solution" in text
         assert f"with the solution  23 {shipped_course().step('backup-prices').title}" in text
-        assert "How many rows can a failover lose?" in text and "What does maintenance mode do?" in text
+        assert "How many rows can a failover lose?" in text and "with maintenance mode?" in text
         assert "dropped table" not in text and "prevent a split brain" not in text
         assert len(screen.query("#next .key")) == 5
         assert NIGHT in text

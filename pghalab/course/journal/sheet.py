@@ -8,11 +8,14 @@ from html import escape
 
 from pghalab.course.answers.commands import UnknownCommand, find_command, replace_lab_values
 from pghalab.course.command_lines import split_commands
+from pghalab.course.definition import to_local_id
 from pghalab.course.journal.export import JournalExport
 from pghalab.course.models import Course, Lesson
+from pghalab.course.places import find_practice_lesson
 from pghalab.lab.types import LabError
 from pghalab.text import clean
 
+PROCEDURES = "Procedures, with their checks"
 STYLE = """
 @page { margin: 12mm }
 body { max-width: 60rem; margin: 2rem auto; padding: 0 1rem; font: 1rem/1.3 system-ui, sans-serif }
@@ -37,10 +40,12 @@ def to_sheet(export: JournalExport) -> Iterator[str]:
 
 def format_sheet(course: Course, lessons: Collection[Lesson]) -> str:
     """Return the HTML of the sheet for some lessons; raises LabError if they have no command for it."""
+    groups = [(heading, "".join(_format_entries(course, heading, lessons))) for heading in course.definition.sheet]
+    groups.append((PROCEDURES, "".join(_format_procedures(course, lessons))))
     sections = [
         f"<section><h2>{_to_html(heading)}</h2><dl>\n{entries}</dl></section>\n"
-        for heading in course.definition.sheet
-        if (entries := "".join(_format_entries(course, heading, lessons)))
+        for heading, entries in groups
+        if entries
     ]
     if not sections:
         todo = "Take a lesson first. A course lists these commands under `sheet` in its course.yaml."
@@ -65,6 +70,16 @@ def _format_entries(course: Course, heading: str, lessons: Collection[Lesson]) -
                 command = replace_lab_values(command, course.definition.answer_names)
                 yield f"<dt>{_to_html(purpose)} <small>lesson {lesson.number}</small></dt>"
                 yield from map(_format_command, split_commands(command))
+
+
+def _format_procedures(course: Course, lessons: Collection[Lesson]) -> Iterator[str]:
+    """Yield the way to each procedure. Its commands are not safe without its checks, which do not fit on the sheet."""
+    ids = {lesson.id for lesson in lessons}
+    for answer in course.answers:
+        lesson = find_practice_lesson(course, answer)
+        if answer.is_procedure and lesson is not None and lesson.id in ids:
+            yield f"<dt>{_to_html(answer.question)} <small>lesson {lesson.number}</small></dt>"
+            yield _format_command(f"pghalab ask {to_local_id(answer.id)}")
 
 
 def _format_command(command: str) -> str:

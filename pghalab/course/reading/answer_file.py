@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import re
 import textwrap
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
 from pghalab.course.answers.commands import UnknownCommand, find_command, replace_lab_values
+from pghalab.course.answers.pages import explain_placeholders, to_pattern
+from pghalab.course.definition import BUILTIN
 from pghalab.course.known_names import suggest
-from pghalab.course.models import Answer, Course, Step
+from pghalab.course.models import DEFAULT_SEVERITY, SEVERITIES, Answer, Course, Step
 from pghalab.course.reading.lesson_file import read_front_matter, read_lines
 from pghalab.course.steps.base import LIST, MAPPING, TEXT, check_type
 from pghalab.course.templating import replace_node_names
@@ -18,11 +21,14 @@ from pghalab.course.yaml_lines import LessonError, LocatedMapping, YamlError
 
 FOLDER: Final = "answers"
 MOST_ANSWERS: Final = 500
+KINDS: Final = ("explanation", "procedure")
 REFERENCE: Final = re.compile(r"( *)\{\{ *command +(.+)\}\} *")
 """A line that stands for the command of a step."""
 _KEYS: Final = {
     "question": TEXT,
+    "kind": TEXT,
     "lesson": TEXT,
+    "severity": TEXT,
     "also": LIST,
     "messages": LIST,
     "names": MAPPING,
@@ -54,14 +60,32 @@ def load_answer(path: Path, course: Course) -> Answer | None:
     text = "\n".join(
         _insert_command(course, line, number, names) for number, line in enumerate(lines[start:], start + 1)
     )
+    # Commands that follow each other share a block.
+    text = re.sub(r"(?m)^ *```\n *```sh\n", "", text).strip()
+    meanings = course.definition.placeholders
     return Answer(
-        id=course.definition.qualify(path.stem.lower()), question=front.data["question"].strip(),
-        # Commands that follow each other share a block.
-        text=re.sub(r"(?m)^ *```\n *```sh\n", "", text).strip(),
-        source="\n" * start + "\n".join(lines[start:]), path=path, lesson=front.data.get("lesson", ""),
-        also=tuple(front.data.get("also", ())), messages=tuple(front.data.get("messages", ())),
+        id=course.definition.qualify(path.stem.lower()),
+        question=front.data["question"].strip(),
+        text=text,
+        source="\n" * start + "\n".join(lines[start:]),
+        path=path,
+        lesson=front.data.get("lesson", ""),
+        also=tuple(front.data.get("also", ())),
+        messages=tuple(front.data.get("messages", ())),
         tested_by=front.data.get("tested_by", {}),
-    )  # fmt: skip
+        # A folder of lessons and a copy of an earlier release have the built-in id too, but no placeholders.
+        is_builtin=course.definition.id == BUILTIN and bool(meanings),
+        is_procedure=_read_choice(front, "kind", KINDS, KINDS[0]) == "procedure",
+        severity=_read_choice(front, "severity", SEVERITIES, DEFAULT_SEVERITY),
+        placeholders={name: meanings[name] for name in to_pattern(meanings).findall(text)},
+    )
+
+
+def _read_choice(front: LocatedMapping, key: str, choices: Sequence[str], default: str) -> str:
+    value: str = front.data.get(key, default).lower()
+    if value not in choices:
+        raise LessonError(front.line(key), f"`{key}` must be one of {', '.join(choices)}; found `{value}`")
+    return value
 
 
 def _check_keys(front: LocatedMapping) -> None:
@@ -92,7 +116,7 @@ def add_answers_to_steps(course: Course) -> Course:
 
     def add(step: Step) -> Step:
         answers = filter(None, map(course.find_answer, step.answers))
-        texts = (f"**{answer.question}**\n\n{answer.text}" for answer in answers)
+        texts = (f"**{answer.question}**\n\n{explain_placeholders(answer)}" for answer in answers)
         return replace(step, prose="\n\n".join(filter(None, (step.prose, *texts)))) if step.answers else step
 
     own = {lesson.id for lesson in course.own_lessons}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
 from pghalab.course.answers.commands import UnknownCommand, find_command, read_former_commands, replace_lab_values
@@ -13,6 +13,7 @@ from pghalab.course.known_names import suggest
 from pghalab.course.models import Answer, Course, Problem
 from pghalab.course.places import find_place
 from pghalab.course.reading.answer_file import REFERENCE
+from pghalab.course.reading.builtin_answer_lint import MAX_PROCEDURES, check_builtin_answer
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import LabError
 from pghalab.markdown import create_parser
@@ -26,6 +27,32 @@ _PROGRAM: Final = re.compile(r"^(?:sudo )?([a-z][\w.-]*) ", re.MULTILINE)
 
 def check_answers(course: Course) -> Iterator[Problem]:
     """Yield the problems of a course's own answers, of the steps that show them, and of its sheet."""
+    answers = [answer for answer in course.answers if get_course_id(answer.id) == course.definition.id]
+    for answer in answers:
+        yield from _to_problems(course, answer, [*_check_lesson(course, answer), *_check_names(answer)])
+    if any(answer.is_builtin for answer in answers):
+        yield from _check_builtin_answers(course, answers)
+    else:
+        yield from _check_own_commands(course, answers)
+    yield from _check_steps(course)
+    yield from _check_sheet(course)
+
+
+def _to_problems(course: Course, answer: Answer, messages: Iterable[tuple[int, str]]) -> Iterator[Problem]:
+    for line, message in messages:
+        yield Problem(answer.path, line, course.definition.to_author_names(message))
+
+
+def _check_builtin_answers(course: Course, answers: Sequence[Answer]) -> Iterator[Problem]:
+    for answer in answers:
+        for text, message in check_builtin_answer(course, answer):
+            yield Problem(answer.path, _find_line(answer, text), message)
+    procedures = [answer for answer in answers if answer.is_procedure]
+    for answer in procedures[MAX_PROCEDURES:]:
+        yield Problem(answer.path, 1, f"the course may have {MAX_PROCEDURES} procedures")
+
+
+def _check_own_commands(course: Course, answers: Sequence[Answer]) -> Iterator[Problem]:
     commands = [step.kind.target.command for step in course.steps]
     if course.definition.extends:
         commands += read_former_commands().values()
@@ -33,18 +60,8 @@ def check_answers(course: Course) -> Iterator[Problem]:
     names = course.definition.answer_names
     proven = [_WORD.findall(line) for line in replace_lab_values("\n".join(commands), names).splitlines()]
     programs = {program for command in commands for program in _PROGRAM.findall(command)}
-    for answer in course.answers:
-        if get_course_id(answer.id) == course.definition.id:
-            messages = [
-                *_check_lesson(course, answer),
-                *_check_names(answer),
-                *_check_commands(answer, proven, programs),
-            ]
-            yield from (
-                Problem(answer.path, line, course.definition.to_author_names(message)) for line, message in messages
-            )
-    yield from _check_steps(course)
-    yield from _check_sheet(course)
+    for answer in answers:
+        yield from _to_problems(course, answer, _check_commands(answer, proven, programs))
 
 
 def _check_lesson(course: Course, answer: Answer) -> Iterator[tuple[int, str]]:

@@ -108,7 +108,15 @@ def load_course(folder: Path | None = None, *, strict: bool = True) -> Course:
         return Course((), (_to_problem(path, error),))
     if own_path is None:
         definition = replace(
-            definition, routes={}, questions={}, index={}, failures=(), recipes={}, by_heart={}, sheet={}
+            definition,
+            routes={},
+            questions={},
+            index={},
+            failures=(),
+            recipes={},
+            by_heart={},
+            sheet={},
+            placeholders={},
         )
     lessons = _load_lessons(folder, definition, problems, strict=strict)
     if definition.id == BUILTIN:

@@ -1,4 +1,4 @@
-"""Find the answers and the steps for a question in a user's words."""
+"""Find the answers and the steps for a question in a user's words, or for a log."""
 
 from __future__ import annotations
 
@@ -7,12 +7,16 @@ from typing import Final
 
 from pghalab.course.models import Answer, Course
 from pghalab.course.search.answers import AnswerIndex
+from pghalab.course.search.messages import KnownMessage, Recognition, recognize, to_words
 from pghalab.course.search.query import list_meanings
 from pghalab.course.search.steps import StepHit, StepIndex
-from pghalab.text import join_words, truncate
+from pghalab.text import join_words, one_line, truncate
 
-MOST_ANSWERS: Final = 3
-MOST_UNKNOWN_WORDS: Final = 3
+MAX_CLOSEST_ANSWERS: Final = 5
+MAX_UNKNOWN_WORDS: Final = 3
+MAX_TEXT_CHARACTERS: Final = 1_000_000
+MAX_QUOTED_CHARACTERS: Final = 300
+CUT_NOTE: Final = f"Only the first {MAX_TEXT_CHARACTERS:,} characters were read. For the end of a log, use `tail`."
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,20 +27,32 @@ class Results:
     steps: tuple[StepHit, ...] = ()
     unknown_words: tuple[str, ...] = ()
     """The telling words of the question that are nowhere in the course."""
+    guesses: tuple[Answer, ...] = ()
+    """The answers that only share words with the text. It has the name, the title or a message of the others."""
+    messages: tuple[KnownMessage, ...] = ()
+    """The known messages of the text, which belong to the first answers."""
+    notes: tuple[str, ...] = ()
+    """Sentences about the parts of the text that no answer covers."""
+
+    @property
+    def is_exact(self) -> bool:
+        """Whether the first answer is not a guess."""
+        return len(self.answers) > len(self.guesses)
 
     @property
     def notice(self) -> str:
-        """The sentence about the unknown words; empty without any."""
-        words = [f"“{truncate(word, 30)}”" for word in self.unknown_words[:MOST_UNKNOWN_WORDS]]
-        return f"No lesson mentions {join_words(words, 'or')}." if words else ""
+        """The sentence about the unknown words; empty without any, or if an answer matches."""
+        words = [f"“{truncate(word, 30)}”" for word in self.unknown_words[:MAX_UNKNOWN_WORDS]]
+        return f"No lesson mentions {join_words(words, 'or')}." if words and not self.answers else ""
 
 
 class CourseSearch:
     """Searches the answers and the lessons of a course."""
 
     def __init__(self, course: Course) -> None:
-        self._synonyms = course.definition.synonyms
-        self._answers, self._steps = AnswerIndex(course.answers), StepIndex(course)
+        self._course = course
+        self._answers = AnswerIndex(course.answers)
+        self._steps = StepIndex(course)
 
     def close(self) -> None:
         """Free the indexes."""
@@ -45,14 +61,53 @@ class CourseSearch:
 
     def search(self, query: str) -> Results:
         """Return the results for any text."""
-        meanings = list_meanings(query, self._synonyms)
-        recognized = self._answers.recognize(query)
-        ranked = [answer for answer in self._answers.rank(meanings) if answer not in recognized]
-        unknown = [
+        text = query[:MAX_TEXT_CHARACTERS]
+        is_cut = len(query) > len(text)
+        lines = recognize(self._course.answers, text)
+        # One line that is not known to be normal is enough to withhold that verdict.
+        messages = lines.faults or (() if lines.unknown or is_cut else lines.normal[-1:])
+        named = self._find_named(text)
+        exact = [named] if named else [message.answer for message in messages]
+        meanings = list_meanings("\n".join(lines.unknown) or text, self._course.definition.synonyms)
+        closest = self._answers.rank(meanings)
+        if lines.normal and not lines.has_unknown_alarm:
+            closest.insert(0, lines.normal[0].answer)
+        answers = tuple({answer.id: answer for answer in (*exact, *closest)}.values())
+        answers = answers[: max(MAX_CLOSEST_ANSWERS, len(exact))]
+        unknown_words = [
             meaning.text
             for meaning in meanings
             if meaning.is_telling and not self._answers.mentions(meaning) and not self._steps.mentions(meaning)
         ]
-        answers = (*recognized, *ranked)[:MOST_ANSWERS]
-        # The other words of a known message do not matter.
-        return Results(answers, tuple(self._steps.rank(meanings)), () if recognized else tuple(unknown))
+        notes = [CUT_NOTE] if is_cut else []
+        return Results(
+            answers=answers,
+            steps=tuple(self._steps.rank(meanings)),
+            # The other words of a known message do not matter.
+            unknown_words=() if exact else tuple(unknown_words),
+            guesses=answers[len(exact) :],
+            messages=() if named else messages,
+            notes=(*notes, *_describe_unknown_lines(lines)),
+        )
+
+    def _find_named(self, text: str) -> Answer | None:
+        """Return the answer with this name or title. A course's own one wins."""
+        words = to_words(text)
+        titled = (answer for answer in reversed(self._course.answers) if to_words(answer.question) == words)
+        # Pages name each other with the whole command, which a user may type in the console too.
+        name = text.strip().lower().removeprefix("pghalab ask ")
+        return self._course.find_answer(name) or next(titled, None)
+
+
+def quote_line(line: str) -> str:
+    """Return a line of the user's text for a message."""
+    return truncate(one_line(line), MAX_QUOTED_CHARACTERS)
+
+
+def _describe_unknown_lines(lines: Recognition) -> list[str]:
+    """Return a sentence about the lines of a log that no answer explains, if they matter."""
+    if lines.faults and lines.has_unknown_alarm:
+        return [f"No answer explains this line: {quote_line(lines.unknown[0])}"]
+    if lines.normal and lines.unknown and not lines.faults:
+        return [f"Some lines are normal, but no answer explains this one: {quote_line(lines.unknown[0])}"]
+    return []

@@ -1,4 +1,4 @@
-"""Rank the answers of a course for a question or a pasted message."""
+"""Rank the answers of a course for a question."""
 
 from __future__ import annotations
 
@@ -7,9 +7,8 @@ from collections import Counter, defaultdict
 from collections.abc import Sequence
 from typing import Final
 
-from pghalab.course.answers.commands import GAP
 from pghalab.course.models import Answer
-from pghalab.course.search.query import Meaning, count_words, split_words
+from pghalab.course.search.query import Meaning, count_words
 from pghalab.course.search.table import TextTable
 
 _IN_QUESTION, _IN_TEXT = 0.2, 0.3
@@ -49,15 +48,6 @@ class AnswerIndex:
         """Return whether an answer has a word."""
         return bool(self._phrases.find(meaning.terms) or self._texts.find(meaning.terms))
 
-    def recognize(self, query: str) -> list[Answer]:
-        """Return the answers with a message that a query contains, the longest message first."""
-        words = split_words(query)
-        found = [
-            (message, answer) for answer in self._answers for message in answer.messages if has_message(words, message)
-        ]
-        found.sort(key=lambda pair: -len(pair[0]))
-        return list({answer.id: answer for _, answer in found}.values())
-
     def rank(self, meanings: Sequence[Meaning]) -> list[Answer]:
         """Return the answers that have a telling word of a query, the best one first.
 
@@ -96,13 +86,3 @@ class AnswerIndex:
         """
         weight = math.log(1 + len(self._answers) / (asking + mentioning / _MENTIONS_PER_ANSWER + _SMOOTHING))
         return weight * _PAIR_SHARE if meaning.is_phrase and not meaning.is_telling else weight
-
-
-def has_message(words: Sequence[str], message: str) -> bool:
-    """Return whether the words of a text contain those of a message, with any others in its gaps."""
-    text, position = f" {' '.join(words)} ", 0
-    for part in message.split(GAP):
-        position = text.find(f" {' '.join(split_words(part))} ", position)
-        if position < 0:
-            return False
-    return True

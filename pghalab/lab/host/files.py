@@ -51,9 +51,14 @@ def read_stream(file: BinaryIO, limit: int, *, errors: str = "strict") -> str:
     if len(data) > limit:
         raise UnusableFile(f"it is larger than {limit / 1e6:g} MB")
     try:
-        return data.decode("utf-16" if data.startswith((BOM_UTF16_LE, BOM_UTF16_BE)) else "utf-8-sig", errors)
+        return decode_text(data, errors=errors)
     except UnicodeDecodeError as error:
         raise UnusableFile("it is not UTF-8 text") from error
+
+
+def decode_text(data: bytes, *, errors: str) -> str:
+    """Decode UTF-8, or UTF-16 with a byte order mark; raises UnicodeDecodeError."""
+    return data.decode("utf-16" if data.startswith((BOM_UTF16_LE, BOM_UTF16_BE)) else "utf-8-sig", errors)
 
 
 def open_regular(path: Path) -> BufferedReader:

@@ -1,5 +1,6 @@
 """`pghalab ask`."""
 
+import io
 import json
 import os
 import subprocess
@@ -8,22 +9,27 @@ import sys
 import pytest
 
 from pghalab import cli
+from tests.shipped import shipped_course
+
+NORMAL = "INFO: no action. I am (db1), the leader with the lock\n"
 
 
 def test_best_answer_is_printed_without_an_engine_or_a_state_folder(tmp_path):
     environment = {**os.environ, "PGHALAB_STATE_DIR": str(tmp_path / "state"), "DOCKER_HOST": f"unix://{tmp_path}/no"}
     command = [sys.executable, "-m", "pghalab", "ask", "pg_wal fills the disk"]
     done = subprocess.run(command, env=environment, capture_output=True, text=True, check=True, timeout=120)
-    page, _, others = done.stdout.partition("See also:")
-    assert page.startswith("**Why does pg_wal fill the disk") and "Practise: lesson 40" in page
-    assert len(others.strip().splitlines()) == 2 and list(tmp_path.iterdir()) == []
+    page, _, others = done.stdout.partition("See also, with `pghalab ask NAME`:")
+    assert page.startswith("**Why does pg_wal fill the disk") and "This is only the closest answer" in page
+    assert "Practise: lesson 40" in page
+    assert len(others.strip().splitlines()) == 4 and list(tmp_path.iterdir()) == []
 
 
 def test_json_has_the_answers_with_their_lessons(capsys):
     assert cli.main(["ask", "--json", "pg_rewind", "fails"]) == 0
-    best = json.loads(capsys.readouterr().out)["answers"][0]
+    printed = json.loads(capsys.readouterr().out)
+    best, _, _ = printed["answers"]
     assert (best["question"], best["lesson"]) == ("What if pg_rewind fails?", 39)
-    assert "patronictl reinit CLUSTER OLD_LEADER" in best["text"]
+    assert "pghalab ask reinit" in best["text"] and (printed["exact"], printed["unknown_words"]) == (False, [])
 
 
 def test_subject_outside_the_course_has_no_lesson(capsys):
@@ -41,9 +47,58 @@ def test_question_without_an_answer_fails(capsys, question):
     assert json.loads(capsys.readouterr().out)["answers"] == []
 
 
-def test_unknown_word_comes_before_the_closest_answer(capsys):
+def test_unknown_word_is_only_in_the_json_if_an_answer_matches(capsys):
     assert cli.main(["ask", "switchover with Citus"]) == 0
-    assert capsys.readouterr().out.startswith("No lesson mentions “citus”. This is the closest answer:")
+    assert "citus" not in capsys.readouterr().out
+    assert cli.main(["ask", "--json", "switchover with Citus"]) == 0
+    assert json.loads(capsys.readouterr().out)["unknown_words"] == ["citus"]
+
+
+@pytest.fixture
+def pipe(monkeypatch):
+    return lambda data: monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(data)))
+
+
+@pytest.mark.parametrize("arguments", [[], ["-"]])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16", "latin-1"])
+def test_whole_log_is_read_from_standard_input(capsys, pipe, arguments, encoding):
+    pipe(
+        (NORMAL * 500 + "LOG: archive command failed with exit code 1\r\nCRITICAL: system ID mismatch ü\x1b[2J").encode(
+            encoding
+        )
+    )
+    assert cli.main(["ask", *arguments]) == 0
+    printed = capsys.readouterr().out
+    assert "**Why does Patroni refuse a server" in printed and "archive-fails" in printed
+    assert "closest" not in printed and "\x1b" not in printed
+
+
+def test_normal_log_is_called_normal(capsys, pipe):
+    pipe(NORMAL.encode() * 500)
+    assert cli.main(["ask"]) == 0
+    assert "This is normal." in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("character", ["x", "😀"])
+def test_cut_is_reported(capsys, pipe, character):
+    pipe(f"system ID mismatch {character * 5_000_000}".encode())
+    assert cli.main(["ask", "--json"]) == 0
+    printed = capsys.readouterr()
+    assert json.loads(printed.out)["exact"] and "Only the first 1,000,000 characters were read" in printed.err
+    assert sys.stdin.buffer.read()
+
+
+def test_question_leaves_standard_input_alone(pipe):
+    pipe(b"the next line of a loop")
+    assert cli.main(["ask", "ports"]) == 0
+    assert sys.stdin.read() == "the next line of a loop"
+
+
+def test_all_questions_are_listed_without_one(capsys, pipe):
+    pipe(b"")
+    assert cli.main(["ask"]) == 0
+    printed = capsys.readouterr().out
+    assert all(f" {answer.id} " in printed and answer.question in printed for answer in shipped_course().answers)
 
 
 def test_answer_with_a_mistake_is_named(capsys, tmp_path):

@@ -7,11 +7,14 @@ import pytest
 import yaml
 
 from pghalab.course.places import find_practice_lesson
-from pghalab.course.search import CourseSearch
+from pghalab.course.search import MAX_TEXT_CHARACTERS, CourseSearch
 from pghalab.course.search.steps import list_questions
 from tests.messages import RECORDING, find_lines, list_messages, read_outputs
 from tests.paths import DATA
 from tests.shipped import shipped_course
+
+NORMAL = "INFO: no action. I am (db2), a secondary, and following a leader (db1)"
+REFUSED = 'connection to server at "db5" (10.0.0.5), port 5432 failed: Connection refused'
 
 
 @pytest.fixture(scope="module")
@@ -59,9 +62,9 @@ def test_most_questions_find_their_lesson(index):
     assert len(missed) <= len(questions) / 16, missed
 
 
-def test_most_public_questions_open_their_answer(index):
+def test_most_public_questions_have_their_answer_among_the_closest(index):
     questions = yaml.safe_load((DATA / "public_questions.yaml").read_text(encoding="utf-8"))
-    opened = {query: [answer.id for answer in index.search(query).answers[:1]] for query in questions}
+    opened = {query: [answer.id for answer in index.search(query).answers] for query in questions}
     missed = {query: first for query, first in opened.items() if not set(first) & set(questions[query])}
     assert len(missed) <= len(questions) / 16, missed
 
@@ -77,23 +80,104 @@ def test_pasted_line_finds_the_answer_for_its_message(index):
     lines = find_lines(list_messages(course), f"{RECORDING.read_text(encoding='utf-8')}\n{read_outputs(course)}")
     for message, line in lines.items():
         results = index.search(f"Mar 04 11:22:07 oslo-db patroni[2204]: {line.replace('pgha', 'billing')}")
-        assert message in results.answers[0].messages and not results.notice, line
+        assert results.is_exact and any(message in known.answer.messages for known in results.messages), line
 
 
 @pytest.mark.parametrize(
     ("query", "notice", "has_answers"),
     [
         ("Patroni with Citus", "No lesson mentions “citus”.", False),
-        ("switchover with Citus and Kerberos", "No lesson mentions “citus” or “kerberos”.", True),
+        ("switchover with Citus and Kerberos", "", True),
+        ("Citus and Kerberos", "No lesson mentions “citus” or “kerberos”.", False),
         ('replica "oslo" at 10.1.2.3 in /srv/zoo lags', "", True),
         ("what is Patroni", "", True),
         ("debezium cdc", "", True),
         ("pg_rew", "", True),
     ],
 )
-def test_telling_word_outside_the_course_is_named(index, query, notice, has_answers):
+def test_unknown_word_is_named_only_if_nothing_matches(index, query, notice, has_answers):
     results = index.search(query)
     assert (results.notice, bool(results.answers)) == (notice, has_answers)
+
+
+@pytest.mark.parametrize(
+    ("line", "name"),
+    [
+        (f"FATAL:  could not connect to the primary server: {REFUSED}", "not-streaming"),
+        (f"psql: error: {REFUSED}", "connection-refused"),
+        ('FATAL:  directory "/pgdata/ts" does not exist', "start-failed"),
+        ('{"level":"warn","msg":"rejected stream from remote peer because it was removed"}', "etcd-member"),
+        ('FATAL:  password authentication failed for user "shop"', "login-failed"),
+        (NORMAL, "normal-log"),
+        ("LOG: invalid record length at 5/17466A50: wanted 24, got 0", "normal-log"),
+        ("INFO: PAUSE: no action. I am (db1), the leader with the lock", "maintenance-mode"),
+        ("INFO: Lock owner: None; I am db1", "why-failover"),
+        ("ERROR:  requested WAL segment 000000010000000000000003 has\nalready been removed", "wal-removed"),
+        ("No-Leader", "no-leader"),
+        ("pghalab ask reinit", "reinit"),
+        ("how do i add a server", "add-server"),
+    ],
+)
+def test_message_name_or_title_is_exact(index, line, name):
+    results = index.search(line)
+    assert (results.is_exact, results.answers[0].id) == (True, name)
+
+
+@pytest.mark.parametrize(
+    ("query", "name"),
+    [
+        ("patronictl list is empty but postgres is running", "empty-list"),
+        ("add a node to etcd", "etcd-size"),
+        ("table truncated by mistake", "restore-practice"),
+        ("start cluster after power cut", "boot"),
+        ("master is lost for good and the only slave refuses to become master", "force-failover"),
+    ],
+)
+def test_other_words_are_a_guess_among_five(index, query, name):
+    results = index.search(query)
+    assert not results.is_exact and len(results.answers) == 5
+    assert name in [answer.id for answer in results.answers]
+
+
+def test_log_has_its_most_severe_message_first(index):
+    lines = [f"{second} {NORMAL}" for second in range(500)]
+    lines[3] = "WARNING: Request failed to db1: GET https://db1:8008/patroni"
+    lines[40] = "LOG:  archive command failed with exit code 1"
+    lines[499] = "CRITICAL: system ID mismatch"
+    results = index.search("\n".join(lines))
+    assert [(known.answer.id, known.line) for known in results.messages] == [
+        ("system-id", lines[499]),
+        ("archive-fails", lines[40]),
+        ("request-failed", lines[3]),
+    ]
+
+
+def test_gap_of_a_message_does_not_span_a_log(index):
+    lines = [
+        "INFO: requested WAL segment 3",
+        *(f"{second} {NORMAL}" for second in range(9)),
+        "it has already been removed",
+    ]
+    assert not index.search("\n".join(lines)).is_exact
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        f"{NORMAL}\nPANIC:  could not locate a valid checkpoint record",
+        f"{NORMAL} PANIC:  could not locate a valid checkpoint record",
+        f"{NORMAL}\nINFO: demoted self",
+        f"{NORMAL}\n" * (MAX_TEXT_CHARACTERS // len(NORMAL)) + "CRITICAL: system ID mismatch",
+    ],
+    ids=["error", "error in the same line", "other line", "cut"],
+)
+def test_log_is_not_called_normal_unless_each_line_is(index, text):
+    assert not index.search(text).is_exact
+
+
+def test_unknown_error_is_quoted_beside_a_known_one(index):
+    results = index.search("PANIC:  the unknown\nLOG:  archive command failed with exit code 1")
+    assert results.notes == ("No answer explains this line: PANIC: the unknown",)
 
 
 @pytest.mark.parametrize("query", ["virtual IP", "the VIP stays on the old master", "callbacks", "Consul", "k8s"])

@@ -1,31 +1,89 @@
 """The built-in answers are complete, proven and current in the manual."""
 
-import shlex
+import re
 import subprocess
 
 import pytest
 
-from pghalab import cli
 from pghalab.course.answers.pages import list_commands
-from pghalab.lab.deploy.own_machines import files
+from pghalab.course.reading.builtin_answer_lint import ONLY_IF, RESULT
 from tests import answer_reference
+from tests.live import test_procedures
+from tests.live.answers.instructions import is_as_expected, read_instructions
 from tests.messages import RECORDING, find_lines, list_messages, read_outputs
-from tests.paths import ROOT
+from tests.paths import DATA
 from tests.shipped import shipped_course
 
 COURSE = shipped_course()
-EXPORTED_README = (ROOT / files.__file__).with_name("templates") / "README.md"
+PROCEDURES = [answer for answer in COURSE.answers if answer.is_procedure]
+CLOSING_STEPS = [step for step in COURSE.steps if step.title == "On your own cluster"]
 
 
 def test_each_question_of_the_course_has_an_answer():
     assert COURSE.definition.questions.keys() - {answer.question for answer in COURSE.answers} == set()
 
 
-def test_each_closing_section_only_shows_answers():
-    closing = [step for step in COURSE.steps if step.title == "On your own cluster"]
-    assert len(closing) == 25
-    for step in closing:
-        assert step.prose.startswith(f"**{COURSE.find_answer(step.answers[0]).question}**"), step.id
+def test_closing_section_shows_an_explanation_or_has_its_own_precautions():
+    assert len(CLOSING_STEPS) == 25
+    for step in CLOSING_STEPS:
+        assert not any(COURSE.find_answer(name).is_procedure for name in step.answers), step.id
+        assert len(step.prose.split()) > 50, step.id
+
+
+def test_closing_section_never_points_to_its_own_lesson():
+    for step in CLOSING_STEPS:
+        own = rf"\b(?:[Ll]essons?\s+{COURSE.lesson_of(step.id).number}|[Tt]he\s+lesson)\b"
+        assert not re.search(own, step.prose), step.id
+
+
+def test_lessons_name_only_answers_that_exist():
+    texts = [text for step in COURSE.steps for text in (step.prose, step.after)]
+    names = {name for text in texts for name in re.findall(r"`pghalab\s+ask\s+([\w-]+)`", text)}
+    assert names and [name for name in names if not COURSE.find_answer(name)] == []
+
+
+def test_released_pages_keep_their_names():
+    released = (DATA / "released_answers.txt").read_text(encoding="utf-8").split()
+    assert len(released) > 90 and [name for name in released if not COURSE.find_answer(name)] == []
+
+
+def test_each_placeholder_is_used():
+    used = {name for answer in COURSE.answers for name in answer.placeholders}
+    assert COURSE.definition.placeholders.keys() == used
+
+
+def test_each_block_names_its_machine():
+    for answer in COURSE.answers:
+        assert all(instruction.place for instruction in read_instructions(answer.text)), answer.id
+
+
+def test_each_check_of_a_procedure_says_what_it_must_print():
+    for answer in PROCEDURES:
+        checks = [one for one in read_instructions(answer.text) if one.heading in (ONLY_IF, RESULT)]
+        assert checks and all(check.expectation for check in checks), answer.id
+
+
+def test_each_procedure_has_its_test():
+    assert [one.id for one in PROCEDURES if not hasattr(test_procedures, f"test_{one.id.replace('-', '_')}")] == []
+
+
+@pytest.mark.parametrize(
+    ("expectation", "printed", "is_met"),
+    [
+        ("`active`", "inactive", False),
+        ("`Success`", "", False),
+        ("nothing", "a rule", False),
+        ("`is healthy`, and no `unhealthy`", "a is healthy\nb is unhealthy", False),
+        ("each replica as `streaming`", "db2 streaming\ndb3 running", False),
+        ("each replica as `streaming`", "db2 streaming\ndb3 streaming", True),
+        ("a `Leader`, but not `db1` as `Leader`", "db1 Leader\ndb2 Replica", False),
+        ("a `Leader`, but not `db1` as `Leader`", "db1 Replica\ndb2 Leader", True),
+        ("`db1` as `Replica` or `Standby`", "db1 Sync Standby", True),
+        ("only one line, with `db1`", "db1\ndb2", False),
+    ],
+)
+def test_live_reader_judges_an_output_as_the_page_says(expectation, printed, is_met):
+    assert is_as_expected(expectation, printed) == is_met
 
 
 def test_no_way_of_asking_stands_twice():
@@ -39,26 +97,10 @@ def test_each_message_is_in_a_real_output_or_log():
     assert [message for message, line in lines.items() if not line] == []
 
 
-@pytest.mark.parametrize("answer", [answer for answer in COURSE.answers if answer.tested_by], ids=lambda one: one.id)
-def test_named_test_reads_the_answer_or_has_its_command(answer):
-    for words, path in answer.tested_by.items():
-        text = (ROOT / path).read_text(encoding="utf-8")
-        if "read_blocks" in text:
-            text += EXPORTED_README.read_text(encoding="utf-8")
-        assert f'"{answer.id}"' in text or " ".join(words.split()[:2]) in text, words
-
-
-def test_shortened_commands_are_complete():
+def test_commands_are_complete():
     commands = "\n".join(block for answer in COURSE.answers for block in list_commands(answer))
     parsed = subprocess.run(["bash", "-n"], input=commands, capture_output=True, text=True)
     assert (parsed.returncode, parsed.stderr) == (0, "")
-
-
-def test_commands_of_pghalab_are_valid():
-    commands = [block for answer in COURSE.answers for block in list_commands(answer) if block.startswith("pghalab ")]
-    assert commands
-    for command in commands:
-        assert cli.parser().parse_args(shlex.split(command)[1:]).command
 
 
 def test_manual_has_all_answers():

@@ -67,6 +67,33 @@ def test_answer_can_name_a_node_itself(tmp_path):
     assert "psql -h REPLICA" in answer.text
 
 
+def test_name_does_not_replace_the_end_of_a_longer_word(tmp_path):
+    (answer,) = load(tmp_path, front=f"{FRONT}names: {{les: END, table: WORD}}\n").answers
+    assert '"WORD rules"' in answer.text
+
+
+@pytest.mark.parametrize("message", ["… audit is off", "audit is off …", "… audit … off …"])
+def test_message_may_begin_or_end_with_a_gap(tmp_path, message):
+    with closing(CourseSearch(load(tmp_path, front=f"{FRONT}messages: [{message}, …]\n"))) as search:
+        assert search.search("ERROR: the audit is off today").is_exact
+        assert not search.search("ERROR: the audit is on today").is_exact
+
+
+def test_declared_placeholder_is_explained(tmp_path):
+    course = load(tmp_path, definition=f"{DEFINITION}placeholders: {{DATA_DIR: our data, UNUSED: nothing}}\n")
+    page = format_page(course, course.answers[0])
+    assert "- `DATA_DIR`: our data" in page and "UNUSED" not in page
+
+
+def test_answer_in_a_folder_of_lessons_may_change_a_cluster(tmp_path):
+    load(tmp_path, "```sh\nvacuumdb DATABASE\n```", f"{FRONT}tested_by: {{vacuumdb: test.sh}}\n")
+    (tmp_path / "course.yaml").unlink()
+    (tmp_path / "01-rules.md").write_text(LESSON.replace("db", "pgha").replace("title:", "credit: Acme\ntitle:"))
+    course = load_course(tmp_path)
+    assert [problem for problem in lint(course) if problem.path.name == "audit.md"] == []
+    assert format_page(course, course.answers[0]).startswith("```sh")
+
+
 def test_answer_without_a_lesson_says_so(tmp_path):
     course = load(tmp_path, "Read the manual.", "question: Why?\n")
     assert format_page(course, course.answers[0]) == "The course does not practise this.\n\nRead the manual."
@@ -97,6 +124,7 @@ def test_mistake_in_the_text_is_reported(tmp_path, text, line, message):
         (f"{FRONT}mesages: [a]\n", "unknown key `mesages` in the front matter; similar: messages"),
         (f"{FRONT}also: [404]\n", "`also` must have only texts"),
         (f"{FRONT}names: audit\n", "`names` must be a mapping"),
+        (f"{FRONT}severity: grave\n", "`severity` must be one of critical, error, warning, normal"),
         ("question: Why?\nlesson: nowhere\n", "no lesson and no step `nowhere`"),
         (f"{FRONT}tested_by: {{vacuumdb: test.sh}}\n", "no command that begins with `vacuumdb`"),
     ],

@@ -12,8 +12,12 @@ from tests.unit.journal_entries import COURSE, ran, select
 def test_sheet_has_only_the_commands_of_the_learners_lessons(journal):
     ran(journal, "switchover-history", "patronictl history", "")
     sheet = re.sub("</?span>", "", "".join(to_sheet(select(journal))))
-    assert "patronictl switchover --candidate REPLICA --force" in sheet
-    assert "pgbackrest" not in sheet and "Back up and restore" not in sheet
+    assert "patronictl history" in sheet and "pghalab ask switchover" in sheet
+    assert "pgbackrest" not in sheet and "restore-table" not in sheet
+
+
+def test_sheet_skips_no_confirmation():
+    assert "--force" not in format_sheet(COURSE, COURSE.lessons)
 
 
 def test_lessons_without_such_commands_give_no_sheet(journal):

@@ -1,0 +1,97 @@
+"""Find the messages that answers explain in a text, such as a log."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import cache
+from typing import Final, NamedTuple
+
+from pghalab.course.answers.commands import GAP
+from pghalab.course.models import SEVERITIES, Answer
+
+MAX_WRAPPED_LINES: Final = 4
+"""A text with at most this many lines may be one message that a terminal has wrapped."""
+_WORD: Final = re.compile(r"\w+")
+_ALARM: Final = re.compile(
+    r"""\b(?:PANIC|FATAL|CRITICAL|ERROR|WARNING|Traceback)\b|"level":"(?:warn|error|panic|fatal)\""""
+)
+
+
+class KnownMessage(NamedTuple):
+    """A line, and the answer that explains it."""
+
+    answer: Answer
+    line: str
+
+
+@dataclass(frozen=True, slots=True)
+class Recognition:
+    """What the answers know about the lines of a text."""
+
+    faults: tuple[KnownMessage, ...]
+    """The last line for each answer about a fault, the most severe first."""
+    normal: tuple[KnownMessage, ...]
+    """The lines that a healthy cluster writes."""
+    unknown: tuple[str, ...]
+    """The other lines, with errors and warnings first."""
+
+    @property
+    def has_unknown_alarm(self) -> bool:
+        """Whether an unknown line is an error or a warning."""
+        return bool(self.unknown and _ALARM.search(self.unknown[0]))
+
+
+def recognize(answers: Sequence[Answer], text: str) -> Recognition:
+    """Return the known and the unknown lines of a text."""
+    lines = {line.strip(): to_words(line) for line in text.splitlines() if _WORD.search(line)}
+    all_words = to_words(text)
+    faults: dict[str, KnownMessage] = {}
+    normal: dict[str, KnownMessage] = {}
+    explained: set[str] = set()
+    for answer, message in _sort_messages(answers):
+        # One search in the whole text saves one in each line for most messages.
+        if not has_message(all_words, message):
+            continue
+        matching = [line for line, words in lines.items() if has_message(words, message)]
+        if answer.severity == "normal":
+            normal |= {line: KnownMessage(answer, line) for line in matching if not _ALARM.search(line)}
+        elif matching:
+            faults.setdefault(answer.id, KnownMessage(answer, matching[-1]))
+            explained.update(matching)
+        elif len(lines) <= MAX_WRAPPED_LINES:
+            faults.setdefault(answer.id, KnownMessage(answer, " ".join(lines)))
+            explained.update(lines)
+    unknown = [line for line in lines if line not in explained and line not in normal]
+    unknown.sort(key=lambda line: not _ALARM.search(line))
+    return Recognition(tuple(faults.values()), tuple(normal.values()), tuple(unknown))
+
+
+def _sort_messages(answers: Sequence[Answer]) -> list[tuple[Answer, str]]:
+    """Return all messages, the most severe first. Among equal ones, a longer message is more specific."""
+    messages = [(answer, message) for answer in answers for message in answer.messages]
+    return sorted(messages, key=lambda pair: (SEVERITIES.index(pair[0].severity), -len(pair[1])))
+
+
+def to_words(text: str) -> str:
+    """Return the words of a text in lower case, each between spaces."""
+    return f" {' '.join(_WORD.findall(text.lower()))} "
+
+
+def has_message(words: str, message: str) -> bool:
+    """Return whether the result of `to_words` contains a message, with any other words in its gaps."""
+    parts = _split_message(message)
+    position = 0
+    for part in parts:
+        position = words.find(part, position)
+        if position < 0:
+            return False
+        # The next part may begin at the space that ends this one.
+        position += len(part) - 1
+    return bool(parts)
+
+
+@cache
+def _split_message(message: str) -> tuple[str, ...]:
+    return tuple(to_words(part) for part in message.split(GAP) if _WORD.search(part))
