@@ -43,6 +43,7 @@ BUILDING = ("test_recovery", "test_faults_console", "test_image")
 LONGEST = (
     *BUILDING,
     "test_typed_tutorial",
+    "test_answers",
     "test_drill",
     "test_diagnoses",
     "test_tutorial",

@@ -105,11 +105,11 @@ class Machines(Follower):
             self._network, driver="bridge", ipam=IPAMConfig(pool_configs=[pool]), labels=self._labels
         )["Id"]
 
-    def create_container(self, name):
-        """Create and start a machine."""
+    def create_container(self, name, image=None):
+        """Create and start a machine, by default with a fresh system."""
         endpoint = self._api.create_endpoint_config(ipv4_address=self.addresses[name], aliases=[name])
         made = self._api.create_container(
-            self.image,
+            image or self.image,
             self.command,
             hostname=name,
             name=f"{self._settings.name}-{name}",

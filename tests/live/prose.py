@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 
-from pghalab.course.answers.pages import list_commands
 from tests.live.subjects import COURSE, NIGHTS
 
 
@@ -23,11 +22,3 @@ def read_lesson(name):
     """Return the prose of the lesson or the night with this ID."""
     lesson = NIGHTS[name].lesson if name in NIGHTS else next(one for one in COURSE.lessons if one.id == name)
     return "\n\n".join(text for step in lesson.steps for text in (step.prose, step.after))
-
-
-def read_answer(name, start):
-    """Return the command of an answer that begins with these words: from a block, or else from a sentence."""
-    answer = COURSE.find_answer(name)
-    blocks = [block for block in list_commands(answer) if block.startswith(start)]
-    assert len(blocks) <= 1, f"the answer {name} has {len(blocks)} blocks that begin with {start!r}"
-    return blocks[0] if blocks else find_command(answer.text, start)

@@ -16,7 +16,7 @@ IMAGE = "pghalab-debian-systemd:trixie"
 DOCKERFILE = f"""\
 FROM {DEBIAN}
 RUN rm -f /usr/bin/systemctl /usr/bin/systemctl3.py /usr/bin/journalctl /usr/sbin/policy-rc.d
-RUN apt-get update -q && apt-get install -y -q --reinstall apt-utils dbus systemd systemd-sysv
+RUN apt-get update -q && apt-get install -y -q --reinstall apt-utils dbus psmisc systemd systemd-sysv vim-tiny
 RUN mkdir /updates && cd /var/cache/apt/archives \\
  && for package in etcd-server postgresql-17; do \\
         dpkg-deb -R ${{package}}_*.deb /tmp/$package && sed -i '/^Version:/s/$/+test1/' /tmp/$package/DEBIAN/control \\

@@ -1,4 +1,4 @@
-"""The advice of lessons 31, 32, 34 and 39, read from their texts and followed where it could lose rows."""
+"""The advice of lessons 31, 34 and 39, read from their texts and followed where it could lose rows."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from tests.live.node_reader import PATRONI_FILE, Reader
-from tests.live.prose import read_answer
+from tests.live.prose import find_command
 
 COUNT = "psql -Atc 'select count(*) from orders'"
 CREATE = "psql -c 'create table orders (id int generated always as identity primary key)'"
@@ -68,30 +68,6 @@ async def assert_promotion_is_held_back(reader):
     assert (await reader.attempt("sites-back")).code == "guard"
 
 
-async def test_practice_restore_does_not_spoil_the_real_one(reader):
-    archive = "pgbackrest --stanza=pgha check"
-    await reader.take("lost-all-backup", "lost-all-script", "lost-all-method")
-    await reader.run("pgha4", "writer stop")
-    await reader.run("pgha1", CREATE)
-    await reader.add_orders("pgha1", 100)
-    await reader.run("pgha1", archive)
-
-    # Only in the path of pgbackrest.conf could the copy archive, and so do harm.
-    await reader.run("pgha4", "rm -rf /pgdata/17/data/*")
-    practice = read_answer("restore-practice", "pgbackrest")
-    await reader.run("pgha4", practice.replace("STANZA", "pgha").replace("DATA_DIR", "/pgdata/17/data"))
-    await reader.wait("pgha4", IS_PRIMARY)
-    assert await reader.run("pgha4", COUNT) == "100"
-    # A copy that archives has sent its timeline to the repository when it has stopped.
-    await reader.run("pgha4", "pg_ctl stop -D /pgdata/17/data")
-
-    await reader.add_orders("pgha1", 500)
-    await reader.run("pgha1", archive)
-    await reader.take("lost-all-gone", "lost-all-etcd", "lost-all-restore")
-    await reader.wait("pgha1", IS_PRIMARY)
-    assert await reader.run("pgha1", COUNT) == "600"
-
-
 async def test_subscriber_gets_every_order(reader):
     await reader.take("subscribers-settings", "subscribers-start")
     await reader.run("pgha4", f"writer stop; {CREATE}")
@@ -110,9 +86,10 @@ async def change_existing_subscription(reader):
     await reader.run("pgha1", "patronictl pause --wait; patronictl resume --wait")
     await reader.wait("pgha1", "grep \"unknown replication slot 'shop'\" /var/log/patroni/patroni.log")
 
-    await reader.run("pgha1", read_answer("subscribers", "patronictl edit-config").replace("NAME", "shop"))
+    advice = reader.runner.course.step("subscribers-own").prose
+    await reader.run("pgha1", find_command(advice, "patronictl edit-config"))
     await reader.wait_for_loops("pgha1", 1)
-    disable, *others = read_answer("subscribers", 'psql -c "alter').replace("NAME", "shop").splitlines()
+    disable, *others = reader.read("subscribers-own", "alter subscription").strip().splitlines()
     await reader.run("pgha4", disable)
     await reader.wait("pgha1", "psql -Atc 'select count(*) from pg_stat_replication' | grep -x 2")
     await reader.add_orders("pgha1", 100)

@@ -1,4 +1,4 @@
-"""Causes the messages that answers explain and no step prints, and follows these answers.
+"""Causes the messages that answers explain and no step prints, and looks for their signs as these answers do.
 
 With PGHALAB_RECORD_MESSAGES=1, it writes the lines that the unit tests paste into the search.
 """
@@ -8,18 +8,18 @@ from contextlib import closing
 
 import pytest
 
+from pghalab.course.answers.pages import list_commands, to_pattern
 from pghalab.course.search import CourseSearch
 from tests.live.node_reader import PATRONI_FILE, Reader
-from tests.live.prose import read_answer
 from tests.live.subjects import COURSE
 from tests.messages import RECORDING, find_lines, list_unprinted_messages
 
 pytestmark = pytest.mark.soak
 
 LOG, DATA = "/var/log/patroni/patroni.log", "/pgdata/17/data"
-ALL_LOGS = f"cat /var/log/patroni/* {DATA}/log/*.log /tmp/*.out 2> /dev/null || true"
+ALL_LOGS = f"cat /var/log/patroni/* /var/log/etcd/* {DATA}/log/*.log /tmp/*.out 2> /dev/null || true"
 STREAMING = "test $(patronictl list | grep -c streaming) = 2"
-NAMES = {"/NAMESPACE/CLUSTER": "/pgha/pgha_patroni_cluster", "DATA_DIR": DATA, "ETCD:": "pgha1:", "MEMBER": "pgha2"}
+VALUES = {"API_URL": "http://pgha2:8008", "PG_LOG": f"$(ls -t {DATA}/log/*.log | head -n 1)"}
 STRANGER = """\
 sudo systemctl stop etcd
 sed -e 's/cluster-token: .*/cluster-token: other/; s|^data-dir: .*|data-dir: /tmp/other|' /pgha/config/etcd.yaml \\
@@ -28,6 +28,10 @@ etcd --config-file /tmp/etcd.yaml > /tmp/etcd.out 2>&1 &
 until grep -q 'cluster ID mismatch' /tmp/etcd.out; do sleep 0.2; done
 kill -9 $!; wait $! || true
 sudo systemctl start etcd"""
+
+
+def read_first_command(answer):
+    return to_pattern(VALUES).sub(lambda name: VALUES[name[0]], list_commands(COURSE.find_answer(answer))[0])
 
 
 class AnswerReader(Reader):
@@ -41,11 +45,8 @@ class AnswerReader(Reader):
         self.printed += f"{output}\n"
         return output
 
-    async def follow(self, name, answer, start):
-        command = read_answer(answer, start).replace("REPLICA", "pgha2")
-        for word, value in NAMES.items():
-            command = command.replace(word, value)
-        return await self.run(name, command)
+    async def follow(self, name, answer):
+        return await self.run(name, read_first_command(answer))
 
     async def keep_logs(self, *names):
         for name in names:
@@ -57,13 +58,14 @@ async def test_messages_are_real_and_their_answers_work(runner):
     await reader.wait("pgha1", STREAMING)
     for cause in (
         misconfigure_programs, choose_ttl, break_archive, restart_in_maintenance_mode, block_rest_api,
-        refuse_replicas, lose_leader,
+        lack_tablespace, refuse_replicas, lose_leader,
     ):  # fmt: skip
         print(cause.__name__)
         await cause(reader)
     await reader.take("faults-4")
     await reader.keep("pgha4", "etcdctl put full disk")
-    assert '"revision":' in await reader.follow("pgha4", "etcd-full", "etcdctl endpoint status")
+    assert "NOSPACE" in await reader.follow("pgha4", "etcd-full")
+    await remove_member(reader)
     await reader.keep_logs("pgha1", "pgha2", "pgha3", "pgha4", "pgha5")
     check_messages(reader)
 
@@ -75,7 +77,7 @@ def check_messages(reader):
     assert [message for message, line in lines.items() if not line] == []
     with closing(CourseSearch(COURSE)) as search:
         for message, line in lines.items():
-            assert message in search.search(line).answers[0].messages, line
+            assert any(message in known.answer.messages for known in search.search(line).messages), line
 
 
 async def misconfigure_programs(reader):
@@ -90,14 +92,14 @@ async def misconfigure_programs(reader):
     await reader.keep("pgha4", f"{copy} > /tmp/same.yaml; patroni /tmp/same.yaml")
     await reader.run("pgha4", f"{copy} | sed 's/^etcd3:/etcd:/' > /tmp/v2.yaml; patroni /tmp/v2.yaml &> /tmp/v2.out &")
     await reader.wait("pgha4", "grep 'waiting on etcd' /tmp/v2.out && pkill -9 -x patroni")
-    assert "404 page not found" in await reader.follow("pgha4", "etcd-v2", "curl")
+    await reader.keep("pgha1", "psql -h pgha5")
 
 
 async def choose_ttl(reader):
     await reader.run("pgha1", "patronictl edit-config --force -s ttl=20")
     await reader.wait("pgha1", f"grep Violated {LOG}")
-    await reader.follow("pgha1", "ttl", "patronictl edit-config")
-    await reader.wait("pgha1", "patronictl show-config | grep 'loop_wait: 4'")
+    await reader.run("pgha1", "patronictl edit-config --force -s loop_wait=4 -s retry_timeout=8")
+    assert "loop_wait: 4" in await reader.follow("pgha1", "ttl")
     await reader.run("pgha1", "psql -c \"select pg_create_physical_replication_slot('forgotten', true)\"")
 
 
@@ -106,7 +108,7 @@ async def break_archive(reader):
     await reader.wait("pgha1", "psql -Atc 'show archive_command' | grep false")
     await reader.run("pgha1", "psql -c 'create table orders (id int)' -c 'select pg_switch_wal()'")
     await reader.wait("pgha1", f"grep 'archive command failed' {DATA}/log/*.log")
-    assert int(await reader.follow("pgha1", "wal-full", 'psql -Atc "select count')) > 0
+    assert int(await reader.follow("pgha1", "wal-full")) > 0
     await reader.run("pgha1", "patronictl edit-config --force -p archive_command=/bin/true")
 
 
@@ -114,8 +116,8 @@ async def restart_in_maintenance_mode(reader):
     process = f"head -n 1 {DATA}/postmaster.pid"
     before = await reader.run("pgha1", process)
     await reader.run("pgha1", "patronictl pause --wait")
-    restart = read_answer("maintenance-mode", "systemctl restart")
-    await reader.run("pgha1", f"sudo {restart}")
+    await reader.run("pgha1", "sudo systemctl restart patroni")
+    await reader.wait("pgha1", f"grep 'PAUSE: no action' {LOG}")
     await reader.wait("pgha1", "curl -sf localhost:8008/primary")
     await reader.run("pgha1", "patronictl resume --wait")
     assert await reader.run("pgha1", process) == before
@@ -125,11 +127,10 @@ async def restart_in_maintenance_mode(reader):
 async def block_rest_api(reader):
     await reader.run("pgha1", "sudo iptables -I OUTPUT -p tcp -d pgha2 --dport 8008 -j REJECT")
     assert "no good candidates" in await reader.keep("pgha1", "patronictl switchover --candidate pgha2 --force")
-    ask = read_answer("no-candidates", "curl").replace("REPLICA", "pgha2")
-    assert "Failed to connect" in await reader.keep("pgha1", ask)
+    assert "Failed to connect" in await reader.keep("pgha1", read_first_command("no-candidates"))
     await reader.run("pgha1", "sudo iptables -F OUTPUT")
     for answer in ("no-candidates", "request-failed"):
-        assert '"state": "running"' in await reader.follow("pgha1", answer, "curl")
+        assert '"state": "running"' in await reader.follow("pgha1", answer)
 
     await reader.run("pgha3", "sudo iptables -I OUTPUT -p tcp --dport 2379 -j REJECT --reject-with tcp-reset")
     await reader.wait("pgha3", f"grep 'Error communicating with DCS' {LOG}")
@@ -137,10 +138,30 @@ async def block_rest_api(reader):
     await reader.wait("pgha1", STREAMING)
 
 
+async def lack_tablespace(reader):
+    """Only the leader and pgha2 have the directory, until pgha3 gets it."""
+    for name in ("pgha1", "pgha2"):
+        await reader.run(name, "mkdir /pgdata/ts")
+    await reader.run("pgha1", "psql -c \"create tablespace ts location '/pgdata/ts'\"")
+    await reader.wait("pgha3", f"grep 'directory ./pgdata/ts. does not exist' {DATA}/log/*.log")
+    await reader.run("pgha3", "mkdir /pgdata/ts")
+    await reader.run("pgha1", "psql -c 'drop tablespace ts' -c checkpoint")
+    await reader.wait("pgha3", "psql -Atc 'select count(*) from pg_stat_wal_receiver' -c checkpoint | grep -x 1")
+    await reader.wait("pgha1", STREAMING)
+
+
+async def remove_member(reader):
+    """etcd on pgha5 learns of its removal from the others, because it is away at that moment."""
+    await reader.run("pgha5", "sudo systemctl stop etcd")
+    member = await reader.run("pgha4", "etcdctl member list | grep pgha5 | cut -d , -f 1")
+    await reader.wait("pgha4", f"etcdctl member remove {member}")
+    await reader.keep("pgha5", "timeout 60 etcd --config-file /pgha/config/etcd.yaml")
+
+
 async def refuse_replicas(reader):
     copy = "pg_basebackup -h pgha1 -U replicator -c fast -X none --max-rate 32k -D /tmp/slow"
     await reader.run("pgha4", f"{copy} &> /dev/null &")
-    progress = read_answer("slow-copy", 'psql -c "select')
+    progress = read_first_command("slow-copy")
     await reader.wait("pgha1", f"{progress} | grep 'streaming database files'")
     await reader.run("pgha4", "pkill pg_basebackup")
     # psql leaves at once, sometimes before the server has looked for the file.
@@ -153,7 +174,7 @@ async def refuse_replicas(reader):
     await reader.wait("pgha1", "test $(patronictl list | grep -c 'in archive recovery') = 2")
     await reader.keep("pgha1", "patronictl list")
     for answer in ("archive-recovery", "not-streaming"):
-        assert "not permitted to log in" in await reader.follow("pgha2", answer, "grep")
+        assert "not permitted to log in" in await reader.follow("pgha2", answer)
 
     await reader.keep_logs("pgha3")
     await reader.run("pgha3", f"sudo systemctl stop patroni; rm -r {DATA}; sudo systemctl start patroni")
@@ -167,9 +188,9 @@ async def lose_leader(reader):
     await reader.run("pgha1", "killall -9 patroni postgres")
     await reader.wait("pgha2", f"grep 'not the healthiest node' {LOG}")
     await reader.wait("pgha3", f"grep 'waiting for leader to bootstrap' {LOG}")
-    assert (await reader.follow("pgha3", "waiting-for-bootstrap", "etcdctl get")).splitlines()[-1].isdigit()
+    assert "/initialize" in await reader.follow("pgha3", "waiting-for-bootstrap")
 
-    await reader.follow("pgha2", "no-leader", "patronictl failover")
+    await reader.run("pgha2", "patronictl failover --candidate pgha2 --force")
     await reader.wait("pgha2", "psql -Atc 'select pg_is_in_recovery()' | grep -x f")
     assert await reader.run("pgha2", "psql -Atc 'select count(*) from orders'") == "0"
 

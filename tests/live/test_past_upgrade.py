@@ -12,7 +12,7 @@ import yaml
 
 from tests.live.past import Past, add_past
 from tests.live.past.parts import TABLESPACE_DIR, TUNED, WAL_DIR, back_up
-from tests.live.prose import read_answer
+from tests.live.prose import find_command, read_lesson
 
 pytestmark = pytest.mark.soak
 
@@ -101,7 +101,7 @@ async def upgrade(past):
 
 
 def read_advice(start):
-    return read_answer("upgrade-precautions", start).replace("STANZA", "shop")
+    return find_command(read_lesson("major-upgrade"), start)
 
 
 async def take_with_option(past, step, program, option):

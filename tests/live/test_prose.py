@@ -113,7 +113,7 @@ async def _lose_synchronous_replicas(reader):
     standby = "pgha" + (await reader.run("pgha1", STANDBYS))[-1]
     # PostgreSQL has the name two seconds before etcd, and Patroni hands the role over only if etcd has it.
     await reader.wait("pgha1", f"patronictl list | grep '{standby} .*Sync Standby'")
-    await reader.run(standby, f"sudo {find_command(text, 'systemctl stop')}")
+    await reader.run(standby, "sudo systemctl stop patroni")
     await reader.run("pgha1", f"{STANDBYS} | grep . | grep -v {standby}")
     await configure("synchronous_mode: null")
     await reader.run(standby, "sudo systemctl start patroni")

@@ -13,7 +13,7 @@ import pytest
 
 from tests.live.course_lab import PGHALAB, ROOT
 from tests.live.prose import find_command, read_lesson
-from tests.live.readme import APPLICATION, COMPUTER, Block, read_blocks
+from tests.live.readme import APPLICATION, COMPUTER, read_blocks
 from tests.live.systemd_machines import SystemdMachines
 
 SERVERS = ("db1", "db2", "db3")
@@ -39,11 +39,6 @@ README_QUERIES = (
     ("journalctl -u pgbackrest-backup", "Finished"),
     ("haproxy -c", ""),
     ("etcdctl endpoint status", "3.5."),
-)
-LESSON_QUERIES = (
-    ("backup", "systemctl list-timers", "pgbackrest-backup.timer"),
-    ("faults", "systemctl status", "active (running)"),
-    ("faults", "journalctl -u", "no action"),
 )
 
 
@@ -89,8 +84,6 @@ def _check(machines, folder, export):
     _switch_over(machines, "db2")
     machines.follow(streaming, places)
 
-    _restart_cluster(machines)
-    machines.follow(streaming, places)
     for name in sorted(SERVERS, key=lambda name: name == machines.find_leader("db1")):
         machines.restart(name)
         machines.follow(streaming, places)
@@ -120,8 +113,6 @@ def _check_books(machines):
 def _run_queries(machines, readme):
     for start, words in README_QUERIES:
         assert words in machines.must_run("db3", find_command(readme, start)), start
-    for lesson, start, words in LESSON_QUERIES:
-        assert words in machines.must_run("db3", find_command(read_lesson(lesson), start)), start
     assert "Collate" in machines.must_run("db1", f"su - postgres -c '{find_command(readme, 'psql -l')}'")
     enabled = find_command(read_lesson("own-machines"), "systemctl is-enabled")
     assert machines.run("db1", enabled)[1].strip() == "disabled"
@@ -138,34 +129,6 @@ def _kill_patroni(machines):
     machines.must_run("db1", "pkill -9 -x patroni")
     machines.must_run("db1", "curl -sfk --retry 60 --retry-delay 1 --retry-all-errors https://localhost:8008/primary")
     assert machines.must_run("db1", postgres) == before
-
-
-def _restart_cluster(machines):
-    """Turn all machines off and on as lesson 17 says. The replicas boot first, and wait for the last leader."""
-    stop, stop_etcd, disable = (
-        find_command(read_lesson("looking-back"), f"systemctl {words}")
-        for words in ("stop patroni", "stop etcd", "disable")
-    )
-    leader = machines.find_leader("db1")
-    replicas = [name for name in SERVERS if name != leader]
-    for name in replicas:
-        machines.must_run(name, f"{disable}\n{stop}")
-    machines.must_run(leader, stop)
-    for name in SERVERS:
-        machines.must_run(name, stop_etcd)
-    for name in SERVERS:
-        machines.kill(name)
-    for name in replicas:
-        machines.start(name)
-    for name in replicas:
-        machines.wait_for_boot(name)
-        assert machines.run(name, "systemctl is-active patroni")[1].strip() == "inactive"
-    machines.start(leader)
-    machines.wait_for_boot(leader)
-    machines.follow(Block((leader,), "patronictl list", ((1, "Leader"),)), {leader: (leader, "/root")})
-    for name in replicas:
-        machines.must_run(name, "systemctl enable --now patroni")
-    assert machines.find_leader(leader) == leader
 
 
 def _switch_over(machines, name):

@@ -7,7 +7,7 @@ import pytest
 from pghalab.course.reading.loader import load_course
 from pghalab.course.running.runner import Runner
 from tests.live.cluster import start_etcd, wait_on_node
-from tests.live.prose import find_command, read_answer, read_lesson
+from tests.live.prose import find_command, read_lesson
 
 CONFIGURE = """
 cat > /etc/pgbackrest.conf <<END
@@ -66,7 +66,7 @@ async def test_wal_is_archived_after_the_upgrade(lab, state, forgotten):
     assert "rmgr" in await run(leader, f"{fetch} && pg_waldump -n 1 /tmp/FILE".replace("FILE", wal))
     await take("prepare", "stop", "stop-replica", "run", "keys")
 
-    advice = read_answer("upgrade-precautions", "pgbackrest --stanza").replace("STANZA", "shop")
+    advice = find_command(read_lesson("major-upgrade"), "pgbackrest --stanza")
     if not forgotten:
         await run(leader, CORRECT_PATH + advice)
     await take("new")
