@@ -119,10 +119,11 @@ def _is_higher_than_terminal(text: str) -> bool:
 
 def _run_pager(text: str) -> bool:
     """Show text in the user's pager, and return whether that has worked."""
+    import shutil
     import signal
     import subprocess
 
-    pager = os.environ.get("PAGER", "less")
+    pager = os.environ.get("PAGER", "less" if shutil.which("less") else "")
     if not pager.strip() or not can_read_key():
         return False
     # -R shows colours, and -X leaves the text on the screen.
@@ -131,7 +132,7 @@ def _run_pager(text: str) -> bool:
     # Ctrl+C is for the pager, which keeps the terminal until it ends.
     handler = signal.signal(signal.SIGINT, lambda *_: None)
     try:
-        done = subprocess.run(pager, shell=True, input=data, env=environment, stderr=subprocess.DEVNULL, check=False)
+        done = subprocess.run(pager, shell=True, input=data, env=environment, check=False)
     finally:
         signal.signal(signal.SIGINT, handler)
     return done.returncode not in CANNOT_RUN_STATUSES
