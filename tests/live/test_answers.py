@@ -60,6 +60,6 @@ def follow_page(reader, answer):
 
 
 def read_state(cluster):
-    """Return what a change would show in."""
+    """Return the times, settings, backups and files that a change would alter."""
     servers = {name: cluster.query(name, STATE) for name in SERVERS}
     return servers, cluster.run(SERVERS[0], "patronictl show-config"), cluster.list_possessions()

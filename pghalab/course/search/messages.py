@@ -28,7 +28,7 @@ class KnownMessage(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Recognition:
-    """What the answers know about the lines of a text."""
+    """The lines of a text, divided into faults, normal lines and unknown ones."""
 
     faults: tuple[KnownMessage, ...]
     """The last line for each answer about a fault, the most severe first."""

@@ -56,7 +56,7 @@ systemctl enable --now client
 
 @dataclass(frozen=True)
 class Possessions:
-    """What the owner had before a page was followed."""
+    """The owner's backups and files at one moment."""
 
     backups: set[str]
     checksums: dict[str, dict[str, str]]
@@ -155,7 +155,7 @@ class ExportedCluster:
         return self.machines.run(leader, _as_postgres(f'psql -Atc "{query}"'))[1].strip() == "2"
 
     def read_confirmed(self):
-        """Return the numbers of the orders that the application was told are committed."""
+        """Return the numbers of the orders whose commit has succeeded in the application."""
         return set(self.run_as_root(OFFICE, "cat /root/confirmed").split())
 
     def wait_for_order(self):
