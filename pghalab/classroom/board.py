@@ -10,7 +10,7 @@ from typing import Literal
 
 from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.status.messages import Answer, ParticipantStatus
-from pghalab.cluster.alerts import Health
+from pghalab.cluster.health import Health
 from pghalab.course.audience_answers import AudienceAnswers, ValueCount, compare_estimates, count_estimates
 from pghalab.course.models import Course, Step
 from pghalab.course.steps import EstimateStep, QuestionStep

@@ -10,8 +10,9 @@ import time
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final
 
-from pghalab.cluster.alerts import describe_members, describe_writers, find_writers
+from pghalab.cluster.health.etcd import describe_members
 from pghalab.cluster.models import ClusterEvent, EtcdEndpoint, EtcdView, EventKind, NodeHealth, PatroniView, Service
+from pghalab.cluster.primaries import describe_writers, find_writers
 
 Facts = Mapping[tuple[str, str], str]
 """(subject, node or empty) -> value: `("etcd", "pgha1") -> "up"`."""

@@ -17,8 +17,8 @@ log = logging.getLogger(__name__)
 LONGEST_BODY: Final = 8 * 1024 * 1024
 """Bytes of a response; a longer one is an error."""
 
-_use_tls: WeakKeyDictionary[Node, dict[int, bool]] = WeakKeyDictionary()
-"""Whether the service on a port used TLS for its last response."""
+_use_tls: WeakKeyDictionary[Node, dict[tuple[str, int], bool]] = WeakKeyDictionary()
+"""Whether the service at a host and port used TLS for its last response."""
 
 
 class ServiceNotRunning(LabError):
@@ -31,6 +31,10 @@ class NoAnswer(LabError):
     """The service did not answer: the request timed out, or the connection failed without being refused."""
 
     kind: ErrorKind = "no-answer"
+
+
+class TimedOut(NoAnswer):
+    """The request timed out, so the service may only be slow."""
 
 
 class NodeUnreachable(LabError):
@@ -85,7 +89,7 @@ async def get(
 
     tunnel = await open_tunnel(node, port, host)
     use_tls = _use_tls.setdefault(node, {})
-    tls = use_tls.get(port, False)
+    tls = use_tls.get((host, port), False)
     try:
         async with asyncio.timeout(timeout):
             try:
@@ -95,11 +99,11 @@ async def get(
                     raise
                 # A service that has begun or stopped to use TLS closes the connection.
                 reply = await _get(node, port, host, path, tls=not tls)
-                use_tls[port] = not tls
+                use_tls[host, port] = not tls
                 return reply
     except TimeoutError:
         require_link(node)
-        raise NoAnswer(f"{service} does not answer within {timeout:g} s", node=node.name) from None
+        raise TimedOut(f"{service} does not answer within {timeout:g} s", node=node.name) from None
     except (aiohttp.ClientError, OSError) as error:
         log.debug("%s:%s%s: %r", node.name, port, path, error)
         raise explain_failure(node, service, tunnel.failure or error) from error

@@ -21,9 +21,10 @@ Service = Literal["running", "starting", "waiting", "stopped", "no answer", "unk
 """
 EventKind = Literal["leader", "member", "etcd", "quorum", "timeline", "node", "config", "writes"]
 Severity = Literal["critical", "warning", "notice"]
+Answer = Literal["yes", "no", "unknown"]
 
 DATA_NODES: Final = 3
-"""The number of nodes, counted from the first, that run PostgreSQL and Patroni besides etcd."""
+"""The number of nodes, counted from the first, that run PostgreSQL and Patroni, unless a course has another."""
 ALARMS: Final = ("NOSPACE", "CORRUPT")
 """The alarms of etcd (`etcdctl alarm list`)."""
 TOKEN: Final = "pgha-token"
@@ -56,6 +57,15 @@ class Receiver:
     """It takes a base backup, instead of streaming the WAL."""
     is_sync: bool = False
     """Commits can wait for it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Access:
+    """The result of connecting to a service from other nodes."""
+
+    state: Literal["open", "limited", "closed", "unknown"]
+    """`limited`: the lab's application is kept out, but other roles or nodes are not."""
+    reason: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,6 +110,12 @@ class NodeHealth:
     """Another reason why clients cannot write to this primary, such as `the disk /pgdata is full`."""
     other_scope: str = ""
     """The name of another Patroni cluster whose database is on its disk, whether or not that is running."""
+    client_access: Access | None = None
+    """Whether a new client reaches its PostgreSQL; None if that was not tried."""
+    api_access: Access | None = None
+    """Whether other members reach its Patroni at the address that it announces; None if that was not tried."""
+    replay_hold: str = ""
+    """Why this replica does not replay its WAL at once, such as `recovery_min_apply_delay = 8h`."""
 
     @property
     def accepts_writes(self) -> bool:
@@ -180,6 +196,8 @@ class EtcdView:
     """The cluster of most nodes, hexadecimal; members of other clusters are not counted."""
     listed: tuple[EtcdMember, ...] = ()
     """The member list of that cluster, learners included."""
+    configured: tuple[str, ...] = ()
+    """The nodes, and other hosts, on which Patroni is configured to use etcd; empty if unknown."""
 
     @property
     def exists(self) -> bool:
@@ -196,6 +214,15 @@ class EtcdView:
     def unstarted(self) -> tuple[EtcdMember, ...]:
         """Members that were added but never started."""
         return tuple(member for member in self.listed if not member.started)
+
+    @property
+    def removed(self) -> tuple[str, ...]:
+        """The nodes that Patroni is configured to use, but that have no working member and are not on the list."""
+        names = {member.name for member in self.listed}
+        if not names:
+            return ()
+        unlisted = [row for row in self.endpoints if row.node in self.configured and row.node not in names]
+        return tuple(row.node for row in unlisted if not row.follows)
 
     @property
     def alarms(self) -> tuple[str, ...]:
@@ -265,6 +292,8 @@ class PatroniMember:
     """The tags in its patroni.yaml, as YAML in one line: `nofailover: true`."""
     nofailover: bool = False
     """Its tags forbid it to become the leader."""
+    failover_obstacle: str = ""
+    """Another rule of Patroni that keeps it from taking over, such as `is not a synchronous standby`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -300,6 +329,8 @@ class PatroniView:
     """The other Patroni clusters on the lab's nodes, by scope."""
     ttl: int | None = None
     """Seconds for which the leader key lasts after it was renewed."""
+    standby_source: str = ""
+    """The hosts from which a standby cluster streams; empty if it only restores from an archive."""
 
     @property
     def exists(self) -> bool:
@@ -394,6 +425,12 @@ class ClusterState:
     """The state of an earlier moment. Its readings have no age."""
     taught: bool = True
     """The course creates etcd and Patroni, so the empty panes refer to it."""
+    data_nodes: int = DATA_NODES
+    """The number of nodes, counted from the first, on which the course runs PostgreSQL."""
+
+    def get_node(self, name: str | None) -> NodeHealth | None:
+        """Return the last reading of a node."""
+        return next((row for row in self.nodes.value or () if row.name == name), None)
 
     @property
     def readings(self) -> dict[Source, Reading[Any]]:

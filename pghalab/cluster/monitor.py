@@ -11,16 +11,19 @@ from functools import partial
 from typing import Any, Final, Literal
 
 from pghalab.cluster import etcd, events, postgres
-from pghalab.cluster.alerts import describe_lost_quorum, find_alerts
+from pghalab.cluster.access import VALID_SECONDS, AccessProbe
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, DataDirProbe
 from pghalab.cluster.disks import DiskProbe
 from pghalab.cluster.etcd import CONFIRM_AFTER, EtcdMemberReader, PrefixWatch
 from pghalab.cluster.firewall import FirewallProbe
+from pghalab.cluster.health import assess_cluster
+from pghalab.cluster.health.etcd import describe_lost_quorum
+from pghalab.cluster.member_config import MemberConfigReader
 from pghalab.cluster.models import (
-    DATA_NODES,
     EVENTS_KEPT,
     ClusterEvent,
     ClusterState,
+    Etcd,
     NodeHealth,
     Nodes,
     Patroni,
@@ -41,6 +44,7 @@ POSTGRES_EVERY: Final = 3.0
 PATRONI_EVERY: Final = 3.0
 ETCD_EVERY: Final = 3.0
 DATA_EVERY: Final = 30.0
+CONFIG_EVERY: Final = 60.0
 CONTAINERS_EVERY: Final = 15.0
 """Seconds between two polls of each source. The lab reports changes of its containers itself."""
 CONTAINERS_RETRY: Final = 3.0
@@ -60,10 +64,11 @@ class Monitor:
     """Polls nodes, etcd, Patroni and PostgreSQL, and calls `publish` in the event loop with every change."""
 
     def __init__(self, lab: Lab, publish: Publish = lambda *_: None, cluster: ClusterState | None = None) -> None:
-        """`cluster` is the last known state, which is kept until there is new data."""
+        """`cluster` is the last known state, which is kept until there is new data. It has the `data_nodes`."""
         self._lab = lab
         self._publish = publish
         self._cluster = cluster or ClusterState()
+        self._data_nodes = self._cluster.data_nodes
         self._paused = False
         self._containers_due = asyncio.Event()
         self._nodes_replaced = asyncio.Event()
@@ -82,26 +87,33 @@ class Monitor:
         self._containers_error: str | None = None
         self._containers_at = (time.monotonic(), time.time())
         self._were_up: set[str] = set()
-        self._services = ServiceTracker(self._nodes)
-        self._roles = WriteRoleTracker(self._lab, self._services)
+        self._services = ServiceTracker(self._nodes, self._data_nodes)
+        self._configs = MemberConfigReader(self._nodes)
+        self._roles = WriteRoleTracker(self._lab, self._services, self._configs.listeners)
         self._etcd = EtcdMemberReader(self._nodes, self._services)
         self._data_dirs = DataDirProbe(self._nodes, self._services)
         self._firewall = FirewallProbe(self._nodes)
         self._disks = DiskProbe(self._nodes)
         self._patroni = PatroniDcsReader(self._nodes, self._services, self._roles)
+        self._access = AccessProbe(self._lab, self._data_nodes, self._roles, self._patroni)
         self._changes = events.ChangeDetector(self._publish_event)
         self._writes: dict[str, bool | None] = {}
-        self._stalled: frozenset[str] = frozenset()
+        self._cut_off: frozenset[str] = frozenset()
+        """The nodes that get no WAL, or that other nodes do not reach."""
         self._published: dict[Source, float] = {}
         """When each source's reading was published."""
         self._etcd_poller = NodePoller(self._names, self._poll_etcd, self._etcd_polled, ETCD_EVERY)
         self._patroni_poller = NodePoller(self._names, self._poll_patroni, self._patroni_polled, PATRONI_EVERY)
         self._postgres_poller = NodePoller(self._names, self._poll_postgres, self._postgres_polled, POSTGRES_EVERY)
         self._data_poller = NodePoller(self._names, self._poll_machine, self._nodes_changed, DATA_EVERY)
+        self._config_poller = NodePoller(self._names, self._poll_config, self._config_polled, CONFIG_EVERY)
+        self._access_poller = NodePoller(self._names, self._poll_access, self._access_polled, VALID_SECONDS)
         self._key_watch = PrefixWatch(
             self._nodes, PREFIX, self._keys_received, self._keys_lost, self._etcd.is_in_own_cluster
         )
-        self._writers = WriterWatch(find_writer_node(self._nodes), partial(self._publish_reading, "writes"))
+        self._writers = WriterWatch(
+            find_writer_node(self._nodes, self._data_nodes), partial(self._publish_reading, "writes")
+        )
         self.pause(self._paused)
 
     async def run(self) -> None:
@@ -170,30 +182,54 @@ class Monitor:
 
     @property
     def _pollers(self) -> tuple[NodePoller, ...]:
-        return *self._service_pollers, self._data_poller
+        return *self._service_pollers, self._data_poller, self._config_poller, self._access_poller
 
     async def poll_once(self) -> ClusterState:
         """Poll everything once, within a few seconds."""
         try:
             polls = asyncio.gather(self._update_containers(), *(poller.poll_once() for poller in self._service_pollers))
-            writes, _ = await asyncio.gather(fetch_writers(self._nodes), polls)
+            writes, _ = await asyncio.gather(fetch_writers(self._nodes, self._data_nodes), polls)
             await self._repeat_failed_polls()
             await self._read_keys()
             self._forget_stopped_nodes()
+            await self._config_poller.poll_once()
+            await self._repeat_server_polls()
+            await asyncio.gather(self._access_poller.poll_once(), self._roles.wait_for_wal())
             await self._patroni.update_lease()
             await self._data_poller.poll_once()
         finally:
             await self._stop([])
-        return ClusterState(self._nodes_reading(), self._etcd.reading(), self._patroni_reading(), writes)
+        return replace(self._read_state(), writes=writes)
+
+    async def poll_replication(self, names: Collection[str]) -> ClusterState:
+        """Ask only these servers, for their sources and whether WAL arrives."""
+        try:
+            await asyncio.gather(self._update_containers(), *map(self._configs.poll, names))
+            await asyncio.gather(*(self._roles.poll(name, timeout=postgres.TIMEOUT) for name in names))
+            await self._roles.wait_for_wal()
+        finally:
+            await self._stop([])
+        return self._read_state()
+
+    def _read_state(self) -> ClusterState:
+        """Return the state with the latest answers, whether or not they are published."""
+        return replace(
+            self._cluster, nodes=self._nodes_reading(), etcd=self._etcd_reading(), patroni=self._patroni_reading()
+        )
 
     async def _repeat_failed_polls(self) -> None:
-        """Repeat single failures, and ask servers again whose answers are too old to be compared."""
+        """Repeat the single failures of etcd and Patroni."""
         for service, poller in zip(SERVICES[:2], self._service_pollers[:2], strict=True):
             failed = [name for name in self._names if self._services.failures(service, name) == 1]
             unknown = [name for name in failed if self._services.state(service, name) == "unknown"]
             if unknown:
                 await poller.poll_once(*unknown)
-        servers = {*self._roles.answers.find_outdated(), *self._roles.find_unanswered()} - {*self._stopped_nodes()}
+
+    async def _repeat_server_polls(self) -> None:
+        """Ask the servers again that have not answered, or whose answers are too old to be compared."""
+        servers = {*self._roles.answers.find_outdated(), *self._roles.find_unanswered()}
+        servers.update(filter(self._may_listen_elsewhere, self._names))
+        servers.difference_update(self._stopped_nodes())
         # With more patience, because a slow primary must not count as an outage.
         await asyncio.gather(*(self._roles.poll(name, timeout=postgres.TIMEOUT) for name in servers))
 
@@ -305,6 +341,7 @@ class Monitor:
     def _node_health(self, node: Node) -> NodeHealth:
         """Return a node's health. If its container is stopped, the state of its services is unknown."""
         name, state, roles = node.name, self._services.state, self._roles
+        role = roles.get_role(name)
         container = self._containers.get(name)
         runs = container is None or container.state == "running"
         none: Literal["none", "unknown"] = "unknown" if self._services.is_data_node(name) else "none"
@@ -331,6 +368,9 @@ class Monitor:
             receivers=roles.replication.receivers(name),
             refusal=self._describe_refusal(name) if runs and self._is_primary(name) else "",
             other_scope=self._data_dirs.get_other_scope(name),
+            client_access=self._access.get_client_access(name),
+            api_access=self._access.get_api_access(name),
+            replay_hold="" if role is None else role.replay_hold,
         )
 
     def _get_server_state(self, service: ServiceName, name: str) -> Service:
@@ -340,11 +380,16 @@ class Monitor:
 
     def _is_primary(self, name: str) -> bool:
         """Whether a node has a primary of the lab's cluster. Elsewhere, lessons run servers without clients."""
-        return name in self._names[:DATA_NODES] and bool(self._roles.answers.writes(name))
+        is_own = name in self._names[: self._data_nodes] or self._patroni.get_member(name) is not None
+        return is_own and bool(self._roles.answers.writes(name))
 
     def _describe_refusal(self, name: str) -> str:
-        disk = self._disks.full.get(name)
-        return f"the disk {disk} is full" if disk else self._roles.describe_refusal(name)
+        if disk := self._disks.full.get(name):
+            return f"the disk {disk} is full"
+        access = self._access.get_client_access(name)
+        if access is not None and access.state == "closed":
+            return access.reason
+        return self._roles.describe_refusal(name)
 
     # PostgreSQL
 
@@ -353,16 +398,20 @@ class Monitor:
         # Patroni takes the leader key before PostgreSQL accepts writes.
         if self._patroni.leader == name and self._roles.answers.writes(name) is False:
             asyncio.get_running_loop().call_later(FIRST_RETRY, self._postgres_poller.refresh, name)
+        if self._may_listen_elsewhere(name):
+            self._config_poller.refresh(name)
         return succeeded
+
+    def _may_listen_elsewhere(self, name: str) -> bool:
+        return self._services.state("postgres", name) == "stopped" and self._patroni.reaches_server(name)
 
     def _postgres_polled(self) -> None:
         self._nodes_changed()
         if self._roles.has_writer():
             self._writers.check_now()
-        if self._roles.replication.stalled != self._stalled:
-            self._stalled = self._roles.replication.stalled
-            # A firewall rule may be the reason.
-            self._data_poller.refresh()
+        if due := list(filter(self._access.is_due, self._names)):
+            self._access_poller.refresh(*due)
+        self._look_for_firewall()
         writes = {name: self._roles.answers.writes(name) for name in self._names}
         if writes != self._writes:
             self._writes = writes
@@ -371,7 +420,47 @@ class Monitor:
                 self._data_poller.refresh(*primaries)
             self._patroni_changed()
 
+    # The members as other nodes reach them
+
+    async def _poll_config(self, name: str) -> bool:
+        if self._patroni.get_member(name) is None or name in self._stopped_nodes():
+            return True
+        return self._nodes[name].link == "up" and await self._configs.poll(name)
+
+    def _config_polled(self) -> None:
+        view = self._cluster.etcd.value
+        if view is not None and view.configured != self._list_configured_etcd():
+            self._etcd_poller.refresh()
+
+    async def _poll_access(self, name: str) -> bool:
+        await self._access.poll(name, self._stopped_nodes())
+        # The probe knows when a node is due again.
+        return True
+
+    def _access_polled(self) -> None:
+        self._nodes_changed()
+        self._look_for_firewall()
+
+    def _look_for_firewall(self) -> None:
+        """Check the firewalls when a connection between nodes fails or returns."""
+        cut_off = self._find_cut_off()
+        if cut_off != self._cut_off:
+            self._cut_off = cut_off
+            self._data_poller.refresh()
+
+    def _find_cut_off(self) -> frozenset[str]:
+        return self._roles.replication.stalled.union(filter(self._access.has_failed, self._names))
+
     # etcd
+
+    def _list_configured_etcd(self) -> tuple[str, ...]:
+        return self._configs.list_etcd_nodes(filter(self._patroni.get_member, self._names))
+
+    def _etcd_reading(self) -> Etcd:
+        reading = self._etcd.reading()
+        if reading.value is None:
+            return reading
+        return replace(reading, value=replace(reading.value, configured=self._list_configured_etcd()))
 
     async def _poll_etcd(self, name: str) -> bool:
         before = self._services.state("etcd", name)
@@ -392,7 +481,7 @@ class Monitor:
     def _etcd_changed(self) -> None:
         if self._etcd.awaits_first_answers():
             return
-        reading = self._etcd.reading()
+        reading = self._etcd_reading()
         if reading.value is not None and reading.error is None:
             self._changes.update(
                 "etcd", events.etcd_facts(reading.value, self._services.known_nodes("etcd", self._stopped_nodes()))
@@ -404,9 +493,9 @@ class Monitor:
     async def _poll_patroni(self, name: str) -> bool:
         before = self._services.state("patroni", name)
         succeeded = await self._patroni.poll(name)
-        if name not in self._names[:DATA_NODES] and self._services.state("patroni", name) != before:
+        if name not in self._names[: self._data_nodes] and self._services.state("patroni", name) != before:
             # The keys of another cluster are not watched, so nothing else reports that its data may have changed.
-            self._data_poller.refresh(*self._names[DATA_NODES:])
+            self._data_poller.refresh(*self._names[self._data_nodes :])
         self._poll_soon_if_starting("patroni", name, self._patroni_poller)
         return succeeded
 
@@ -459,6 +548,7 @@ class Monitor:
         if old is None or old.leader_and_states != new.leader_and_states:
             self._patroni_poller.refresh()
             self._postgres_poller.refresh()
+            self._config_poller.refresh()
             # The key of a stopped member expires. Its data shows that it still belongs to the cluster.
             self._data_poller.refresh()
 
@@ -472,9 +562,9 @@ class Monitor:
     async def _poll_machine(self, name: str) -> bool:
         has_space = not self._is_primary(name) or await self._disks.poll(name)
         is_settled = await self._poll_data_dirs(name) and has_space
-        cluster = ClusterState(self._nodes_reading(), self._etcd.reading(), self._patroni_reading())
+        verdicts = assess_cluster(self._read_state()).verdicts
         # A healthy lab is spared the command.
-        is_healthy = not self._stalled and all(alert.severity == "notice" for alert in find_alerts(cluster))
+        is_healthy = not self._find_cut_off() and all(verdict.answer != "no" for verdict in verdicts)
         if self._nodes[name].link != "up" or is_healthy:
             return is_settled
         return await self._firewall.poll(name) and is_settled

@@ -24,6 +24,8 @@ log = logging.getLogger(__name__)
 PORT: Final = 8008
 LEASE_EVERY: Final = 3.0
 """Seconds between two requests for the lease of a leader that does not answer."""
+DEFAULT_MAX_LAG_BYTES: Final = 1048576
+"""Patroni's default for `maximum_lag_on_failover`."""
 NAMESPACE: Final = "pgha"
 SCOPE: Final = "pgha_patroni_cluster"
 PREFIX: Final = f"/{NAMESPACE}/{SCOPE}/"
@@ -103,11 +105,20 @@ class DcsMember:
     replay_lsn: int | None
     pending_restart: bool
     tags: Mapping[str, Any] = field(default_factory=dict)
+    api_url: str = ""
 
     @property
     def nofailover(self) -> bool:
         """Whether the tags forbid it to become the leader."""
-        return _is_true(self.tags.get("nofailover")) or self.tags.get("failover_priority") == 0
+        return forbids_failover(self.tags)
+
+
+def forbids_failover(tags: Mapping[str, Any]) -> bool:
+    """Return whether tags forbid a promotion. As in Patroni, any text is true, and `nofailover` beats the priority."""
+    if tags.get("nofailover") is not None:
+        return bool(tags["nofailover"])
+    priority = _parse_int(tags.get("failover_priority"))
+    return priority is not None and priority <= 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -121,6 +132,8 @@ class DcsState:
     """Sorted by name."""
     config: Mapping[str, Any] = field(default_factory=dict)
     sync: Mapping[str, Any] = field(default_factory=dict)
+    leader_lsn: int = 0
+    """The position that the leader has published last."""
 
     @property
     def paused(self) -> bool:
@@ -139,16 +152,30 @@ class DcsState:
         standby = self.config.get("standby_cluster")
         return isinstance(standby, dict) and any(standby.get(key) for key in ("host", "port", "restore_command"))
 
+    @property
+    def standby_source(self) -> str:
+        """The hosts from which a standby cluster streams."""
+        return str(self.config["standby_cluster"].get("host") or "") if self.is_standby_cluster else ""
+
+    @property
+    def is_quorum_mode(self) -> bool:
+        """Whether `synchronous_mode` is `quorum`."""
+        return str(self.config.get("synchronous_mode")).lower() == "quorum"
+
+    @property
+    def is_synchronous(self) -> bool:
+        """Whether synchronous mode is in effect, so that the key `sync` decides who may take over."""
+        is_on = self.is_quorum_mode or _is_true(self.config.get("synchronous_mode"))
+        return is_on and bool(self.sync.get("leader")) and not self.is_standby_cluster
+
     def role(self, member: str) -> str:
         """Return the member's role as printed by `patronictl list`."""
         if member == self.leader:
             return "Standby Leader" if self.is_standby_cluster else "Leader"
-        mode = self.config.get("synchronous_mode")
-        quorum = isinstance(mode, str) and mode.lower() == "quorum"
-        if (quorum or _is_true(mode)) and self.sync.get("leader"):
+        if self.is_synchronous:
             standbys = str(self.sync.get("sync_standby") or "").lower().split(",")
             if member.lower() in standbys:
-                return "Quorum Standby" if quorum else "Sync Standby"
+                return "Quorum Standby" if self.is_quorum_mode else "Sync Standby"
         return "Replica"
 
 
@@ -164,6 +191,7 @@ def parse_dcs(keys: Mapping[str, str]) -> DcsState:
         members=tuple(sorted(members, key=lambda member: member.name)),
         config=_parse_mapping(below, "config"),
         sync=_parse_mapping(below, "sync"),
+        leader_lsn=_parse_int(_parse_mapping(below, "status").get("optime")) or 0,
     )
 
 
@@ -186,6 +214,7 @@ def _parse_member(name: str, data: Mapping[str, Any]) -> DcsMember:
         replay_lsn=_parse_int(data.get("replay_lsn")),
         pending_restart=_is_true(data.get("pending_restart")),
         tags=tags if isinstance(tags, dict) else {},
+        api_url=str(data.get("api_url", "")),
     )
 
 
@@ -278,6 +307,7 @@ def build_view(
         lease_left=lease_left,
         others=others,
         ttl=_parse_int(dcs.config.get("ttl")),
+        standby_source=dcs.standby_source,
     )
 
 
@@ -358,7 +388,28 @@ def _build_row(
         writes=writes,
         tags=", ".join(f"{tag}: {json.dumps(value)}" for tag, value in member.tags.items()),
         nofailover=member.nofailover,
+        failover_obstacle="" if is_leader or status is None else _find_obstacle(dcs, member.name, status, leader_lsn),
     )
+
+
+def _find_obstacle(dcs: DcsState, name: str, status: PatroniStatus, leader_lsn: int | None) -> str:
+    """Return the rule, other than a tag, that keeps a replica out of an election; empty if there is none.
+
+    Source: `is_healthiest_node` in Patroni's ha.py.
+    """
+    if status.get("watchdog_failed"):
+        return "cannot use its required watchdog"
+    if dcs.is_synchronous and dcs.role(name) == "Replica":
+        return "is not a synchronous standby"
+    limit = _parse_int(dcs.config.get("maximum_lag_on_failover"))
+    if limit is None:
+        limit = DEFAULT_MAX_LAG_BYTES
+    position = max(get_lsn(status, "received_location") or 0, get_lsn(status, "replayed_location") or 0)
+    # Patroni compares with the position in etcd. That can be newer than the replica's answer, unlike the leader's.
+    reference = min(dcs.leader_lsn, leader_lsn or dcs.leader_lsn)
+    if position and max(0, reference - position) > limit:
+        return "lags by more than maximum_lag_on_failover"
+    return ""
 
 
 def _build_row_without_keys(name: str, status: Mapping[str, Any], writes: bool | None) -> PatroniMember:
@@ -428,6 +479,20 @@ class PatroniDcsReader:
     def leader(self) -> str | None:
         """The holder of the leader key; None if there is none, or the keys cannot be read."""
         return self.dcs.leader if self.dcs is not None and self.error is None else None
+
+    def get_member(self, name: str) -> DcsMember | None:
+        """Return the last key of a member, once its cluster has been created."""
+        if self.dcs is None or not self.dcs.initialize:
+            return None
+        return next((member for member in self.dcs.members if member.name == name), None)
+
+    def answers(self, name: str) -> bool:
+        """Whether a node's Patroni answers."""
+        return name in self._statuses
+
+    def reaches_server(self, name: str) -> bool:
+        """Whether a node's Patroni got an answer from its PostgreSQL."""
+        return has_postgres_answer(self._statuses.get(name, {}))
 
     def is_leader_silent(self) -> bool:
         """Whether the holder of the leader key does not answer."""

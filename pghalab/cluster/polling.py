@@ -127,9 +127,9 @@ FORGET_SECONDS: Final = 60.0
 class ServiceTracker:
     """Keeps the state of each service on each node; a single timeout does not change it."""
 
-    def __init__(self, nodes: Mapping[str, Node]) -> None:
+    def __init__(self, nodes: Mapping[str, Node], data_nodes: int = DATA_NODES) -> None:
         self._nodes = nodes
-        self._data_nodes = frozenset(list(nodes)[:DATA_NODES])
+        self._data_nodes = frozenset(list(nodes)[:data_nodes])
         self._states: dict[tuple[ServiceName, str], Service] = {}
         self._failures: dict[tuple[ServiceName, str], int] = {}
         self._processes: dict[tuple[ServiceName, str], float] = {}
@@ -188,7 +188,7 @@ class ServiceTracker:
         return self.state(service, node) != before
 
     def is_data_node(self, node: str) -> bool:
-        """Whether the node runs PostgreSQL: it is one of the first three, or PostgreSQL or Patroni ran there."""
+        """Whether the node runs PostgreSQL: the course says so, or PostgreSQL or Patroni ran there."""
         return node in self._data_nodes or ("postgres", node) in self._has_run or ("patroni", node) in self._has_run
 
     def state(self, service: ServiceName, node: str) -> Service:

@@ -7,8 +7,8 @@ import logging
 import re
 import struct
 import time
-from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
@@ -16,7 +16,7 @@ from weakref import WeakKeyDictionary
 
 from pghalab.cluster import hba, http
 from pghalab.cluster.http import NoAnswer, NodeUnreachable
-from pghalab.cluster.models import DATA_NODES, Receiver
+from pghalab.cluster.models import Receiver
 from pghalab.cluster.polling import ServiceTracker
 from pghalab.cluster.replication import ReplicationTracker
 from pghalab.lab.host import environment
@@ -38,8 +38,13 @@ ROLE_TIMEOUT: Final = 1.5
 """Seconds for the role query, which every server gets about once a second."""
 _SERVICE: Final = "PostgreSQL"
 _PREFIX: Final = "PostgreSQL: "
-_SSL_REQUEST: Final = struct.pack("!ii", 8, 80877103)
-"""A client's request for TLS, which every server answers with one byte (PostgreSQL manual: Message Flow)."""
+_GSS_REQUEST: Final = struct.pack("!ii", 8, 80877104)
+"""A request for GSSAPI encryption, which every server answers with one byte (PostgreSQL manual: Message Flow).
+
+The server logs nothing if the client then leaves. After a request for TLS, it would log a failed handshake.
+"""
+_UNLOGGED: Final = "-c log_min_duration_statement=-1 -c log_statement=none"
+"""On a busy machine, each poll would otherwise be logged as a slow statement."""
 _PREAMBLE: Final = re.compile(r"^(?:connection failed: )?(?:connection to server on .*? failed: )?", re.DOTALL)
 FIRST_PAUSE: Final = 1.0
 LONGEST_PAUSE: Final = 15.0
@@ -47,6 +52,7 @@ LONGEST_PAUSE: Final = 15.0
 PROBE_TIMEOUT: Final = 2.0
 PROBE_EVERY: Final = 10.0
 """Seconds between two new connections to a primary. An open one still works while the postmaster hangs."""
+WAL_POLL_SECONDS: Final = 0.25
 FRESH_SECONDS: Final = 10.0
 """Seconds for which Patroni's answer about its server stays valid if pghalab cannot log in."""
 APPLICATION_ROLE: Final = "bubba"
@@ -87,7 +93,13 @@ select pg_is_in_recovery(),
        (case when pg_is_in_recovery() then greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
              else pg_current_wal_flush_lsn() end - '0/0')::int8,
        {ARCHIVING},
-       case when not pg_is_in_recovery() then {hba.RULES} end
+       case when not pg_is_in_recovery() then {hba.RULES} end,
+       pg_conf_load_time()::text,
+       (select xmin::text from pg_authid where rolname = '{APPLICATION_ROLE}'),
+       case when not pg_is_in_recovery() then ''
+            when pg_is_wal_replay_paused() then 'the replay is paused'
+            else coalesce('recovery_min_apply_delay = ' || nullif(current_setting('recovery_min_apply_delay'), '0'), '')
+       end
 from pg_control_system(), pg_stat_archiver
 """
 """Returns the server's role, the reasons why clients have to wait, and its replication, in one row.
@@ -97,7 +109,7 @@ beginning of its WAL segment as received, until new WAL arrives.
 """
 _SYNC_STANDBYS: Final = re.compile(r"\s*(?:(?:any|first)\s+)?(\d+)\s*\(", re.IGNORECASE)
 """The number of standbys in `synchronous_standby_names` (PostgreSQL docs: ANY 2 (…), FIRST 2 (…), 2 (…))."""
-_NOT_READY: Final = "the database system is"
+NOT_READY: Final = "the database system is"
 BY_RULES: Final = "pg_hba.conf"
 """Parts of the refusals by a server that starts or stops, and by its rules."""
 _OUT_OF_CONNECTIONS: Final = ("too many clients already", "remaining connection slots are reserved")
@@ -105,6 +117,22 @@ _OUT_OF_CONNECTIONS: Final = ("too many clients already", "remaining connection 
 
 class LoginRefused(LabError):
     """The server refused the login; the text is its own message."""
+
+
+@dataclass(frozen=True, slots=True)
+class Listener:
+    """The first address and the port on which a server listens."""
+
+    address: str = "*"
+    port: int = PORT
+
+    @property
+    def local_host(self) -> str:
+        """The host at which its own node reaches it."""
+        return "localhost" if self.address in ("*", "0.0.0.0", "::") else self.address
+
+
+DEFAULT_LISTENER: Final = Listener()
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,6 +161,11 @@ class ServerRole:
     """The end of the WAL that it has written or received, in bytes."""
     rules: tuple[hba.HbaRule, ...] = ()
     """The pg_hba.conf of a primary; empty if unknown."""
+    has_application_role: bool = True
+    access_version: str = ""
+    """Changes with each reload or restart, and with each change of the application's role."""
+    replay_hold: str = ""
+    """Why a replica does not replay its WAL at once."""
 
     def rejects_clients(self, lab: Lab, server: Node) -> bool:
         """Return whether its rules admit no client from the other nodes."""
@@ -144,14 +177,16 @@ _connections: WeakKeyDictionary[Node, psycopg.AsyncConnection[tuple[Any, ...]]] 
 """The open connection to the server of each node, for `fetch_role`."""
 
 
-async def fetch_role(lab: Lab, node: str, *, timeout: float = ROLE_TIMEOUT) -> ServerRole:
+async def fetch_role(
+    lab: Lab, node: str, *, timeout: float = ROLE_TIMEOUT, listener: Listener = DEFAULT_LISTENER
+) -> ServerRole:
     """Return a server's role; the connection stays open for the next call.
 
     Raises NodeUnreachable, ServiceNotRunning, NoAnswer or LoginRefused.
     """
     psycopg = _import_psycopg()
     lab_node = lab.nodes[node]
-    tunnel = await http.open_tunnel(lab_node, PORT)
+    tunnel = await http.open_tunnel(lab_node, listener.port, listener.local_host)
     existing = _connections.get(lab_node)
     if existing is not None:
         try:
@@ -166,7 +201,7 @@ async def fetch_role(lab: Lab, node: str, *, timeout: float = ROLE_TIMEOUT) -> S
         except psycopg.Error:
             pass  # the server may have closed the connection: try a new one
     await close_connection(lab_node)
-    connection = await _connect(lab_node, tunnel, "postgres", "postgres", lab.password, timeout)
+    connection = await _connect(lab_node, tunnel, "postgres", "postgres", lab.password, timeout, options=_UNLOGGED)
     try:
         async with asyncio.timeout(timeout):
             answer = await _read_role(connection)
@@ -198,12 +233,24 @@ async def _read_role(connection: psycopg.AsyncConnection[tuple[Any, ...]]) -> Se
 def parse_role(row: Sequence[Any]) -> ServerRole:
     """Return the role in the row of `ROLE_QUERY`."""
     in_recovery, system_id, names, waits, file, streaming, full, writer, read_only, *rest = row
-    source, receivers, position, archives, has_command, archived, failed, rules = rest
-    sync_wait = find_sync_wait(names, file, streaming) if waits and not in_recovery else ""
-    archive_problem = find_archive_problem(has_command, archived, failed) if archives else ""
-    role = ServerRole(not in_recovery, system_id, sync_wait, full, writer, archive_problem, read_only)
-    role = replace(role, rules=tuple(hba.HbaRule(*rule) for rule in rules or ()))
-    return replace(role, source=source, receivers=tuple(Receiver(*row) for row in receivers), position=position)
+    source, receivers, position, archives, has_command, archived, failed, *rest = rest
+    rules, loaded_at, role_version, replay_hold = rest
+    return ServerRole(
+        writes=not in_recovery,
+        system_id=system_id,
+        sync_wait=find_sync_wait(names, file, streaming) if waits and not in_recovery else "",
+        full=full,
+        writer=writer,
+        archive_problem=find_archive_problem(has_command, archived, failed) if archives else "",
+        read_only_default=read_only,
+        source=source,
+        receivers=tuple(Receiver(*receiver) for receiver in receivers),
+        position=position,
+        rules=tuple(hba.HbaRule(*rule) for rule in rules or ()),
+        has_application_role=role_version is not None,
+        access_version=f"{loaded_at} {role_version}",
+        replay_hold=replay_hold,
+    )
 
 
 def _timeout_error(node: Node, timeout: float) -> LabError:
@@ -301,17 +348,17 @@ async def try_login(lab: Lab, *, via: str, to: str, user: str, database: str, pa
     return True, ""
 
 
-async def probe(node: Node, *, timeout: float = PROBE_TIMEOUT) -> None:
+async def probe(node: Node, *, timeout: float = PROBE_TIMEOUT, listener: Listener = DEFAULT_LISTENER) -> None:
     """Check that PostgreSQL answers on a node, without a login and without an entry in its log.
 
     Raises NodeUnreachable, ServiceNotRunning or NoAnswer.
     """
-    tunnel = await http.open_tunnel(node, PORT)
+    tunnel = await http.open_tunnel(node, listener.port, listener.local_host)
     try:
         async with asyncio.timeout(timeout):
             reader, writer = await asyncio.open_unix_connection(tunnel.socket)
             try:
-                writer.write(_SSL_REQUEST)
+                writer.write(_GSS_REQUEST)
                 if not await reader.read(1):
                     raise ConnectionError("it closed the connection")
             finally:
@@ -335,7 +382,15 @@ def _import_psycopg() -> Any:
 
 
 async def _connect(
-    node: Node, tunnel: Tunnel, user: str, database: str, password: str, timeout: float, *, server: str = ""
+    node: Node,
+    tunnel: Tunnel,
+    user: str,
+    database: str,
+    password: str,
+    timeout: float,
+    *,
+    server: str = "",
+    options: str = "",
 ) -> psycopg.AsyncConnection[tuple[Any, ...]]:
     """Connect over a tunnel through `node` to its own server, or to the `server` on another node.
 
@@ -344,7 +399,7 @@ async def _connect(
     psycopg = _import_psycopg()
     try:
         async with asyncio.timeout(timeout + 1):
-            return await _open_connection(tunnel.socket, user, database, password, timeout)
+            return await _open_connection(tunnel.socket, user, database, password, timeout, options)
     except TimeoutError:
         raise _timeout_error(node, timeout) from None
     except psycopg.OperationalError as error:
@@ -352,7 +407,7 @@ async def _connect(
 
 
 async def _open_connection(
-    socket: Path, user: str, database: str, password: str, timeout: float
+    socket: Path, user: str, database: str, password: str, timeout: float, options: str
 ) -> psycopg.AsyncConnection[tuple[Any, ...]]:
     return await _connection_class().connect(
         host=str(socket.parent),
@@ -361,7 +416,7 @@ async def _open_connection(
         dbname=database,
         password=password,
         passfile="",
-        options="",
+        options=options,
         gssencmode="disable",
         target_session_attrs="any",
         application_name="pghalab",
@@ -491,7 +546,9 @@ class RoleAnswers:
 class WriteRoleTracker:
     """Polls the servers' roles without filling their logs."""
 
-    def __init__(self, lab: Lab, services: ServiceTracker) -> None:
+    def __init__(self, lab: Lab, services: ServiceTracker, listeners: Mapping[str, Listener]) -> None:
+        """`listeners` has the current address of each server, as far as it is known."""
+        self._listeners = listeners
         self._lab = lab
         self._services = services
         self._next_login: dict[str, float] = {}
@@ -504,8 +561,6 @@ class WriteRoleTracker:
         """The last role of each server that answers."""
         self._full: set[str] = set()
         """Servers that refused the last login because all connections are in use."""
-        self._closed: set[str] = set()
-        """Servers whose rules have refused both pghalab and the application."""
         self._next_probe: dict[str, float] = {}
         self._silences: dict[str, tuple[float, float]] = {}
         """The start and the end of the latest timeouts in a row. They continue while Patroni keeps answering."""
@@ -520,17 +575,14 @@ class WriteRoleTracker:
             is_due = self.answers.writes(name) and asked >= self._next_probe.get(name, 0.0)
             if is_due or self._services.state("postgres", name) != "running" or asked < self._next_login.get(name, 0.0):
                 # Cheaper than a login, and not logged by the server.
-                await probe(node, timeout=max(timeout, PROBE_TIMEOUT))
+                await probe(node, timeout=max(timeout, PROBE_TIMEOUT), listener=self._get_listener(name))
                 self._next_probe[name] = asked + PROBE_EVERY
             if asked < self._next_login.get(name, 0.0):
                 self._services.mark_answered("postgres", name)
                 return True
-            role = await fetch_role(self._lab, name, timeout=timeout)
+            role = await fetch_role(self._lab, name, timeout=timeout, listener=self._get_listener(name))
         except LoginRefused as error:
-            is_closed = BY_RULES in error.what and await self._rejects_application(name)
             self._delay_login(name, error)
-            if is_closed:
-                self._closed.add(name)
             return True
         except LabError as error:
             self._record_failure(name, error, asked)
@@ -544,17 +596,31 @@ class WriteRoleTracker:
         self.answers.record(name, role.writes, asked, time.monotonic())
         return True
 
-    async def _rejects_application(self, name: str) -> bool:
-        """Return whether the rules of a server refuse the application, which runs on the first node without one."""
-        via = list(self._lab.nodes)[: DATA_NODES + 1][-1]
+    async def answers_locally(self, name: str) -> bool:
+        """Return whether a server answers a new connection from its own node in time."""
         try:
-            _, message = await try_login(
-                self._lab, via=via, to=name, user=APPLICATION_ROLE, database="postgres", password=self._lab.password
-            )
-        except LabError as error:
-            log.debug("%s: the application's login is unknown: %s", name, error.what)
+            await probe(self._lab.nodes[name], listener=self._get_listener(name))
+        except LabError:
             return False
-        return BY_RULES in message
+        return True
+
+    async def wait_for_wal(self) -> None:
+        """Ask each server that is behind its source again, until it has received more WAL or counts as stalled."""
+
+        async def wait(name: str, position: int) -> None:
+            while await self.poll(name, timeout=TIMEOUT):
+                if self.replication.find_behind().get(name) != position:
+                    return
+                await asyncio.sleep(WAL_POLL_SECONDS)
+
+        await asyncio.gather(*(wait(name, position) for name, position in self.replication.find_behind().items()))
+
+    def _get_listener(self, name: str) -> Listener:
+        return self._listeners.get(name, DEFAULT_LISTENER)
+
+    def get_role(self, name: str) -> ServerRole | None:
+        """Return the last answer of a server; None if it does not answer, or refuses pghalab."""
+        return self._roles.get(name)
 
     def find_unanswered(self) -> list[str]:
         """Return the servers that have not answered themselves, but run according to Patroni, or may be slow."""
@@ -576,13 +642,9 @@ class WriteRoleTracker:
         return answer is not None and answer.read_only_default and bool(self.answers.writes(name))
 
     def describe_refusal(self, name: str) -> str:
-        """Return why new clients do not reach this server; empty if unknown or if they do."""
+        """Return a reason if this server keeps leaving new connections from its own node unanswered."""
         since, until = self._silences.get(name, (0.0, 0.0))
-        if until - since >= TIMEOUT:
-            return "new connections get no answer"
-        role = self._roles.get(name)
-        is_closed = name in self._closed or (role and role.rejects_clients(self._lab, self._lab.nodes[name]))
-        return "pg_hba.conf rejects the clients" if is_closed else ""
+        return "new connections get no answer" if until - since >= TIMEOUT else ""
 
     def archive_problem(self, name: str) -> str:
         """Return why this server cannot archive its WAL; empty if unknown or if it can."""
@@ -621,7 +683,6 @@ class WriteRoleTracker:
 
     def _forget_refusals(self, name: str) -> None:
         self._full.discard(name)
-        self._closed.discard(name)
         self._silences.pop(name, None)
 
     def _delay_login(self, name: str, error: LabError) -> None:
@@ -633,7 +694,7 @@ class WriteRoleTracker:
         self._forget_role(name)
         self._forget_refusals(name)
         # A server that refuses pghalab may accept the writes of others.
-        if _NOT_READY in error.what or not self.answers.is_fresh(name):
+        if NOT_READY in error.what or not self.answers.is_fresh(name):
             self.answers.forget(name)
         if is_out_of_connections(error.what):
             self._full.add(name)

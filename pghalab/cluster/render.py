@@ -9,16 +9,13 @@ from functools import lru_cache
 from itertools import groupby
 from typing import Any, Final
 
-from pghalab.cluster.alerts import (
-    describe_read_only_defaults,
-    describe_silent_leader,
-    describe_wait,
-    find_primaries,
-    find_writers,
-    has_stopped,
-)
+from pghalab.cluster.health import assess_cluster
+from pghalab.cluster.health.etcd import describe_wait, has_stopped
+from pghalab.cluster.health.nodes import are_all_silent
+from pghalab.cluster.health.writes import describe_silent_leader
 from pghalab.cluster.models import (
     EVENTS_KEPT,
+    ClusterAlert,
     ClusterEvent,
     ClusterState,
     Etcd,
@@ -35,6 +32,7 @@ from pghalab.cluster.models import (
     WriterStatus,
     Writes,
 )
+from pghalab.cluster.primaries import describe_read_only_defaults, find_primaries, find_writers
 from pghalab.cluster.tables import (
     Cell,
     Column,
@@ -56,6 +54,23 @@ from pghalab.text import format_count, join_words
 _LEADERS: Final = ("Leader", "Standby Leader")
 _DOWN = ("absent", "created", "exited", "foreign")
 """States of a container in which nothing of the lab runs."""
+_CELLS_BY_ALERT: Final = {
+    "sync-wait": Cell("writes on {nodes} are waiting for a standby", "bad", "bad", bold=True),
+    "connections": Cell("{nodes} {be} refusing connections", "bad", "bad", bold=True),
+    # Clients that are connected already may still write, so the line must not claim the opposite.
+    "refusal": Cell("new clients cannot write to {nodes}", "bad", "bad", bold=True),
+    "standby-source": Cell("{text}", "warn", "warn", bold=True),
+    "replica": Cell("{nodes} {be} not receiving WAL", "warn", "warn"),
+    "nofailover": Cell("no replica may take over", "warn", "warn"),
+    "no-candidate": Cell("no replica can take over", "warn", "warn"),
+    "paused": Cell("maintenance mode", "warn", "paused"),
+    "login": Cell("logins to {nodes} fail", "warn", "warn"),
+    "rest-api": Cell("REST API of {nodes} unreachable", "warn", "warn"),
+    "other-cluster": Cell("{text}", "warn", "warn"),
+    "archive": Cell("{nodes} cannot archive", "warn", "warn"),
+    "delayed": Cell("all replicas are delayed", "warn", "warn"),
+}
+"""The alerts in the top line, without their causes. The cells of the nodes, etcd and the leader show the others."""
 
 
 def explain_no_etcd(nodes: Nodes, *, taught: bool = True) -> str:
@@ -63,6 +78,8 @@ def explain_no_etcd(nodes: Nodes, *, taught: bool = True) -> str:
     rows = nodes.value or ()
     if _have_exited(rows):
         return NODES_STOPPED
+    if silent := [row.name for row in rows if _is_silent(row, row.etcd)]:
+        return f"Unknown: no answer from {join_words(silent)}."
     stopped = _all_stopped(nodes, [(row, row.etcd) for row in rows])
     if stopped and all(row.member is False for row in rows):
         return "etcd is not running yet. You start it in the course." if taught else "etcd is not running."
@@ -79,6 +96,8 @@ def explain_no_cluster(nodes: Nodes, *, taught: bool = True) -> str:
     if _have_exited(nodes.value or ()):
         return NODES_STOPPED
     rows = [row for row in nodes.value or () if row.patroni != "none"]
+    if silent := [row.name for row in rows if _is_silent(row, row.patroni)]:
+        return f"Unknown: no answer from {join_words(silent)}."
     stopped = _all_stopped(nodes, [(row, row.patroni) for row in rows])
     if stopped and all(row.managed is False for row in rows):
         return "There is no Patroni cluster yet. You create it in the course." if taught else "Patroni is not running."
@@ -87,6 +106,10 @@ def explain_no_cluster(nodes: Nodes, *, taught: bool = True) -> str:
         state = "Patroni is not running" if stopped else "No Patroni cluster found"
         return f"{state}. Its data is on {join_words(with_data)}: start Patroni again."
     return f"No Patroni cluster found.{' You create it in the course.' if taught else ''}"
+
+
+def _is_silent(row: NodeHealth, service: Service) -> bool:
+    return row.container not in _DOWN and service in ("unknown", "no answer")
 
 
 def _have_exited(rows: Sequence[NodeHealth]) -> bool:
@@ -125,15 +148,8 @@ def build_headline(
     # Two servers that accept writes are no good news.
     is_split = len(find_writers(rows)) > 1
     parts += primaries if writes is None or (is_split and writes.tone == "ok") else (writes, *primaries)
-    parts += [
-        Cell(f"writes on {row.name} are waiting for a standby", "bad", "bad", bold=True)
-        for row in rows
-        if row.sync_wait
-    ]
-    parts += [Cell(f"{row.name} refuses connections", "bad", "bad", bold=True) for row in rows if row.full]
-    # Clients that are connected already may still write, so the line must not claim the opposite.
-    parts += [Cell(f"new clients cannot write to {row.name}", "bad", "bad", bold=True) for row in rows if row.refusal]
-    parts += [Cell(f"{row.name} is not receiving WAL", "warn", "warn") for row in rows if row.stalled]
+    assessment = assess_cluster(cluster)
+    parts += _alert_cells(assessment.alerts, rows)
     parts.append(_nodes_cell(rows))
     etcd, patroni = cluster.etcd.value, cluster.patroni.value
     # A second cluster runs only while a lesson is about it, so a narrow line leaves it out later than the others.
@@ -143,8 +159,23 @@ def build_headline(
     elif etcd is not None:
         parts += [Cell("etcd unknown", "warn", "ask")] if cluster.etcd.error else _etcd_cells(etcd)
     if patroni is not None and patroni.exists:
-        parts.append(Cell("leader unknown", "warn", "ask") if cluster.patroni.error else _leader_cell(patroni))
+        parts.append(
+            Cell("leader unknown", "warn", "ask") if cluster.patroni.error else _leader_cell(patroni, assessment.alerts)
+        )
     return join_cells(parts)
+
+
+def _alert_cells(alerts: Sequence[ClusterAlert], rows: Sequence[NodeHealth]) -> list[Cell]:
+    # A server that is still copying or starting is no news.
+    idle = {row.name for row in rows if row.writes is None}
+    shown = [alert for alert in alerts if alert.kind != "replica" or idle.isdisjoint(alert.nodes)]
+    cells = []
+    for kind, cell in _CELLS_BY_ALERT.items():
+        if group := [alert for alert in shown if alert.kind == kind]:
+            names = sorted(name for alert in group for name in alert.nodes)
+            text = cell.text.format(nodes=join_words(names), be="is" if len(names) == 1 else "are", text=group[0].text)
+            cells.append(replace(cell, text=text))
+    return cells
 
 
 def _primary_cells(rows: tuple[NodeHealth, ...]) -> Line:
@@ -161,6 +192,8 @@ def _primary_cells(rows: tuple[NodeHealth, ...]) -> Line:
 def _nodes_cell(rows: tuple[NodeHealth, ...]) -> Cell:
     if all(node.container == "running" and node.ssh == "connecting" for node in rows):
         return Cell("connecting to the nodes", "warn", "half")
+    if are_all_silent(rows):
+        return Cell("the nodes do not answer", "warn", "ask")
     up = sum(node.container == "running" and node.ssh == "up" for node in rows)
     well = up == len(rows)
     return Cell(f"{up} of {len(rows)} nodes up", "ok" if well else "warn", "on" if well else "warn")
@@ -175,12 +208,14 @@ def _etcd_cells(view: EtcdView) -> list[Cell]:
         return [Cell(f"etcd {view.alive} of {view.members} answer, quorum unknown", "warn", "ask")]
     if view.has_quorum and view.alarms:
         return [Cell(f"etcd {view.alive} of {view.members}, rejects writes: {view.alarms[0]}", "bad", "bad")]
+    if view.has_quorum and view.removed and view.alive == view.members:
+        return [Cell(f"etcd {view.alive} of {view.members}, quorum, {len(view.removed)} removed", "warn")]
     lost = "NO QUORUM" if view.alive < view.majority else "NO LEADER"
     text = f"etcd {view.alive} of {view.members}, {'quorum' if view.has_quorum else lost}"
     return [Cell(text, ("ok" if view.alive == view.members else "warn") if view.has_quorum else "bad")]
 
 
-def _leader_cell(view: PatroniView) -> Cell:
+def _leader_cell(view: PatroniView, alerts: Sequence[ClusterAlert]) -> Cell:
     holder = view.holder
     if view.leader is None:
         # The first node takes the leader key only after the bootstrap.
@@ -191,10 +226,11 @@ def _leader_cell(view: PatroniView) -> Cell:
     if holder.writes is False and not view.is_standby:
         return Cell(f"{view.leader} holds the leader key but is read-only", "warn", "warn")
     timeline = f", timeline {holder.timeline}" if holder.timeline else ""
-    replicas = [member for member in view.members if member is not holder]
+    failed = {name for alert in alerts if alert.kind in ("replica", "member") for name in alert.nodes}
+    replicas = [member for member in view.members if member is not holder and member.name not in failed]
     streaming = sum(member.state == "streaming" and member.answers for member in replicas)
     role = "standby leader" if view.is_standby else "leader"
-    return Cell(f"{role} {view.leader}{timeline}, {streaming} streaming", "ok", "star")
+    return Cell(f"{role} {view.leader}{timeline}, {streaming} streaming", "warn" if failed else "ok", "star")
 
 
 def list_other_clusters(cluster: ClusterState) -> list[OtherCluster]:

@@ -66,6 +66,17 @@ class ReplicationTracker:
         """Return the servers that copy from this one."""
         return self._answers[name].receivers if name in self._answers else ()
 
+    def find_behind(self) -> dict[str, int]:
+        """Return the position of each server that lacks WAL of its source, and does not count as stalled yet."""
+        positions = {}
+        for name, answer in self._answers.items():
+            upstream = self._answers.get(answer.source)
+            if upstream is None or answer.position is None or answer.stalled:
+                continue
+            if answer.position < (upstream.position or 0):
+                positions[name] = answer.position
+        return positions
+
     @property
     def stalled(self) -> frozenset[str]:
         """The servers that are connected to their source, but get none of its newer WAL."""

@@ -79,14 +79,27 @@ def _judge_servers(cluster: ClusterState) -> WriteStatus | None:
         return WriteStatus("accepted", f"{join_words(names)} {'accepts' if len(names) == 1 else 'accept'} writes")
     if cluster.patroni.value is not None and cluster.patroni.value.is_standby:
         return WriteStatus("exempt", "a standby cluster, which is read-only")
-    if any(row.container in ("running", "unknown") and row.postgres == "unknown" for row in servers):
+    if any(map(_may_be_ready, servers)):
         return WriteStatus("unknown", "no server is known to accept writes")
     return WriteStatus("refused", "no server accepts writes")
 
 
 def _is_ready(row: NodeHealth) -> bool:
     """Whether a new client could write to a server."""
+    is_doubtful = row.client_access is not None and row.client_access.state == "unknown"
+    return _reports_writes(row) and not is_doubtful
+
+
+def _reports_writes(row: NodeHealth) -> bool:
     return row.accepts_writes and not (row.sync_wait or row.full or row.refusal)
+
+
+def _may_be_ready(row: NodeHealth) -> bool:
+    """Whether nothing proves that a server refuses writes. If all services of a node are silent, it may be slow."""
+    if row.container not in ("running", "unknown"):
+        return False
+    is_node_silent = {row.etcd, row.patroni, row.postgres} <= {"no answer", "unknown"}
+    return row.postgres == "unknown" or is_node_silent or _reports_writes(row)
 
 
 def _list_servers(cluster: ClusterState) -> Sequence[NodeHealth]:

@@ -11,7 +11,7 @@ from contextlib import aclosing
 from dataclasses import dataclass, replace
 from typing import Final
 
-from pghalab.cluster.models import DATA_NODES, Reading, WriterStatus, Writes
+from pghalab.cluster.models import Reading, WriterStatus, Writes
 from pghalab.codec import from_json
 from pghalab.lab.types import CommandResult, LabError, Node, Output
 
@@ -67,9 +67,9 @@ class _SavedStatus:
     lost: int | None = None
 
 
-def find_writer_node(nodes: Mapping[str, Node]) -> Node | None:
+def find_writer_node(nodes: Mapping[str, Node], data_nodes: int) -> Node | None:
     """Return the node on which the course runs writers: the first one without a database."""
-    return next(iter(list(nodes.values())[DATA_NODES:]), None)
+    return next(iter(list(nodes.values())[data_nodes:]), None)
 
 
 def parse_statuses(text: str) -> tuple[WriterStatus, ...]:
@@ -108,9 +108,9 @@ def _build_status(name: str, saved: _SavedStatus, at: float, now: float) -> Writ
     )
 
 
-async def fetch_writers(nodes: Mapping[str, Node]) -> Writes:
+async def fetch_writers(nodes: Mapping[str, Node], data_nodes: int) -> Writes:
     """Return the writers that run now or ended less than a minute ago."""
-    node = find_writer_node(nodes)
+    node = find_writer_node(nodes, data_nodes)
     if node is None:
         return Reading((), None, time.monotonic())
     try:

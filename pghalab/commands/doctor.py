@@ -8,9 +8,8 @@ from dataclasses import asdict
 
 from pghalab.advice import NIGHT_LAB
 from pghalab.cluster.alerts import find_alerts
-from pghalab.cluster.monitor import Monitor
+from pghalab.commands.status import examine_lab
 from pghalab.course.diagnostics.lab_diagnosis import to_findings, to_unchecked_finding
-from pghalab.course.running.failure_causes import diagnose_lab_once
 from pghalab.lab.doctor import all_ok, check_machine
 from pghalab.lab.lab_lock import refuse_during_night
 from pghalab.lab.local_lab import LocalLab
@@ -47,7 +46,7 @@ async def _check_with_lab(settings: LabSettings) -> list[Finding]:
     try:
         await lab.open()
         await lab.wait_for_connections()
-        cluster, survey = await asyncio.gather(Monitor(lab).poll_once(), diagnose_lab_once(lab))
+        cluster, survey = await examine_lab(lab)
         return [*findings, *to_findings(survey, find_alerts(cluster))]
     except LabError as error:
         return [*findings, to_unchecked_finding(error.what)]

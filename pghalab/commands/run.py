@@ -73,7 +73,7 @@ async def _run_steps(arguments: argparse.Namespace) -> int:
                 printer = ProofPrinter(len(steps), reports)
                 await printer.print_proofs(prove_steps(runner, steps, reporting.SilentReporter()))
                 return printer.finish() or (1 if course.problems else 0)
-            async with record_cluster(lab, runner.journal):
+            async with record_cluster(lab, runner.journal, runner.course.definition.data_nodes):
                 if arguments.json:
                     await reporting.run_steps(runner, steps, reporting.JsonReporter(), reports, arguments.without)
                 else:
@@ -131,7 +131,11 @@ async def _goto(arguments: argparse.Namespace) -> int:
                 return None if {*reporter.running} - building else ",".join(reporter.running)
 
             watch = watch_causes(runner, get_activity, reporter.show_cause)
-            async with reporter.show_activity(), watch, record_cluster(lab, runner.journal):
+            async with (
+                reporter.show_activity(),
+                watch,
+                record_cluster(lab, runner.journal, runner.course.definition.data_nodes),
+            ):
                 ready = await reporting.prepare(
                     runner,
                     place,

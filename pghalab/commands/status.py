@@ -6,10 +6,10 @@ import argparse
 import asyncio
 import time
 from contextlib import suppress
-from dataclasses import replace
 from typing import Any
 
-from pghalab.cluster.alerts import find_alerts, judge_health
+from pghalab.cluster.alerts import find_alerts
+from pghalab.cluster.health import judge_health
 from pghalab.cluster.models import NOT_READ, Change, ClusterEvent, ClusterState, Reading
 from pghalab.cluster.monitor import Monitor
 from pghalab.cluster.render import build_tables
@@ -44,7 +44,7 @@ async def _show(arguments: argparse.Namespace) -> int:
         if arguments.watch:
             await _follow(lab, as_json=arguments.json)
             return 0
-        cluster, diagnosis = await asyncio.gather(Monitor(lab).poll_once(), diagnose_lab_once(lab))
+        cluster, diagnosis = await examine_lab(lab)
         status, diagnosis = exit_status(cluster), diagnosis.rank_by(find_alerts(cluster))
         if arguments.json:
             say_json({**_as_json(lab.name, cluster, status), "why": diagnosis.to_json()})
@@ -54,13 +54,28 @@ async def _show(arguments: argparse.Namespace) -> int:
         return status
 
 
+async def examine_lab(lab: LocalLab) -> tuple[ClusterState, LabDiagnosis]:
+    """Return the state of the cluster, and the mistakes that may explain it."""
+    monitor = Monitor(lab, cluster=_create_state())
+    return await asyncio.gather(monitor.poll_once(), diagnose_lab_once(lab))
+
+
+def _create_state() -> ClusterState:
+    """Return the state of the chosen course's cluster before the first reading."""
+    # A mistake in the course is reported when the lab is opened.
+    with suppress(LabError):
+        if (definition := read_chosen_definition()) is not None:
+            return ClusterState(taught=definition.has_builtin_lessons, data_nodes=definition.data_nodes)
+    return ClusterState()
+
+
 def _as_json(lab: str, cluster: ClusterState, status: int) -> dict[str, Any]:
     parts: dict[str, Any] = {source: reading_to_json(reading) for source, reading in cluster.readings.items()}
     return {"lab": lab, "status": status, "troubles": to_json(find_alerts(cluster)), **parts}
 
 
 async def _follow(lab: LocalLab, *, as_json: bool) -> None:
-    cluster = ClusterState()
+    cluster = _create_state()
     changes: list[tuple[ClusterState, Change]] = []
     changed = asyncio.Event()
 
@@ -68,7 +83,7 @@ async def _follow(lab: LocalLab, *, as_json: bool) -> None:
         changes.append((cluster, change))
         changed.set()
 
-    watching = asyncio.create_task(Monitor(lab, collect).run())
+    watching = asyncio.create_task(Monitor(lab, collect, cluster).run())
     watching.add_done_callback(lambda _: changed.set())
     try:
         while True:
@@ -92,10 +107,6 @@ async def _follow(lab: LocalLab, *, as_json: bool) -> None:
 
 def format_tables(cluster: ClusterState) -> str:
     """Return the tables of the nodes, etcd and Patroni, the writers, then the alerts, the most severe first."""
-    # A mistake in the course is reported when the lab is opened.
-    with suppress(LabError):
-        if (definition := read_chosen_definition()) is not None:
-            cluster = replace(cluster, taught=definition.has_builtin_lessons)
     parts: list[str] = []
     for title, reading, table in build_tables(cluster):
         parts += ["", f"{title}{_age(reading)}", *format_table(table)]

@@ -42,7 +42,8 @@ class NightObserver:
     @asynccontextmanager
     async def watch(self) -> AsyncGenerator[None]:
         """Follow the shop, and check the marks while the player is awake, until the context exits."""
-        writers = WriterWatch(find_writer_node(self._runner.lab.nodes), self.note_writers)
+        node = find_writer_node(self._runner.lab.nodes, self._runner.course.definition.data_nodes)
+        writers = WriterWatch(node, self.note_writers)
 
         async def poll() -> None:
             while True:

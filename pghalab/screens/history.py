@@ -143,7 +143,7 @@ class HistoryScreen(ConsoleScreen):
         self._place = place
         at = history.moments[place]
         state = self.console.session.state
-        cluster = replace(history.timeline.at(at), taught=state.cluster.taught)
+        cluster = replace(history.timeline.at(at), taught=state.cluster.taught, data_nodes=state.cluster.data_nodes)
         self.query_one(PaneColumn).show(hide_causes(cluster) if state.in_exercise else cluster)
         self._show_when(history, at)
         self._show_command()

@@ -32,7 +32,8 @@ class ClusterWatcher:
         if not state.cluster.events:
             earlier = await asyncio.to_thread(read_recent_events, backend.runner.journal)
             state.cluster = replace(state.cluster, events=earlier)
-        state.cluster = replace(state.cluster, taught=backend.runner.course.definition.has_builtin_lessons)
+        definition = backend.runner.course.definition
+        state.cluster = replace(state.cluster, taught=definition.has_builtin_lessons, data_nodes=definition.data_nodes)
         self._monitor = backend.monitor(partial(self._publish, backend), state.cluster)
         self._monitor.pause(state.paused)
         backend.runner.evaluator.on_processes = self._processes_listed

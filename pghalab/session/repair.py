@@ -6,7 +6,7 @@ import time
 from dataclasses import dataclass
 from typing import Literal
 
-from pghalab.cluster import alerts
+from pghalab.cluster.health import etcd
 from pghalab.cluster.models import ClusterState
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.lesson_progress import list_needed_steps
@@ -117,7 +117,7 @@ def is_lab_stopped(cluster: ClusterState) -> bool:
         return False
     if containers == {"running"}:
         # Without the last view of etcd, only members that still have their data count.
-        return alerts.has_stopped(rows, None)
+        return etcd.has_stopped(rows, None)
     return "exited" in containers and containers.isdisjoint(("running", "paused"))
 
 

@@ -70,6 +70,9 @@ class Server:
                 ("archived", 701, b"1000"),
                 ("failed", 701, None if self.archive_failed is None else str(self.archive_failed).encode()),
                 ("rules", 114, None),
+                ("loaded_at", 25, b"2026-01-01 00:00:00+00"),
+                ("role_version", 25, b"741"),
+                ("replay_hold", 25, b""),
             ]
         head = b"".join(name.encode() + b"\0" + struct.pack("!ihihih", 0, 0, oid, -1, -1, 0) for name, oid, _ in cells)
         row = b"".join(

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import asyncio
 
-from pghalab.cluster import etcd, patroni, postgres
+from pghalab.cluster import access, etcd, member_config, patroni, postgres
 from pghalab.cluster.http import NoAnswer, NodeUnreachable, ServiceNotRunning
+from pghalab.cluster.models import Access
 
 
 class Wired:
@@ -27,6 +28,9 @@ class Wired:
         monkeypatch.setattr(patroni, "fetch_status", self.status)
         monkeypatch.setattr(postgres, "fetch_role", self.role)
         monkeypatch.setattr(postgres, "probe", self.probe)
+        monkeypatch.setattr(access, "try_login", self.try_login)
+        monkeypatch.setattr(access, "try_api", self.try_api)
+        monkeypatch.setattr(member_config, "fetch_config", self.fetch_config)
 
     def put(self, key, value):
         if value is None:
@@ -80,7 +84,7 @@ class Wired:
         self._runs(node, "patroni", "Patroni")
         return dict(await self._sources.patroni(node))
 
-    async def role(self, lab, name, *, timeout=0.0):
+    async def role(self, lab, name, *, timeout=0.0, listener=None):
         node = lab.nodes[name]
         self._runs(node, "postgres", "PostgreSQL")
         truth = await self._sources.patroni(node)
@@ -90,5 +94,14 @@ class Wired:
             truth["role"] == "primary", str(truth["database_system_identifier"]), source=leader if is_streaming else ""
         )
 
-    async def probe(self, node, *, timeout=0.0):
+    async def probe(self, node, *, timeout=0.0, listener=None):
         self._runs(node, "postgres", "PostgreSQL")
+
+    async def try_login(self, client, server, *, has_role):
+        return access.Login("admitted")
+
+    async def try_api(self, peer, member, url):
+        return Access("open")
+
+    async def fetch_config(self, node):
+        return member_config.MemberConfig(postgres.Listener(), tuple(self._lab.nodes))

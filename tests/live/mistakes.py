@@ -248,3 +248,5 @@ ON_LEADER = frozenset({"read-only-default", "standby-missing", "hba-no-clients",
 """Mistakes that stop all writes. `test_no_writes.py` makes them."""
 WITHOUT_SERVICES = frozenset({"out-of-memory"})
 """Mistakes that are made on a node where nothing else runs."""
+IN_TROUBLES = frozenset({"etcd-forced", "replica-ring", "server-error", "server-listen"})
+"""Mistakes that `troubles.py` makes."""

@@ -5,8 +5,9 @@ import time
 
 import pytest
 
-from pghalab.cluster.alerts import find_alerts, judge_health
+from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.data_dirs import PGDATA
+from pghalab.cluster.health import judge_health
 from pghalab.cluster.monitor import Monitor
 from pghalab.course.running.failure_causes import diagnose_lab_once
 from pghalab.lab.polling import rest_after

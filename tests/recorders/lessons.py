@@ -99,7 +99,7 @@ class LessonRecorder:
             try:
                 async with self._labs.reserve(image=IMAGE) as name, open_lab_for_course(name) as lab:
                     runner = Runner.open(lab, state_dir(name), course=self._course)
-                    async with record_cluster(lab, runner.journal):
+                    async with record_cluster(lab, runner.journal, runner.course.definition.data_nodes):
                         while waiting:
                             await self._record_lesson(name, runner, waiting[0])
                             waiting = waiting[1:] or (jobs.pop(0) if jobs else [])

@@ -3,7 +3,7 @@
 import sys
 from pathlib import Path
 
-from pghalab.cluster.alerts import find_writers
+from pghalab.cluster.primaries import find_writers
 from pghalab.cluster.write_status import is_down
 from pghalab.course.recording import SHIPPED, read_recording
 from tests.map_states import save_state

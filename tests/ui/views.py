@@ -7,6 +7,7 @@ from typing import Literal
 
 from pghalab.cluster.models import (
     DATA_NODES,
+    Access,
     ClusterEvent,
     Etcd,
     EtcdEndpoint,
@@ -43,6 +44,8 @@ def nodes(
             "running" if index < patroni else "stopped" if index < DATA_NODES else "none",
             writes=name == leader if index < patroni else None,
             source=None if index >= patroni else "" if name == leader else leader,
+            client_access=Access("open") if index < patroni else None,
+            api_access=Access("open") if index < patroni else None,
         )
         for index, name in enumerate(NAMES)
     )
@@ -63,7 +66,7 @@ def etcd(*, alive: int = 5, leader: int = 1, silent: bool = False, age: float = 
         else EtcdEndpoint(name, f"{name}:2379", errors=away, refused=not silent)
         for index, name in enumerate(NAMES)
     )
-    return "etcd", Reading(EtcdView(rows, 5, alive), None, time.monotonic() - age)
+    return "etcd", Reading(EtcdView(rows, 5, alive, configured=NAMES), None, time.monotonic() - age)
 
 
 def patroni(*, streaming: int = 2, leader: str = "pgha1", age: float = 0.0) -> tuple[Literal["patroni"], Patroni]:

@@ -9,7 +9,7 @@ from rich.cells import cell_len, set_cell_size
 from textual.content import Content
 
 from pghalab.classroom.board import Board, BoardRow, LessonCount, Poll, describe_undone
-from pghalab.cluster.alerts import Health
+from pghalab.cluster.health import Health
 from pghalab.text import format_count, one_line
 from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN
 from pghalab.widgets.audience_estimates import format_estimates

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from pghalab.cluster.alerts import Health
+from pghalab.cluster.health import Health
 
 NAME = "class"
 """The server's name at the control socket."""

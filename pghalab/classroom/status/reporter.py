@@ -10,7 +10,8 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from pghalab.classroom.status.messages import LONGEST_TEXT, Answer, LabProblem, ParticipantStatus, UndoneStep
-from pghalab.cluster.alerts import Health, find_alerts, judge_health
+from pghalab.cluster.alerts import find_alerts
+from pghalab.cluster.health import Health, judge_health
 from pghalab.codec import from_json, to_json
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.lesson_progress import list_required_commands

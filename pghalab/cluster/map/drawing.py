@@ -8,8 +8,8 @@ from typing import Final
 
 from pghalab.cluster.map import legend
 from pghalab.cluster.map.canvas import Canvas
-from pghalab.cluster.map.machines import NO_MACHINE, SHORT_TEXTS, Link, Machine, list_links, list_rows
-from pghalab.cluster.models import DATA_NODES, ClusterState, WriterStatus
+from pghalab.cluster.map.machines import FIRST_ROW, NO_MACHINE, SHORT_TEXTS, Link, Machine, list_links, list_rows
+from pghalab.cluster.models import ClusterState, WriterStatus
 from pghalab.cluster.tables import Cell, Line, Tone, format_cell
 from pghalab.cluster.write_status import is_down
 from pghalab.text import one_line, truncate
@@ -39,7 +39,7 @@ class _Size:
 
     @property
     def total(self) -> int:
-        return DATA_NODES * (self.width + self.gap) - self.gap
+        return FIRST_ROW * (self.width + self.gap) - self.gap
 
 
 _SMALL: Final = _Size(18, 5, 1)
@@ -52,7 +52,7 @@ _LEAST_LARGE: Final = 22
 def draw_map(cluster: ClusterState, width: int, height: int = 0) -> tuple[Line, ...]:
     """Return the map in at most `width` columns; with larger boxes if these fit into `height` rows."""
     for size in (*_LARGE, _SMALL):
-        size = replace(size, width=min(size.width, (width + size.gap) // DATA_NODES - size.gap))
+        size = replace(size, width=min(size.width, (width + size.gap) // FIRST_ROW - size.gap))
         if size.is_large and (size.width < _LEAST_LARGE or not height):
             continue
         lines = _Drawing(cluster, size, width).draw()

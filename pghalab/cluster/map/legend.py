@@ -79,7 +79,8 @@ def _mark_member(row: EtcdEndpoint, view: EtcdView) -> Cell:
     if row.runs and not view.is_foreign(row) and not view.has_quorum:
         return Cell("◐", "warn")
     # While the cluster is founded, a member that has not started yet is no fault.
-    return Cell("✗", "bad") if view.has_joined(row.node) else Cell("○", "quiet")
+    is_expected = view.has_joined(row.node) or row.node in view.removed
+    return Cell("✗", "bad") if is_expected else Cell("○", "quiet")
 
 
 def _describe_quorum(view: EtcdView, *, brief: bool) -> Cell:

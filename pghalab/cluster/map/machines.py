@@ -6,10 +6,12 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Final, Literal
 
-from pghalab.cluster.alerts import find_writers
-from pghalab.cluster.models import DATA_NODES, ClusterState, NodeHealth, PatroniMember
+from pghalab.cluster.models import ClusterState, NodeHealth, PatroniMember
+from pghalab.cluster.primaries import find_writers
 from pghalab.cluster.tables import Cell, Tone, format_size
 
+FIRST_ROW: Final = 3
+"""The most machines in the first row. Further servers are in the second."""
 SECOND_ROW: Final = 2
 """The most machines in the second row. Further ones are only in the tables."""
 NOTABLE_LAG: Final = 100_000
@@ -74,7 +76,8 @@ class Link:
 def list_rows(cluster: ClusterState) -> list[list[Machine]]:
     """Return the rows of machines: the servers, and the other nodes while they have a database or no server has one."""
     rows = cluster.nodes.value or ()
-    servers, others = rows[:DATA_NODES], rows[DATA_NODES:]
+    servers = rows[: min(cluster.data_nodes, FIRST_ROW)]
+    others = rows[len(servers) :]
     in_use = [row for row in others if row.postgres != "none" or row.patroni != "none"]
     if in_use or not any(_has_database(row, cluster) for row in servers):
         shown = [*in_use, *(row for row in others if row not in in_use)][:SECOND_ROW]

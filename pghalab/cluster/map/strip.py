@@ -7,8 +7,8 @@ from dataclasses import replace
 from pghalab.cluster.map import legend
 from pghalab.cluster.map.canvas import Canvas
 from pghalab.cluster.map.drawing import describe_missing, shorten_name
-from pghalab.cluster.map.machines import SHORT_TEXTS, Link, Machine, list_links, list_rows
-from pghalab.cluster.models import DATA_NODES, ClusterState
+from pghalab.cluster.map.machines import FIRST_ROW, SHORT_TEXTS, Link, Machine, list_links, list_rows
+from pghalab.cluster.models import ClusterState
 from pghalab.cluster.tables import Cell, Line, measure_line
 
 LONGEST_NAME = 8
@@ -18,7 +18,7 @@ def draw_strip(cluster: ClusterState, width: int) -> tuple[Line, ...]:
     """Return the shop's line, a column for each machine, and etcd with the leader key."""
     if (missing := describe_missing(cluster)) is not None:
         return ((missing,),)
-    canvas, column = Canvas(width), width // DATA_NODES
+    canvas, column = Canvas(width), width // FIRST_ROW
     writers = legend.list_writers(cluster)
     share = width // max(1, len(writers))
     shops = [legend.draw_shop(cluster, [writer], share - 2, names_server=True)[0] for writer in writers]
@@ -31,7 +31,7 @@ def draw_strip(cluster: ClusterState, width: int) -> tuple[Line, ...]:
         for index, machine in enumerate(row):
             canvas.write(index * column, y, *_describe_machine(machine, links.get(machine.name), column - 1))
     if len(rows) > 1:
-        canvas.write((DATA_NODES - 1) * column, first + 1, *legend.draw_etcd(cluster, brief=True))
+        canvas.write((FIRST_ROW - 1) * column, first + 1, *legend.draw_etcd(cluster, brief=True))
     else:
         canvas.write(0, first + 1, *legend.draw_etcd(cluster, brief=True))
         note = next(iter(legend.list_notes(cluster)), ())

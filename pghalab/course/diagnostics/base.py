@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import logging
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
+from enum import Enum
+from functools import partial
+from typing import Any, Final, NoReturn, TypeVar
 
 from pghalab.advice import complete_commands
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, PGDATA
@@ -19,7 +22,38 @@ from pghalab.course.yaml_lines import YamlError
 from pghalab.lab.types import LabError, Node
 from pghalab.text import join_words
 
+T = TypeVar("T")
 _log = logging.getLogger(__name__)
+
+
+class Unknown(Enum):
+    """The result of a question without an answer. It is not None or empty, which mean that something is absent."""
+
+    UNKNOWN = "unknown"
+
+    def __bool__(self) -> NoReturn:
+        """Refuse to count as yes or no."""
+        raise TypeError("an unknown answer is neither true nor false")
+
+
+UNKNOWN: Final = Unknown.UNKNOWN
+
+
+async def ask(question: Awaitable[T]) -> T | Unknown:
+    """Return an answer, for a detector that can continue without it.
+
+    Other detectors let the LabError pass, and so detect nothing. In both cases, the probe has recorded the failure.
+    """
+    try:
+        return await question
+    except LabError:
+        return UNKNOWN
+
+
+async def ask_nodes(nodes: Sequence[Node], question: Callable[[Node], Awaitable[T]]) -> dict[Node, T | Unknown]:
+    """Ask several nodes in parallel."""
+    answers = await asyncio.gather(*(ask(question(node)) for node in nodes))
+    return dict(zip(nodes, answers, strict=True))
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,9 +136,9 @@ class MistakeType:
 
 NO_ETCD = ("etcd-ended", "etcd-member", "etcd-waits", "patroni-no-majority", "quorum", "stopped")
 """What follows if etcd does not run on a node."""
-NO_PATRONI = (
-    "patroni-ended", "patroni-led-last", "hba-old", "member", "replica", "leader", "leader-silent", "no-writer",
-)  # fmt: skip
+NO_WAL = ("replica", "server-error")
+"""What follows if a replica cannot stream."""
+NO_PATRONI = ("patroni-ended", "patroni-led-last", "hba-old", "member", "leader", "leader-silent", "no-writer", *NO_WAL)
 """What follows if Patroni or its server does not run on a node."""
 START_AGAIN = (
     "Press `B` in the console, or run `pghalab goto` with the number of your lesson. If a service stops again, the "
@@ -121,18 +155,11 @@ def on_nodes(
 ) -> Detector:
     """Return a detector that checks several nodes in parallel and ignores those that cannot be checked."""
 
-    async def detect_or_skip(probe: ClusterProbe, node: Node) -> str | None:
-        try:
-            return await detect(probe, node)
-        except LabError:
-            return None
-
     async def detect_all(context: DiagnosisContext) -> Sequence[Symptom]:
-        nodes = select_nodes(context)
-        details = await asyncio.gather(*(detect_or_skip(context.probe, node) for node in nodes))
+        details = await ask_nodes(select_nodes(context), partial(detect, context.probe))
         groups: dict[str, list[str]] = {}
-        for node, detail in zip(nodes, details, strict=True):
-            if detail is not None:
+        for node, detail in details.items():
+            if detail is not UNKNOWN and detail is not None:
                 groups.setdefault(detail, []).append(node.name)
         return [Symptom(tuple(names), detail) for detail, names in groups.items()]
 
@@ -196,20 +223,12 @@ def is_own_server(process: Process) -> bool:
     return "-D" not in arguments or PGDATA in arguments
 
 
-async def or_empty(answer: Awaitable[str]) -> str:
-    """Return an answer, or an empty string if the lab cannot give it."""
-    try:
-        return await answer
-    except LabError:
-        return ""
-
-
 async def cluster_config(probe: ClusterProbe) -> Mapping[str, Any]:
-    """Return Patroni's dynamic configuration, or an empty mapping if it cannot be read."""
+    """Return Patroni's dynamic configuration; empty if etcd has none. Raises LabError if it cannot be read."""
     try:
-        config = await probe.config()
-    except (LabError, ValueError):
-        return {}
+        config = json.loads((await probe.dcs()).get("config") or "{}")
+    except ValueError as error:
+        raise LabError("Patroni's dynamic configuration in etcd is not valid JSON") from error
     return config if isinstance(config, Mapping) else {}
 
 
@@ -320,14 +339,6 @@ async def nodes_with_patroni(probe: ClusterProbe) -> Sequence[Node]:
 
 
 async def _nodes_with_any(probe: ClusterProbe, *paths: str) -> list[Node]:
-    nodes = list(probe.lab.nodes.values())
-    traces = await asyncio.gather(*(_find_traces(probe, node) for node in nodes))
-    return [node for node, existing in zip(nodes, traces, strict=True) if existing & set(paths)]
-
-
-async def _find_traces(probe: ClusterProbe, node: Node) -> set[str]:
-    """Return which of `TRACES` exist; none if the node cannot be checked."""
-    try:
-        return await probe.find_existing(node, TRACES)
-    except LabError:
-        return set()
+    """Return the nodes that are known to have one of these `TRACES`."""
+    traces = await ask_nodes(list(probe.lab.nodes.values()), lambda node: probe.find_existing(node, TRACES))
+    return [node for node, existing in traces.items() if existing is not UNKNOWN and existing & set(paths)]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import re
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
@@ -14,24 +15,27 @@ from urllib.parse import urlsplit
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR
 from pghalab.cluster.models import EtcdEndpoint, EtcdMember, EtcdView, find_largest_cluster
-from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.checks.probe import ClusterProbe, is_conclusive
 from pghalab.course.checks.services import LOGS
 from pghalab.course.diagnostics.base import (
     ETCD_YAML,
     NO_ETCD,
     START_AGAIN,
+    UNKNOWN,
     DiagnosisContext,
     MistakeType,
     Symptom,
     all_nodes,
+    ask_nodes,
     find_process_user,
     has_stopped,
     no_nodes,
     on_nodes,
     once_quorum_existed,
+    read_config,
     read_logs,
 )
-from pghalab.lab.types import LabError, Node
+from pghalab.lab.types import Node
 from pghalab.text import join_words
 
 LOG = LOGS["etcd"][0]
@@ -152,6 +156,11 @@ async def started_without_file(probe: ClusterProbe, node: Node) -> str | None:
     return missing[1] if missing else None
 
 
+async def forces_new_cluster(probe: ClusterProbe, node: Node) -> str | None:
+    """Detect the setting with which a member removes all others whenever it starts."""
+    return "" if (await read_config(probe, node, ETCD_YAML)).get("force-new-cluster") is True else None
+
+
 async def no_quorum(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect that some members run, but fewer than a majority."""
     view = await context.probe.etcd_view()
@@ -168,10 +177,13 @@ async def separate_cluster(context: DiagnosisContext) -> Sequence[Symptom]:
     )
     endpoints = [answer for answer in answers if isinstance(answer, EtcdEndpoint)]
     largest_cluster = find_largest_cluster(endpoints)
+    sizes = Counter(endpoint.cluster_id for endpoint in endpoints)
+    # The repair deletes data, so the member must be outnumbered even if all silent nodes are on its side.
+    silent = sum(not is_conclusive(answer) for answer in answers)
     return [
         Symptom((endpoint.node,), endpoint.cluster_id)
         for endpoint in endpoints
-        if largest_cluster and endpoint.cluster_id and endpoint.cluster_id != largest_cluster
+        if largest_cluster and endpoint.cluster_id and sizes[endpoint.cluster_id] + silent < sizes[largest_cluster]
     ]
 
 
@@ -185,18 +197,12 @@ async def not_joined(context: DiagnosisContext) -> Sequence[Symptom]:
 async def other_network(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect that most members are listed with addresses that the lab does not have."""
 
-    async def list_peer_hosts(node: Node) -> set[str]:
-        try:
-            listed = await context.probe.etcd_members(node)
-        except LabError:
-            return set()
-        return {urlsplit(url).hostname or "" for member in listed for url in member.peer_urls}
-
     addresses = {node.address for node in context.all_nodes}
     networks: dict[str, Node] = {}
-    for node, hosts in zip(
-        context.all_nodes, await asyncio.gather(*map(list_peer_hosts, context.all_nodes)), strict=True
-    ):
+    for node, listed in (await ask_nodes(context.all_nodes, context.probe.etcd_members)).items():
+        if listed is UNKNOWN:
+            continue
+        hosts = {urlsplit(url).hostname or "" for member in listed for url in member.peer_urls}
         foreign = sorted(host for host in hosts if _is_address(host) and host not in addresses)
         if len(foreign) > len(hosts) // 2:
             networks.setdefault(foreign[0].rpartition(".")[0], node)
@@ -293,6 +299,12 @@ MISTAKES: Mapping[str, MistakeType] = {
         "etcd stopped on {nodes}, because its data is damaged ({detail}).",
         "Starting it again does not help. {command}",
         explains=NO_ETCD,
+    ),
+    "etcd-forced": MistakeType(
+        on_nodes(forces_new_cluster, all_nodes),
+        "etcd.yaml on {nodes} has force-new-cluster, which removes all other members at each start.",
+        f"Remove force-new-cluster from {ETCD_YAML} there, before you add any member again.",
+        severity="critical",
     ),
     "etcd-removed": MistakeType(
         on_nodes(partial(stopped_with, words="has been permanently removed"), all_nodes),

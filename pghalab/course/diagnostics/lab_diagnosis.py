@@ -12,6 +12,7 @@ from pghalab.advice import complete_commands
 from pghalab.cluster.alerts import RANK
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.http import ServiceNotRunning
+from pghalab.cluster.member_config import PID_FILE
 from pghalab.cluster.models import ClusterAlert
 from pghalab.course.checks.probe import LABELS, ClusterProbe, is_conclusive
 from pghalab.course.diagnostics import MISTAKES
@@ -36,7 +37,7 @@ TIMEOUT = 8.0
 """Seconds for all mistakes together, after each node has answered or failed."""
 
 _FILES = (*FOLDERS, ETCD_YAML, ETCD_CONF, PATRONI_VARS, PATRONI_YAML, CREATE_ROLES, PG_VERSION_FILE,
-         PATRONI_MARKER_PATH, ETCD_MEMBER_DIR, HBA_FILE, HOSTS, PROFILE)  # fmt: skip
+         PATRONI_MARKER_PATH, ETCD_MEMBER_DIR, HBA_FILE, PID_FILE, HOSTS, PROFILE)  # fmt: skip
 """The files that most detectors need, read with the first command on each node."""
 
 _OF_CLUSTER = ("writers",)

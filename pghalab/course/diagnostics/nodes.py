@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import re
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
@@ -23,6 +22,7 @@ from pghalab.course.diagnostics.base import (
     MistakeType,
     Symptom,
     all_nodes,
+    ask_nodes,
     config_unreadable,
     data_nodes,
     find_process_user,
@@ -36,7 +36,7 @@ from pghalab.course.diagnostics.base import (
 )
 from pghalab.course.diagnostics.patroni_yaml import PATRONI_YAML, WRITE_PATRONI_YAML
 from pghalab.course.diagnostics.postgres import KEEP_DATABASE
-from pghalab.lab.types import ContainerState, LabError, Node
+from pghalab.lab.types import ContainerState, Node
 from pghalab.text import join_words
 
 HOSTS = "/etc/hosts"
@@ -76,14 +76,11 @@ async def hosts_have_wrong_address(probe: ClusterProbe, node: Node) -> str | Non
 async def aliases_only_on_some(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect that only some nodes have the etcd aliases in /etc/hosts."""
 
-    async def has(node: Node) -> bool | None:
-        try:
-            return any(name.startswith("etcd") for name, _ in await _read_hosts(context.probe, node))
-        except LabError:
-            return None
+    async def has_aliases(node: Node) -> bool:
+        return any(name.startswith("etcd") for name, _ in await _read_hosts(context.probe, node))
 
-    aliases = dict(zip(context.all_nodes, await asyncio.gather(*map(has, context.all_nodes)), strict=True))
-    have = [node.name for node, there in aliases.items() if there]
+    aliases = await ask_nodes(context.all_nodes, has_aliases)
+    have = [node.name for node, there in aliases.items() if there is True]
     lack = [node.name for node, there in aliases.items() if there is False]
     return [Symptom(tuple(have), join_words(lack))] if have and lack else []
 

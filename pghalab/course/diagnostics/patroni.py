@@ -8,22 +8,24 @@ from dataclasses import replace
 from functools import partial
 
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH, PGDATA
-from pghalab.cluster.patroni import get_role
+from pghalab.cluster.patroni import get_role, get_state
 from pghalab.course.checks.patroni_start_order import decide_start_order, read_situation
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
 from pghalab.course.diagnostics.base import (
     NO_PATRONI,
+    NO_WAL,
     START_AGAIN,
+    UNKNOWN,
     DiagnosisContext,
     MistakeType,
     Symptom,
+    ask,
     cluster_config,
     data_nodes,
     find_process_user,
     has_stopped,
     nodes_with_patroni,
     on_nodes,
-    or_empty,
     read_logs,
 )
 from pghalab.course.diagnostics.patroni_yaml import PATRONICTL, START_PATRONI
@@ -33,10 +35,10 @@ from pghalab.course.diagnostics.postgres import (
     KEEP_DATABASE,
     RESUME,
     SAVE_ROWS,
-    SERVER_LOGS,
     describe_changed_rows,
     writes_beside_leader,
 )
+from pghalab.course.diagnostics.server_log import SERVER_LOGS, find_fatal_error
 from pghalab.lab.types import LabError, Node
 from pghalab.text import join_words
 
@@ -50,6 +52,7 @@ _COUNT_ROLES = (
 _IS_STREAMING = (
     "runuser -u postgres -- psql -XAtc \"select exists (select from pg_stat_wal_receiver where status = 'streaming')\""
 )
+_IS_REPLICATOR_EXPIRED = "select rolvaliduntil < now() from pg_roles where rolname = 'replicator'"
 _STREAMED = "started streaming WAL from primary"
 _AT = r'connection to server at "(?!localhost|127\.)[^\n]*'
 """The start of a client's error about the server of another node.
@@ -88,10 +91,8 @@ async def no_password(probe: ClusterProbe, node: Node) -> str | None:
     log = await read_logs(probe, node, *LOGS, SERVER_LOGS)
     if "no password assigned" not in log and "no password supplied" not in log:
         return None
-    try:
-        return _DELETE_KEYS if _is_unfinished(await probe.dcs()) else ""
-    except LabError:
-        return ""
+    keys = await ask(probe.dcs())
+    return _DELETE_KEYS if keys is not UNKNOWN and _is_unfinished(keys) else ""
 
 
 async def diverged(probe: ClusterProbe, node: Node) -> str | None:
@@ -127,21 +128,21 @@ async def no_writer(context: DiagnosisContext) -> Sequence[Symptom]:
 
 
 async def cluster_unfinished(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect that Patroni stopped before it had created its cluster."""
-    try:
-        keys = await context.probe.dcs()
-    except LabError:
+    """Detect that Patroni stopped before it had created its cluster.
+
+    The repair deletes data, so every server must answer that its Patroni is not running, also those of other steps.
+    """
+    probe = context.probe
+    keys = await probe.dcs()
+    if _KEYS_OF_CLUSTER & set(keys):
         return []
-    if _KEYS_OF_CLUSTER & set(keys) or [
-        node for node in context.data_nodes if await or_empty(find_process_user(context.probe, node, "patroni"))
-    ]:
-        return []
+    for node in probe.data_nodes():
+        if await find_process_user(probe, node, "patroni"):
+            return []
     if _is_unfinished(keys):
         return [Symptom((), "its `initialize` key is still in etcd, and Patroni is not running")]
     # Patroni usually deletes the key before it exits.
-    ended = [
-        node.name for node in context.data_nodes if _GAVE_UP in await or_empty(read_logs(context.probe, node, *LOGS))
-    ]
+    ended = [node.name for node in context.data_nodes if _GAVE_UP in await read_logs(probe, node, *LOGS)]
     return [Symptom(tuple(ended), f"it gave up on {join_words(ended)}")] if ended else []
 
 
@@ -215,6 +216,48 @@ async def superuser_password(probe: ClusterProbe, node: Node) -> str | None:
     return None
 
 
+async def replicator_rejected(context: DiagnosisContext) -> Sequence[Symptom]:
+    """Detect that the leader rejects the password of a replica. It gives the same error for a role that is unusable."""
+    pattern = f'{_AT}password authentication failed for user "replicator"'
+    symptoms = await on_nodes(partial(_has_logged, pattern=pattern), data_nodes)(context)
+    if not symptoms:
+        return []
+    names = symptoms[0].nodes
+    rows = await ask(_read_replicator(context.probe))
+    if rows is UNKNOWN:
+        return [Symptom(names, "", "The DETAIL line after that error in the leader's log has the reason.")]
+    if not rows:
+        repair = "List the roles with `\\du` in psql on the leader. Give the role its name back, or create it again."
+        return [Symptom(names, " It has no role of that name.", repair)]
+    if rows[0][0]:
+        repair = "Run this in psql on the leader: alter role replicator valid until 'infinity'"
+        return [Symptom(names, " That password has expired.", repair)]
+    repair = (
+        "The password in patroni.yaml must be the role's. If the file is wrong, run this as postgres on "
+        f"{join_words(names)}, then restart Patroni there: /patroniSetup.sh"
+    )
+    return [Symptom(names, "", repair)]
+
+
+async def _read_replicator(probe: ClusterProbe) -> Sequence[tuple[object, ...]]:
+    return await probe.query(await probe.leader(), _IS_REPLICATOR_EXPIRED)
+
+
+async def last_error(probe: ClusterProbe, node: Node) -> str | None:
+    """Detect a fatal error of a server that neither leads nor streams, whatever it is; the detail has its hint."""
+    if not await find_process_user(probe, node, "patroni") or await _is_replicating(probe, node):
+        return None
+    # Each replica of a dead leader logs that it cannot connect.
+    leader = await probe.leader()
+    if leader is not node and get_state(await probe.patroni(leader)) not in ("running", "streaming"):
+        return None
+    # A new copy has the leader's logs.
+    if get_state(await probe.patroni(node)) == "creating replica":
+        return None
+    log = await read_logs(probe, node, SERVER_LOGS, lines=200)
+    return find_fatal_error(log.rpartition(_STREAMED)[2]) or None
+
+
 async def _read_final_logs(probe: ClusterProbe, node: Node) -> str:
     """Return the end of Patroni's logs if it is not running, else an empty string."""
     return "" if await find_process_user(probe, node, "patroni") else await read_logs(probe, node, *LOGS)
@@ -230,12 +273,15 @@ async def _has_logged(probe: ClusterProbe, node: Node, pattern: str) -> str | No
 
 
 async def _is_replicating(probe: ClusterProbe, node: Node) -> bool:
-    """Return whether the node's server is the leader or a streaming replica."""
+    """Return whether the node's server is the leader or a streaming replica; raises LabError if that is unknown."""
     try:
         status = await probe.patroni(node)
-    except LabError:
+    except LabError as error:
         # The server keeps streaming while Patroni is stopped or paused.
-        return (await probe.command(node, _IS_STREAMING))[1].strip() == "t"
+        is_streaming = (await probe.command(node, _IS_STREAMING))[1].strip() == "t"
+        if is_streaming or is_conclusive(error):
+            return is_streaming
+        raise
     return status.get("replication_state") == "streaming" or (
         get_role(status) == "leader" and status.get("state") == "running"
     )
@@ -313,18 +359,16 @@ MISTAKES: Mapping[str, MistakeType] = {
         explains=("superuser-password", "patroni-other-system", *NO_PATRONI),
     ),
     "replicator-password": MistakeType(
-        on_nodes(
-            partial(_has_logged, pattern=f'{_AT}password authentication failed for user "replicator"'), data_nodes
-        ),
-        "The leader rejected the password of replicator from {nodes}.",
-        "Run this as postgres on {nodes}, then restart Patroni there: /patroniSetup.sh",
-        explains=("replica",),
+        replicator_rejected,
+        "The leader rejected the password of replicator from {nodes}.{detail}",
+        "{command}",
+        explains=NO_WAL,
     ),
     "replicator-rule": MistakeType(
         on_nodes(partial(_has_logged, pattern=f"{_AT}no pg_hba.conf entry for replication connection"), data_nodes),
         "The leader has no pg_hba rule for replicator from {nodes}.",
         f"Run the step of lesson 12 that sets the rules, or add the rule yourself. {EDIT_CONFIG}",
-        explains=("replica",),
+        explains=NO_WAL,
     ),
     "replica-behind": MistakeType(
         on_nodes(
@@ -333,13 +377,19 @@ MISTAKES: Mapping[str, MistakeType] = {
         ),
         "{nodes} cannot replicate, because the leader no longer has the required WAL.",
         f"Replace its data with the leader's. {_REINIT}",
-        explains=("replica",),
+        explains=NO_WAL,
     ),
     "replica-diverged": MistakeType(
         on_nodes(diverged, data_nodes),
         "{nodes} cannot replicate, because it has changes that the leader does not have{detail}.",
         f"{SAVE_ROWS} If the server does not start, copy its files instead "
         f"(cp -a {PGDATA} {PGDATA}.old). Then replace its data with the leader's. {_REINIT}",
+        explains=NO_WAL,
+    ),
+    "server-error": MistakeType(
+        on_nodes(last_error, data_nodes),
+        "The last fatal error of PostgreSQL on {nodes}: {detail}.",
+        f"Correct its cause there. The lines before it are in {PGDATA}/log.",
         explains=("replica",),
     ),
     "nobody-writes": MistakeType(

@@ -5,22 +5,24 @@ from __future__ import annotations
 import shlex
 from collections.abc import Mapping, Sequence
 from functools import partial
+from typing import Any
 
-from pghalab.cluster.patroni import NAMESPACE, SCOPE
+from pghalab.cluster.patroni import NAMESPACE, SCOPE, forbids_failover
 from pghalab.course.checks.node_files import get_value
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics.base import (
     NO_PATRONI,
+    NO_WAL,
     DiagnosisContext,
     MistakeType,
     Symptom,
     config_unreadable,
     data_nodes,
     on_nodes,
-    or_empty,
     read_config,
 )
-from pghalab.lab.types import LabError, Node
+from pghalab.lab.types import Node
+from pghalab.text import join_words
 
 PATRONI_YAML = "/pgha/config/patroni.yaml"
 WRITE_PATRONI_YAML = "Run this as postgres on {nodes}: /patroniSetup.sh"
@@ -77,22 +79,39 @@ async def lacks_watchdog(probe: ClusterProbe, node: Node) -> str | None:
 
 async def no_candidate(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect that the tags of all replicas forbid them to take over."""
-    try:
-        leader = (await context.probe.dcs()).get("leader", "")
-    except LabError:
-        return []
-    replicas = [node for node in context.probe.data_nodes() if node.name != leader]
-    forbidden = [node.name for node in replicas if await or_empty(_find_forbidding_tag(context.probe, node))]
-    return [Symptom(tuple(forbidden))] if forbidden and len(forbidden) == len(replicas) else []
+    tags = await _read_replica_tags(context.probe)
+    return [Symptom(tuple(tags))] if tags and all(map(forbids_failover, tags.values())) else []
 
 
-async def _find_forbidding_tag(probe: ClusterProbe, node: Node) -> str:
-    tags = get_value(await read_config(probe, node, PATRONI_YAML), "tags") or {}
-    # As in Patroni, any text counts as true, and the priority counts only without the tag.
-    forbidden = get_value(tags, "nofailover")
-    if forbidden is None:
-        forbidden = str(get_value(tags, "failover_priority")) == "0"
-    return "nofailover" if forbidden else ""
+async def replicas_in_ring(context: DiagnosisContext) -> Sequence[Symptom]:
+    """Detect replicas whose tags `replicatefrom` lead back to themselves."""
+    tags_by_node = await _read_replica_tags(context.probe)
+    sources = {name: str(tags.get("replicatefrom")) for name, tags in tags_by_node.items()}
+    ring = tuple(name for name in sources if _leads_back(name, sources))
+    return [Symptom(ring, join_words([f"{sources[name]} on {name}" for name in ring]))] if ring else []
+
+
+def _leads_back(replica: str, sources: Mapping[str, str]) -> bool:
+    name = sources[replica]
+    # Patroni ignores a tag that names the member itself.
+    if name == replica:
+        return False
+    for _ in sources:
+        name = sources.get(name, "")
+        if name == replica:
+            return True
+    return False
+
+
+async def _read_replica_tags(probe: ClusterProbe) -> dict[str, Mapping[str, Any]]:
+    """Return the tags in the file of each server but the leader; raises LabError if one does not answer."""
+    leader = (await probe.dcs()).get("leader", "")
+    tags_by_node = {}
+    for node in probe.data_nodes():
+        if node.name != leader:
+            tags = (await read_config(probe, node, PATRONI_YAML)).get("tags")
+            tags_by_node[node.name] = tags if isinstance(tags, Mapping) else {}
+    return tags_by_node
 
 
 MISTAKES: Mapping[str, MistakeType] = {
@@ -120,7 +139,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(has_wrong_address, data_nodes),
         "The other servers cannot find {nodes}: in its patroni.yaml, {detail}.",
         f"Write its own name there. Then run this as postgres: {PATRONICTL} reload {SCOPE} {{members}}",
-        explains=("replica",),
+        explains=("rest-api", *NO_WAL),
     ),
     "watchdog-missing": MistakeType(
         on_nodes(lacks_watchdog, data_nodes),
@@ -128,7 +147,13 @@ MISTAKES: Mapping[str, MistakeType] = {
         "Load a watchdog driver and give postgres the right to write to the device. Or set `mode: automatic` under "
         f"`watchdog`, and restart Patroni there: {RESTART_PATRONI}",
         severity="critical",
-        explains=("leader", "no-writer"),
+        explains=("leader", "no-writer", "no-candidate"),
+    ),
+    "replica-ring": MistakeType(
+        replicas_in_ring,
+        "The tags replicatefrom form a ring without the leader: {detail}.",
+        f"Remove the tag from patroni.yaml on one of them. Then run this as postgres: {PATRONICTL} reload {SCOPE}",
+        explains=NO_WAL,
     ),
     "nofailover": MistakeType(
         no_candidate,

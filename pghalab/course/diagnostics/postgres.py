@@ -6,28 +6,33 @@ import re
 import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from pghalab.cluster.data_dirs import PGDATA
-from pghalab.cluster.models import DATA_NODES
 from pghalab.cluster.postgres import ARCHIVING, find_archive_problem
+from pghalab.cluster.writers import find_writer_node
 from pghalab.course.checks.postgres import find_unused_slot, normalise_rule
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics.base import (
     NO_PATRONI,
+    NO_WAL,
+    UNKNOWN,
     DiagnosisContext,
     MistakeType,
     Symptom,
+    ask,
+    ask_nodes,
     cluster_config,
     data_nodes,
     find_process_user,
     is_own_server,
     no_nodes,
     on_nodes,
-    or_empty,
     read_logs,
 )
 from pghalab.course.diagnostics.patroni_yaml import PATRONICTL, RESTART_PATRONI, describe_other_cluster
+from pghalab.course.diagnostics.server_log import SERVER_LOGS, find_fatal_error
 from pghalab.lab.types import LabError, Node
 from pghalab.text import join_words
 
@@ -38,7 +43,7 @@ SAVE_ROWS = "First save the rows as postgres on {nodes} (pg_dumpall -f /pgha/sav
 KEEP_DATABASE = f"To keep that database, move it first (mv {PGDATA} {PGDATA}.old)."
 _SQL = "runuser -u postgres -- psql -XAt"
 _SYSTEM_ID_IF_WRITABLE = (
-    f'{_SQL} -c "select system_identifier from pg_control_system() where not pg_is_in_recovery()" 2> /dev/null; true'
+    f'{_SQL} -c "select system_identifier from pg_control_system() where not pg_is_in_recovery()" 2> /dev/null'
 )
 """Prints the system identifier of a server that accepts writes; the socket needs no password."""
 _CHANGED_ROWS = f"""{_SQL} -c 'select datname from pg_database where datallowconn and not datistemplate' |
@@ -84,8 +89,12 @@ async def two_writers(context: DiagnosisContext) -> Sequence[Symptom]:
 
 
 async def _accepts_writes(probe: ClusterProbe, node: Node) -> bool:
-    """Return whether a server belongs to this cluster and accepts writes."""
-    _, out = await probe.command(node, _SYSTEM_ID_IF_WRITABLE)
+    """Return whether a server belongs to this cluster and accepts writes; raises LabError if that is unknown."""
+    status, out = await probe.command(node, _SYSTEM_ID_IF_WRITABLE)
+    processes = await probe.processes(node)
+    # Only a primary has this process.
+    if status and any(process.line.endswith(": walwriter") for process in processes):
+        raise LabError("a primary is running, but does not answer", node=node.name, kind="no-answer")
     return bool(out.strip()) and out.strip() == (await probe.dcs()).get("initialize")
 
 
@@ -97,16 +106,9 @@ async def describe_changed_rows(probe: ClusterProbe, node: Node) -> str:
 
 LOG = "/var/log/patroni/patroni.out"
 """PostgreSQL's messages go here until it has read its settings and opened its own log."""
-SERVER_LOGS = f"{PGDATA}/log/postgresql-*.log"
 _LOG_OPENED = "Future log output will appear"
 _STARTED = "starting PostgreSQL"
 _READY = "database system is ready to accept"
-_FATAL = re.compile(
-    r"^(?!.*\buser=[^,]).*\b(?:FATAL|PANIC):  "
-    r"(?!terminating |the database system is |could not [^\n:]*(?:primary|WAL stream))(.*)$",
-    re.MULTILINE,
-)
-"""An error that ends the server. Errors of its clients name their user, and those of replication do not end it."""
 _REPAIRS = (
     ("invalid permissions", f"Run this as root on {{members}}: chmod 700 {PGDATA}"),
     ("wrong ownership|Permission denied", f"Run this as root on {{members}}: chown -R postgres:postgres {PGDATA}"),
@@ -120,10 +122,11 @@ _REPAIRS = (
 async def not_starting(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect that Patroni runs but PostgreSQL exits at every start."""
     failures: dict[tuple[str, str], list[str]] = {}
-    for node in context.data_nodes:
-        log = await or_empty(_read_failed_start(context.probe, node))
-        if fatal := _FATAL.findall(log):
-            failures.setdefault((fatal[-1], await _find_repair(context.probe, fatal[-1], log)), []).append(node.name)
+    logs = await ask_nodes(context.data_nodes, partial(_read_failed_start, context.probe))
+    for node, log in logs.items():
+        if log is not UNKNOWN and (error := find_fatal_error(log, ends_server=True)):
+            repair = await _find_repair(context.probe, error, log)
+            failures.setdefault((error, repair), []).append(node.name)
     return [
         Symptom(tuple(names), reason, repair.replace("{members}", join_words(names)))
         for (reason, repair), names in failures.items()
@@ -135,7 +138,7 @@ async def _read_failed_start(probe: ClusterProbe, node: Node) -> str:
     if not await find_process_user(probe, node, "patroni") or any(map(is_own_server, await probe.processes(node))):
         return ""
     early = (await read_logs(probe, node, LOG)).rpartition(_LOG_OPENED)[2]
-    if _FATAL.search(early):
+    if find_fatal_error(early, ends_server=True):
         return early
     _, started, late = (await read_logs(probe, node, SERVER_LOGS, lines=200)).rpartition(_STARTED)
     # The server has survived the errors before it was ready.
@@ -148,7 +151,8 @@ async def _find_repair(probe: ClusterProbe, reason: str, log: str) -> str:
         if re.search(pattern, reason):
             return repair
     quoted = set(re.findall(r'"([^"]+)"', log))
-    section = (await cluster_config(probe)).get("postgresql")
+    config = await ask(cluster_config(probe))
+    section = None if config is UNKNOWN else config.get("postgresql")
     parameters = section.get("parameters") if isinstance(section, Mapping) else None
     for name, value in parameters.items() if isinstance(parameters, Mapping) else ():
         values = [part.strip() for part in str(value).split(",")]
@@ -279,7 +283,7 @@ def _read_rules(config: Mapping[str, Any]) -> list[str] | None:
 
 async def application_refused(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect that the servers refuse the application on the node on which it belongs."""
-    via = (context.all_nodes[_WRITER_HOME] or context.all_nodes)[-1]
+    via = _find_writer_home(context.probe) or context.all_nodes[-1]
 
     async def try_login(probe: ClusterProbe, node: Node) -> str | None:
         accepted, message = await probe.login(via, node, "bubba", "postgres")
@@ -306,12 +310,15 @@ async def slot_unused(context: DiagnosisContext) -> Sequence[Symptom]:
 
 
 _WRITER = "/opt/patroni/bin/python3 /usr/local/bin/writer run"
-_WRITER_HOME = slice(DATA_NODES, DATA_NODES + 1)
-"""The node on which the writer belongs: the first one without a database."""
+
+
+def _find_writer_home(probe: ClusterProbe) -> Node | None:
+    return find_writer_node(probe.lab.nodes, len(probe.data_nodes()))
 
 
 def _writer_nodes(context: DiagnosisContext) -> Sequence[Node]:
-    return context.all_nodes[_WRITER_HOME]
+    home = _find_writer_home(context.probe)
+    return [] if home is None else [home]
 
 
 def _other_nodes(context: DiagnosisContext) -> Sequence[Node]:
@@ -325,8 +332,8 @@ async def writer_missing(probe: ClusterProbe, node: Node) -> str | None:
 
 async def writer_elsewhere(probe: ClusterProbe, node: Node) -> str | None:
     """Detect that a writer runs on the wrong node; the detail is the right one."""
-    home = list(probe.lab.nodes)[_WRITER_HOME]
-    return home[0] if home and await _runs_writer(probe, node) else None
+    home = _find_writer_home(probe)
+    return home.name if home is not None and await _runs_writer(probe, node) else None
 
 
 async def _runs_writer(probe: ClusterProbe, node: Node) -> bool:
@@ -351,7 +358,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         server_hangs,
         "PostgreSQL is running on {nodes}, but does not answer{detail}.",
         "{command}",
-        explains=("member", "replica", "leader-silent", "no-writer", "refusal"),
+        explains=("member", "leader-silent", "no-writer", "refusal", *NO_WAL),
     ),
     "archiving-failed": MistakeType(
         on_nodes(archiving_fails, data_nodes),

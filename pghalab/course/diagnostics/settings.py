@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from functools import partial
 
 from pghalab.course.checks.node_files import get_value
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics.base import (
     ETCD_YAML,
+    UNKNOWN,
     DiagnosisContext,
     MistakeType,
     Symptom,
+    ask,
+    ask_nodes,
     cluster_config,
     nodes_with_patroni,
     read_config,
@@ -20,7 +22,7 @@ from pghalab.course.diagnostics.base import (
 from pghalab.course.diagnostics.dynamic_config import get_parameters
 from pghalab.course.diagnostics.patroni_yaml import PATRONI_YAML, PATRONICTL
 from pghalab.course.diagnostics.postgres import AS_POSTGRES, EDIT_CONFIG
-from pghalab.lab.types import LabError, Node
+from pghalab.lab.types import Node
 from pghalab.text import join_words
 
 _DIFFERS = "Differs from the state after lesson 12: {detail}."
@@ -41,10 +43,11 @@ async def other_connections(context: DiagnosisContext) -> Sequence[Symptom]:
 
 async def uses_tls(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect that etcd, Patroni or PostgreSQL use TLS."""
+    config = await ask(cluster_config(context.probe))
     users = {
         "etcd": await _has_setting(context.probe, context.all_nodes, ETCD_YAML, "client-transport-security"),
         "Patroni": await _has_setting(context.probe, context.probe.data_nodes(), PATRONI_YAML, "restapi", "certfile"),
-        "PostgreSQL": bool(get_parameters(await cluster_config(context.probe)).get("ssl")),
+        "PostgreSQL": config is not UNKNOWN and bool(get_parameters(config).get("ssl")),
     }
     names = [name for name, uses in users.items() if uses]
     return [Symptom((), f"TLS is on for {join_words(names)}")] if names else []
@@ -52,11 +55,8 @@ async def uses_tls(context: DiagnosisContext) -> Sequence[Symptom]:
 
 async def _has_setting(probe: ClusterProbe, nodes: Sequence[Node], path: str, *keys: str) -> bool:
     """Return whether a YAML file has a setting on any node that answers."""
-    for node in nodes:
-        with suppress(LabError):
-            if get_value(await read_config(probe, node, path), *keys):
-                return True
-    return False
+    configs = await ask_nodes(nodes, lambda node: read_config(probe, node, path))
+    return any(config is not UNKNOWN and get_value(config, *keys) for config in configs.values())
 
 
 MISTAKES: Mapping[str, MistakeType] = {

@@ -6,15 +6,27 @@ import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 
-from pghalab.cluster import postgres
-from pghalab.cluster.models import DATA_NODES
+from pghalab.cluster import access, postgres
+from pghalab.cluster.member_config import PID_FILE, parse_listener
+from pghalab.cluster.patroni import SCOPE
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.diagnostics.base import DiagnosisContext, MistakeType, Symptom, data_nodes, on_nodes
+from pghalab.course.diagnostics.base import (
+    NO_WAL,
+    DiagnosisContext,
+    MistakeType,
+    Symptom,
+    data_nodes,
+    is_own_server,
+    nodes_with_patroni,
+    on_nodes,
+)
+from pghalab.course.diagnostics.patroni_yaml import PATRONICTL
 from pghalab.course.diagnostics.postgres import EDIT_CONFIG
 from pghalab.lab.types import LabError, Node
 
 HANGS_AFTER = 10
 """Seconds after which a `restore_command` counts as hanging."""
+_LOOPBACK = ("localhost", "127.0.0.1", "::1")
 _STARTUP = re.compile(r"^postgres: (?:\S+: )?startup\b")
 _SHELL = re.compile(r"^sh -c (?:-- )?")
 """The process that runs `restore_command`, and the start of its child."""
@@ -60,18 +72,40 @@ async def standby_missing(context: DiagnosisContext) -> Sequence[Symptom]:
 
 
 async def clients_rejected(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect that the leader's pg_hba.conf admits no client of another node."""
-    probe, leader = context.probe, await context.probe.leader()
+    """Detect that the leader rejects the application, and that its pg_hba.conf admits no other client either."""
+    probe = context.probe
+    leader = await probe.leader()
     try:
         _, role = await _read_leader_role(probe)
-        rejects = role is not None and role.rejects_clients(probe.lab, leader)
+        if role is None or not role.rejects_clients(probe.lab, leader):
+            return []
     except LabError as error:
         if postgres.BY_RULES not in error.what:
             raise
-        # The rules refuse pghalab too, so only a login shows what they do.
-        client = context.all_nodes[: DATA_NODES + 1][-1]
-        rejects = postgres.BY_RULES in (await probe.login(client, leader, postgres.APPLICATION_ROLE, "postgres"))[1]
-    return [Symptom((leader.name,))] if rejects else []
+    # The file may differ from the loaded rules, so only a login shows what they do.
+    for client in access.list_clients(probe.lab.nodes, len(probe.data_nodes()), leader.name):
+        login = access.parse_login(*await probe.command(client, access.build_login_command(leader.name)))
+        if postgres.BY_RULES in login.message:
+            return [Symptom((leader.name,))]
+    return []
+
+
+async def listens_elsewhere(probe: ClusterProbe, node: Node) -> str | None:
+    """Detect a server that does not listen where the lab's clients connect; the detail is where it does."""
+    if not any(map(is_own_server, await probe.processes(node))):
+        return None
+    file = await probe.file(node, PID_FILE)
+    listener = None if file is None else parse_listener(file.text)
+    if listener is None:
+        return None
+    if listener.port != postgres.PORT:
+        return f"on port {listener.port}, but the lab's clients use {postgres.PORT}"
+    if listener.address not in _LOOPBACK:
+        return None
+    # The file has only the first address.
+    ((addresses,),) = await probe.query(node, "show listen_addresses")
+    is_local = all(address.strip() in _LOOPBACK for address in addresses.split(","))
+    return f"only on {addresses}, which other nodes cannot reach" if is_local else None
 
 
 async def connections_used(probe: ClusterProbe, node: Node) -> str | None:
@@ -122,6 +156,14 @@ MISTAKES: Mapping[str, MistakeType] = {
         severity="critical",
         explains=("refusal",),
     ),
+    "server-listen": MistakeType(
+        on_nodes(listens_elsewhere, data_nodes),
+        "PostgreSQL on {nodes} listens {detail}.",
+        "Under `postgresql` in patroni.yaml there, set `listen: 0.0.0.0:5432`, and the same port in `connect_address`. "
+        f"Then run this there as postgres: sudo systemctl reload patroni; {PATRONICTL} restart {SCOPE} {{members}}",
+        scope=nodes_with_patroni,
+        explains=("refusal", "login"),
+    ),
     "connections-used": MistakeType(
         on_nodes(connections_used, data_nodes),
         "All connections of PostgreSQL on {nodes} are in use{detail}.",
@@ -133,6 +175,6 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(restore_hangs, data_nodes),
         "PostgreSQL on {nodes} is waiting for its restore_command, which hangs: {detail}",
         f"Correct the command, then end the hanging program on {{nodes}}. {EDIT_CONFIG}",
-        explains=("leader-read-only", "no-writer", "replica"),
+        explains=("leader-read-only", "no-writer", *NO_WAL),
     ),
 }

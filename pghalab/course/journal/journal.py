@@ -221,11 +221,12 @@ async def record_lab_command(journal: Journal, title: str, command: Awaitable[No
 
 
 @asynccontextmanager
-async def record_cluster(lab: Lab, journal: Journal) -> AsyncGenerator[None, None]:
+async def record_cluster(lab: Lab, journal: Journal, data_nodes: int) -> AsyncGenerator[None, None]:
     """Monitor the cluster and add its changes to the journal until the context exits."""
     from pghalab.cluster.monitor import Monitor
 
-    task = asyncio.create_task(Monitor(lab, journal.record).run(), name="watching for the journal")
+    monitor = Monitor(lab, journal.record, ClusterState(data_nodes=data_nodes))
+    task = asyncio.create_task(monitor.run(), name="watching for the journal")
     try:
         yield
     finally:

@@ -10,7 +10,7 @@ from textual.app import ComposeResult
 from textual.containers import Vertical
 
 from pghalab.cluster.map.machines import list_rows
-from pghalab.cluster.models import DATA_NODES, ClusterState
+from pghalab.cluster.models import ClusterState
 from pghalab.presenter.screens.map_layout import (
     MAP,
     STRIP_ROWS,
@@ -128,7 +128,7 @@ class ClusterViews(Vertical):
             return 2 + _MAX_EVENTS
         table = self._get_pane(name, cluster).build_table(self.screen.size.width - 2)
         # A table must not appear only because a dead member's row has expired, or before its rows exist.
-        usual = {"patroni": DATA_NODES, "etcd": len(cluster.nodes.value or ())}.get(name, 0)
+        usual = {"patroni": cluster.data_nodes, "etcd": len(cluster.nodes.value or ())}.get(name, 0)
         rows = max(len(table.rows), usual)
         header = 1 if rows else 0
         return 2 + len(table.lines) + header + rows

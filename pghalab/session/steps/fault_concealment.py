@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 
-from pghalab.cluster.models import ClusterState, EtcdEndpoint, EtcdView
+from pghalab.cluster.models import Access, ClusterState, EtcdEndpoint, EtcdView
 
 _ALARM = re.compile(r"memberID:\d+ alarm:\w+ ?")
 _FOREIGN_EVENT = "belongs to another cluster"
@@ -20,6 +20,10 @@ def hide_causes(cluster: ClusterState) -> ClusterState:
                 etcd="running" if row.etcd == "waiting" else row.etcd,
                 firewall="",
                 refusal=row.refusal and "they get errors",
+                client_access=_hide_reason(row.client_access),
+                api_access=_hide_reason(row.api_access),
+                archive_problem="",
+                replay_hold="",
             )
             for row in cluster.nodes.value
         )
@@ -35,6 +39,10 @@ def hide_causes(cluster: ClusterState) -> ClusterState:
         if event.kind != "config"
     )
     return replace(cluster, events=tuple(events))
+
+
+def _hide_reason(access: Access | None) -> Access | None:
+    return replace(access, reason="it fails") if access is not None and access.reason else access
 
 
 def _hide_cause(row: EtcdEndpoint, view: EtcdView) -> EtcdEndpoint:

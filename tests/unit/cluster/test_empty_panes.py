@@ -45,10 +45,10 @@ ETCD: dict[str, Any] = {"member": True, "managed": False}
         (nodes(BOTH, BOTH, ETCD), "etcd is not running. Its data is on every node" + START_MEMBERS),
         (nodes(BOTH, NONE, ETCD), "etcd is not running. Its data is on pgha1 and pgha3" + START_MEMBERS),
         (nodes(BOTH), "etcd is not running. Its data is on pgha1" + START_MEMBERS),
-        (nodes({**BOTH, "etcd": "no answer"}), "No etcd member answers. Its data is on pgha1" + START_MEMBERS),
-        (nodes(NONE, NONE, {**NONE, "etcd": "unknown"}), "No etcd member answers." + START_ETCD),
+        (nodes({**BOTH, "etcd": "no answer"}), "Unknown: no answer from pgha1."),
+        (nodes(NONE, NONE, {**NONE, "etcd": "unknown"}), "Unknown: no answer from pgha3."),
         (nodes(NONE, NONE, {"container": "exited", "etcd": "unknown"}), "etcd is not running." + START_ETCD),
-        (nodes(NONE, NONE, {"container": "paused", "etcd": "unknown"}), "No etcd member answers." + START_ETCD),
+        (nodes(NONE, NONE, {"container": "paused", "etcd": "unknown"}), "Unknown: no answer from pgha3."),
         (nodes(NONE, NONE, NONE, error="no engine"), "No etcd member answers." + START_ETCD),
     ],
 )
@@ -63,7 +63,7 @@ def test_empty_etcd_pane_explains_itself(seen, words):
         (nodes(NONE, NONE), NO_CLUSTER_YET),
         (nodes(NONE), NO_CLUSTER_FOUND),
         (nodes(BOTH, ETCD), "Patroni is not running. Its data is on pgha1" + START_PATRONI),
-        (nodes({**BOTH, "patroni": "unknown"}), "No Patroni cluster found. Its data is on pgha1" + START_PATRONI),
+        (nodes({**BOTH, "patroni": "unknown"}), "Unknown: no answer from pgha1."),
         (nodes(NONE, {**NONE, "patroni": "running"}), NO_CLUSTER_FOUND),
     ],
 )  # fmt: skip
@@ -171,7 +171,7 @@ async def test_panes_follow_the_data_on_the_nodes(at, monkeypatch):
         # Without a connection it is unknown whether the data still exists.
         at.lab.nodes["pgha1"].link = "down"
         at.lab.tell(LinkChanged("pgha1", "down", "up"))
-        await until("No etcd member answers.")
+        await until("Unknown: no answer from pgha1.")
     finally:
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)

@@ -5,8 +5,9 @@ import asyncio
 import pytest
 
 from pghalab.cluster import etcd, monitor, polling, postgres
-from pghalab.cluster.alerts import find_alerts, judge_health
+from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
+from pghalab.cluster.health import judge_health
 from pghalab.cluster.http import NoAnswer, ServiceNotRunning, require_link
 from pghalab.cluster.models import ClusterState, EtcdEndpoint
 from pghalab.cluster.patroni import PREFIX
@@ -151,7 +152,7 @@ async def test_firewall_is_checked_only_while_something_is_wrong(monitored):
     monitored.lab.nodes["pgha2"].answers["iptables"] = f"-P OUTPUT ACCEPT\n-A {rule}\n"
 
     async def find_rules():
-        cluster = await monitor.Monitor(monitored.lab).poll_once()
+        cluster = await monitor.Monitor(monitored.lab, cluster=ClusterState(data_nodes=1)).poll_once()
         return [row.firewall for row in cluster.nodes.value]
 
     monitored.patroni["pgha1"] = {"state": "running", "role": "primary", "timeline": 1, "xlog": {"location": 9}}
@@ -402,7 +403,7 @@ async def test_server_that_only_its_patroni_reported_is_asked_again(monitored, m
     monitored.postgres["pgha1"] = NoAnswer("PostgreSQL does not answer within 1.5 s")
     real = monitored.role
 
-    async def slow(lab, name, *, timeout=postgres.ROLE_TIMEOUT):
+    async def slow(lab, name, *, timeout=postgres.ROLE_TIMEOUT, listener=None):
         return waits if name == "pgha1" and timeout > postgres.ROLE_TIMEOUT else await real(lab, name)
 
     monkeypatch.setattr(postgres, "fetch_role", slow)

@@ -214,7 +214,7 @@ class Asked:
         lab = FakeLab(3)
         self.now = 100.0
         self.services = ServiceTracker(lab.nodes)
-        self.keys = PatroniDcsReader(lab.nodes, self.services, WriteRoleTracker(lab, self.services))
+        self.keys = PatroniDcsReader(lab.nodes, self.services, WriteRoleTracker(lab, self.services, {}))
         self.truths = {}
         self.leases = {}
         self.asked = []
@@ -373,3 +373,36 @@ def test_members_of_another_scope_form_a_cluster_of_their_own():
         ("b", "pgha5", "Replica", "streaming", False),
     ]
     assert build_view(None, statuses).others == view.others, "its keys can be in another etcd"
+
+
+@pytest.mark.parametrize(
+    ("config", "status", "obstacle"),
+    [
+        ({}, {}, ""),
+        ({}, {"watchdog_failed": True}, "cannot use its required watchdog"),
+        ({"synchronous_mode": True}, {}, "is not a synchronous standby"),
+        ({"synchronous_mode": "quorum"}, {}, "is not a synchronous standby"),
+        ({"synchronous_mode": True, "standby_cluster": {"host": "x"}}, {}, ""),
+        ({"maximum_lag_on_failover": 100}, {}, ""),
+        ({"maximum_lag_on_failover": 99}, {}, "lags by more than maximum_lag_on_failover"),
+    ],
+)
+def test_rules_of_the_election(config, status, obstacle):
+    values = {"config": config, "status": {"optime": 1000}, "sync": {"leader": "a"}, "members/b": {}}
+    keys = {PREFIX + key: json.dumps(value) for key, value in values.items()}
+    replica = {"xlog": {"received_location": 900, "replayed_location": 1}, **status}
+    view = build_view(parse_dcs({**keys, PREFIX + "leader": "a"}), {"a": {"xlog": {"location": 2000}}, "b": replica})
+    assert view.members[0].failover_obstacle == obstacle
+
+
+@pytest.mark.parametrize(
+    ("tags", "forbids"),
+    [
+        ({}, False),
+        ({"nofailover": "false"}, True),
+        ({"failover_priority": "-1"}, True),
+        ({"failover_priority": 0, "nofailover": False}, False),
+    ],
+)
+def test_tags_count_as_in_patroni(tags, forbids):
+    assert patroni.forbids_failover(tags) is forbids

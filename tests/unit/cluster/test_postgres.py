@@ -3,6 +3,7 @@
 import asyncio
 import os
 from contextlib import aclosing
+from unittest.mock import ANY
 
 import pytest
 
@@ -22,10 +23,10 @@ def _lab(port):
 async def test_role_queries_share_a_connection():
     async with pg_server() as server:
         lab = _lab(server.port)
-        assert await postgres.fetch_role(lab, "pgha1") == postgres.ServerRole(True, "7512")
+        assert await postgres.fetch_role(lab, "pgha1") == postgres.ServerRole(True, "7512", access_version=ANY)
         server.in_recovery = True
         for _ in range(3):
-            assert await postgres.fetch_role(lab, "pgha1") == postgres.ServerRole(False, "7512")
+            assert await postgres.fetch_role(lab, "pgha1") == postgres.ServerRole(False, "7512", access_version=ANY)
         assert len(server.startups) == 1
         server.hang_up()
         assert not (await postgres.fetch_role(lab, "pgha1")).writes
@@ -48,7 +49,9 @@ async def test_role_has_the_read_only_default():
     async with pg_server() as server:
         lab = _lab(server.port)
         server.read_only = True
-        assert await postgres.fetch_role(lab, "pgha1") == postgres.ServerRole(True, "7512", read_only_default=True)
+        assert await postgres.fetch_role(lab, "pgha1") == postgres.ServerRole(
+            True, "7512", read_only_default=True, access_version=ANY
+        )
         await postgres.close_connection(lab.nodes["pgha1"])
 
 

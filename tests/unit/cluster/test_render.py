@@ -5,8 +5,9 @@ from dataclasses import replace
 import pytest
 
 from pghalab.cluster import render
-from pghalab.cluster.alerts import find_alerts, find_writers
+from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.events import etcd_facts
+from pghalab.cluster.health import assess_cluster
 from pghalab.cluster.models import (
     ClusterState,
     EtcdEndpoint,
@@ -19,6 +20,7 @@ from pghalab.cluster.models import (
     Reading,
     build_etcd_view,
 )
+from pghalab.cluster.primaries import find_writers
 from pghalab.cluster.render import build_headline
 from pghalab.cluster.tables import fit_line, format_cell, format_table, state_cell
 from tests.unit.moments import listed, moment
@@ -120,7 +122,7 @@ def test_waiting_commits_and_used_up_connections_are_critical():
     )
     found, line, pane = _texts(_node("pgha1", writes=True, full=True))
     assert found == "critical: PostgreSQL on pgha1 refuses connections: max_connections is reached"
-    assert "✗ pgha1 refuses connections" in line and "✗ full" in pane
+    assert "✗ pgha1 is refusing connections" in line and "✗ full" in pane
 
 
 def test_wrong_address_names_the_command_that_fixes_it():
@@ -154,7 +156,7 @@ def test_unstarted_member_names_the_command_that_removes_it():
     assert "member remove" not in lost[1].text, "without a quorum no member can be removed"
 
 
-def test_leader_of_a_standby_cluster_is_healthy():
+def test_leader_of_a_standby_cluster_may_be_read_only():
     leader = replace(LEADER, role="Standby Leader", state="streaming", writes=False)
     shown = _patroni(leader, REPLICA)
     assert "★ Standby Leader" in shown and "read-only" not in shown
@@ -162,7 +164,7 @@ def test_leader_of_a_standby_cluster_is_healthy():
         _reading(PatroniView("s", "7", "pgha1", (leader, REPLICA))),
         _reading((_node("pgha1", writes=False),)),
     )
-    assert find_alerts(ClusterState(nodes=nodes, patroni=view)) == ()
+    assert assess_cluster(ClusterState(nodes=nodes, patroni=view)).alerts == []
     line = "".join(map(format_cell, build_headline("pgha", ClusterState(nodes=nodes, patroni=view))))
     assert "★ standby leader pgha1" in line
 
@@ -352,13 +354,13 @@ def test_top_line_does_not_deny_the_writes_that_it_reports():
         replace(row, refusal="pg_hba.conf rejects the clients") if row.writes else row for row in seen.nodes.value
     )
     headline = replace(seen, nodes=replace(seen.nodes, value=rows)).headline()
-    assert "2 SERVERS ACCEPT WRITES" in headline and "new clients cannot write to pgha3" in headline
+    assert "2 SERVERS ACCEPT WRITES" in headline and "new clients cannot write to pgha2 and pgha3" in headline
     assert "refuses writes" not in headline
 
 
 def test_second_cluster_is_shown_as_such_and_is_no_problem():
     seen = moment("second-cluster")
-    assert seen.troubles() == []
+    assert assess_cluster(seen).alerts == []
     assert seen.row("pgha1").endswith("● member ★ leader ● read-write")
     assert seen.row("pgha4").endswith("● member ★ shop leader ● read-write")
     assert seen.row("pgha5").endswith("● member ○ shop replica ● read-only")
@@ -385,10 +387,6 @@ VIEW = PatroniView(
     ),
 )  # fmt: skip
 SERVERS = (_node("pgha1", writes=True), _node("pgha2", writes=False), _node("pgha3", writes=False))
-
-
-def test_healthy_cluster_has_no_alerts():
-    assert _alerts(nodes=SERVERS, patroni=VIEW) == []
 
 
 def test_cluster_that_was_not_started_again_has_one_alert():

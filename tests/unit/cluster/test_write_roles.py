@@ -1,9 +1,6 @@
 """Which servers accept writes."""
 
 import time
-from unittest.mock import AsyncMock
-
-import pytest
 
 from pghalab.cluster import postgres
 from pghalab.cluster.http import NoAnswer, NodeUnreachable, ServiceNotRunning
@@ -52,7 +49,7 @@ class _Asked:
     def __init__(self, monkeypatch):
         self.lab = FakeLab(4)
         self.services = ServiceTracker(self.lab.nodes)
-        self.roles = WriteRoleTracker(self.lab, self.services)
+        self.roles = WriteRoleTracker(self.lab, self.services, {})
         self.answer = postgres.ServerRole(True, "7")
         self.logins = self.probes = 0
         self.now = 100.0
@@ -60,14 +57,14 @@ class _Asked:
         monkeypatch.setattr(postgres, "probe", self._probe)
         monkeypatch.setattr(time, "monotonic", lambda: self.now)
 
-    async def _role(self, lab, name, *, timeout):
+    async def _role(self, lab, name, *, timeout, listener):
         assert lab is self.lab and name in lab.nodes
         self.logins += 1
         if isinstance(self.answer, Exception):
             raise self.answer
         return self.answer
 
-    async def _probe(self, node, *, timeout):
+    async def _probe(self, node, *, timeout, listener):
         self.probes += 1
         if isinstance(self.answer, (ServiceNotRunning, NoAnswer, NodeUnreachable)):
             raise self.answer
@@ -149,13 +146,9 @@ async def test_timeouts_of_a_frozen_machine_end_when_it_resumes(monkeypatch):
     assert asked.roles.describe_refusal("pgha1") == ""
 
 
-@pytest.mark.parametrize(
-    ("login", "refusal"), [((True, ""), ""), ((False, "no pg_hba.conf entry"), "pg_hba.conf rejects the clients")]
-)
-async def test_refusal_of_pghalab_alone_is_no_outage(monkeypatch, login, refusal):
+async def test_refusal_of_pghalab_alone_is_no_outage(monkeypatch):
     asked = _Asked(monkeypatch)
-    monkeypatch.setattr(postgres, "try_login", AsyncMock(return_value=login))
     asked.answer = postgres.LoginRefused("FATAL:  no pg_hba.conf entry")
     asked.roles.update_from_patroni("pgha1", True, "7", asked.now)
     await asked.roles.poll("pgha1")
-    assert (asked.roles.answers.writes("pgha1"), asked.roles.describe_refusal("pgha1")) == (True, refusal)
+    assert (asked.roles.answers.writes("pgha1"), asked.roles.describe_refusal("pgha1")) == (True, "")

@@ -4,7 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab.cluster.alerts import find_alerts, judge_health
+from pghalab.cluster.alerts import find_alerts
+from pghalab.cluster.health import judge_health
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.write_status import describe_writes
 from tests.ui import views
@@ -92,8 +93,8 @@ def test_server_that_cannot_be_asked_is_no_outage():
 
 def test_standby_cluster_is_exempt():
     assert judge(role="Standby Leader", writes=False) == ("ok", "a standby cluster, which is read-only")
-    assert judge_health(build(role="Standby Leader", writes=False)) == "healthy"
-    assert judge_health(build(shop=1, role="Standby Leader", writes=False)) == "healthy"
+    assert judge_health(build(role="Standby Leader", writes=False, source="pgha5")) == "healthy"
+    assert judge_health(build(shop=1, role="Standby Leader", writes=False, source="pgha5")) == "healthy"
 
 
 def test_running_shop_decides():

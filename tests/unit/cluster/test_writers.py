@@ -165,16 +165,16 @@ async def test_monitor_follows_a_writer_that_connects_to_postgresql(monkeypatch)
 
 async def test_status_shows_the_writers():
     lab = FakeLab(5)
-    assert (await fetch_writers(lab.nodes)).value == ()
+    assert (await fetch_writers(lab.nodes, 3)).value == ()
     lab.nodes["pgha4"].answers["writer"] = CHECKS[2]
-    seen = await fetch_writers(lab.nodes)
+    seen = await fetch_writers(lab.nodes, 3)
     assert seen.value == AFTER
     text = status.format_tables(ClusterState(nodes=WRITES, etcd=HEALTHY, patroni=WELL, writes=seen))
     assert "\n".join(["", "Writes", *shown(AFTER)]) in text
     assert status.format_tables(
         ClusterState(nodes=WRITES, etcd=HEALTHY, patroni=WELL, writes=Reading((), None, 0.0))
     ) == status.format_tables(ClusterState(nodes=WRITES, etcd=HEALTHY, patroni=WELL))
-    assert (await fetch_writers(FakeLab(3).nodes)).value == ()
+    assert (await fetch_writers(FakeLab(3).nodes, 3)).value == ()
     written = json.loads(json.dumps(change_to_json(ClusterState(writes=seen), "writes")))
     assert from_json(tuple[WriterStatus, ...], written["writes"]["value"]) == AFTER
 

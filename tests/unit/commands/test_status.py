@@ -26,6 +26,7 @@ from pghalab.lab.types import LabError
 from pghalab.text import to_ascii
 from tests.fake_lab.lab import FakeLab
 from tests.fake_lab.recording import recording
+from tests.ui import views
 from tests.unit.moments import parse_readings
 
 NODES: Nodes = Reading(
@@ -87,18 +88,9 @@ def test_outdated_state_shows_its_age_and_the_reason(monkeypatch):
     assert "★ Leader" not in text
 
 
-HEALTHY = Reading(
-    EtcdView(tuple(EtcdEndpoint(f"pgha{n}", f"pgha{n}:2379", str(n)) for n in range(1, 6)), 5, 5), None, 0.0
-)
-WELL = Reading(PatroniView("s", "75", "pgha1", (PatroniMember("pgha1", "pgha1", "Leader", "running", 1),)), None, 0.0)
-WRITES: Nodes = Reading(
-    tuple(
-        NodeHealth(f"pgha{n}", "running", "192.168.50.10", "up", "running", "running", "running", writes=n == 1)
-        for n in (1, 2, 3)
-    ),
-    None,
-    0.0,
-)
+HEALTHY = views.etcd()[1]
+WELL = views.patroni()[1]
+WRITES = views.nodes()[1]
 UNKNOWN: Reading[Any] = Reading(None, None, 0.0)
 
 
@@ -129,7 +121,7 @@ def test_exit_status(nodes, etcd, patroni, expected):
 class FakeMonitor:
     """Sees one update, and then fails."""
 
-    def __init__(self, lab, publish=None):
+    def __init__(self, lab, publish=None, cluster=None):
         self.publish = publish
 
     async def poll_once(self):
@@ -166,7 +158,6 @@ def lab(tmp_path, monkeypatch):
     monkeypatch.setattr(lab_access, "LocalLab", OpenedLab)
     monkeypatch.setattr(doctor_command, "LocalLab", OpenedLab)
     monkeypatch.setattr(status, "Monitor", FakeMonitor)
-    monkeypatch.setattr(doctor_command, "Monitor", FakeMonitor)
 
 
 @pytest.mark.parametrize("as_json", [False, True])

@@ -112,7 +112,7 @@ def test_long_names_keep_their_numbers():
 
 
 def test_top_line_warns_of_a_stall():
-    assert "! pgha2 is not receiving WAL" in to_text([build_headline("", load_state("cut-off"))])
+    assert "! pgha2 and pgha3 are not receiving WAL" in to_text([build_headline("", load_state("cut-off"))])
 
 
 def test_hidden_fault_is_not_named():

@@ -15,9 +15,13 @@ from pghalab.course.diagnostics.typed_commands import find_in_output
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandOutput, LabError
 from tests.fake_lab.sources import cluster_of_three
-from tests.live.mistakes import BEFORE, ON_CLUSTER, ON_LEADER, WITHOUT_SERVICES
+from tests.live.mistakes import BEFORE, IN_TROUBLES, ON_CLUSTER, ON_LEADER, WITHOUT_SERVICES
 from tests.shipped import shipped_course
 
+NO_CONNECTION = (
+    "user=,db=,host= FATAL:  could not connect to the primary server: "
+    'connection to server at "pgha1" (192.168.50.10), port 5432 failed: FATAL:  '
+)
 RULES = [
     "local all all peer",
     "host all all 127.0.0.1/32 scram-sha-256",
@@ -171,11 +175,59 @@ async def test_read_logs_puts_newest_last(lab, sources, tmp_path, monkeypatch):
     assert await read_logs(facts, lab.nodes["pgha2"], f"{tmp_path}/missing.log") == ""
 
 
+def stop_patroni(lab):
+    for node in lab.nodes.values():
+        node.processes.pop("patroni", None)
+
+
+async def test_node_without_an_answer_is_not_told_to_delete_its_data(lab, sources):
+    unfinished(sources)
+    stop_patroni(lab)
+    lab.nodes["pgha2"].slow = 100
+    assert await problems(lab, sources, "patroni-given-up") == []
+
+
+async def test_etcd_member_is_not_outvoted_while_others_are_silent(lab, sources):
+    sources.clusters["pgha3"] = "other"
+    lab.nodes["pgha4"].slow = 100
+    assert len(await problems(lab, sources, "etcd-stranger")) == 1
+    lab.nodes["pgha5"].slow = 100
+    assert await problems(lab, sources, "etcd-stranger") == []
+
+
+@pytest.mark.parametrize(
+    ("rows", "words"),
+    [([], "no role of that name"), ([(True,)], "has expired"), ([(None,)], "/patroniSetup.sh")],
+)
+async def test_rejected_password_is_explained_by_the_role(lab, sources, rows, words):
+    sources.patronis["pgha2"] |= {"replication_state": ""}
+    lab.nodes["pgha2"].answers["tail -q"] = f'{NO_CONNECTION}password authentication failed for user "replicator"\n'
+    sources.rows["pgha1", "rolvaliduntil"] = rows
+    (problem,) = await problems(lab, sources, "replicator-password", "server-error")
+    assert "rejected the password of replicator" in problem and words in problem
+
+
+async def test_error_without_a_diagnosis_is_quoted_with_its_hint(lab, sources):
+    lab.nodes["pgha2"].answers["tail -q"] = (
+        f"{NO_CONNECTION}an older error\n"
+        'user=,db=,host= FATAL:  directory "/pgdata/ts" does not exist\n'
+        "user=,db=,host= HINT:  Create this directory.\n"
+        "user=bubba,db=postgres,host=pgha4 FATAL:  an error of a client\n"
+        "user=bubba,db=postgres,host=pgha4 HINT:  Its hint.\n"
+    )
+    assert await problems(lab, sources, "server-error") == [], "it is streaming again"
+    sources.patronis["pgha2"] |= {"replication_state": "", "state": "starting"}
+    (problem,) = await problems(lab, sources, "server-error")
+    assert 'on pgha2: directory "/pgdata/ts" does not exist. HINT: Create this directory. Correct' in problem
+
+
 async def test_unfinished_cluster_with_initialize_key(lab, sources):
     node = lab.nodes["pgha2"]
     unfinished(sources)
     assert await problems(lab, sources, "patroni-given-up") == [], "a Patroni is creating the cluster"
     del node.processes["patroni"]
+    assert await problems(lab, sources, "patroni-given-up") == [], "it can be the Patroni of another step"
+    stop_patroni(lab)
     (words,) = await problems(lab, sources, "patroni-given-up")
     assert "its `initialize` key is still in etcd" in words and "etcdctl del" in words
     sources.dcs["status"] = "{}"
@@ -184,7 +236,7 @@ async def test_unfinished_cluster_with_initialize_key(lab, sources):
 
 async def test_unfinished_cluster_without_key(lab, sources):
     node = lab.nodes["pgha2"]
-    del node.processes["patroni"]
+    stop_patroni(lab)
     node.answers["tail -q"] = "patroni.exceptions.PatroniFatalException: Failed to bootstrap cluster\n"
     assert await problems(lab, sources, "patroni-given-up") == [], "a leader exists"
     unfinished(sources)
@@ -282,7 +334,7 @@ async def test_file_content_is_not_formatted(lab, sources):
 
 
 def test_every_mistake_has_a_live_test():
-    assert set(MISTAKES) == ON_CLUSTER | ON_LEADER | BEFORE | WITHOUT_SERVICES
+    assert set(MISTAKES) == ON_CLUSTER | ON_LEADER | BEFORE | WITHOUT_SERVICES | IN_TROUBLES
 
 
 def test_step_nodes_come_from_checks(lab, sources):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from pghalab.cluster.alerts import find_alerts
-from pghalab.cluster.models import ClusterEvent, ClusterState
+from pghalab.cluster.models import Access, ClusterEvent, ClusterState
 from pghalab.cluster.render import build_headline, build_tables
 from pghalab.cluster.tables import format_cell
 from pghalab.session.steps.fault_concealment import hide_causes
@@ -51,3 +51,14 @@ def test_member_of_another_cluster_only_does_not_answer():
     (*others, last) = cluster.nodes.value
     nodes = replace(cluster.nodes, value=(*others, replace(last, etcd="waiting")))
     assert "waiting" not in all_texts(hide_causes(replace(cluster, nodes=nodes)))
+
+
+def test_reasons_of_the_health_checks_are_not_shown():
+    cluster = cluster_with()
+    access = Access("limited", "the cause")
+    changes = {"client_access": access, "api_access": access, "replay_hold": "the cause"}
+    rows = tuple(replace(row, **changes) for row in cluster.nodes.value)
+    cluster = replace(cluster, nodes=replace(cluster.nodes, value=rows))
+    assert "the cause" in all_texts(cluster)
+    text = all_texts(hide_causes(cluster))
+    assert "the cause" not in text and "delayed" not in text

@@ -1,0 +1,121 @@
+"""Does etcd have its quorum, and is each member that Patroni is configured to use working?"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from pghalab.cluster.health.nodes import find_machine_alerts
+from pghalab.cluster.health.verdict import Verdict
+from pghalab.cluster.models import ClusterAlert, ClusterState, EtcdMember, EtcdView, NodeHealth
+from pghalab.text import join_words
+
+
+def assess_etcd(cluster: ClusterState) -> Verdict:
+    """Return whether etcd is working on all its members."""
+    rows = cluster.nodes.value or ()
+    view = cluster.etcd.value
+    if has_stopped(rows, view):
+        services = "etcd and Patroni are" if _knows_patroni(cluster) else "etcd is"
+        return Verdict([ClusterAlert("quorum", "critical", f"{services} not running")])
+    if view is None or cluster.etcd.error is not None:
+        return Verdict(unknown=["whether etcd has its quorum"])
+    return Verdict(_find_alerts(view, rows), _list_unknown(view))
+
+
+def _list_unknown(view: EtcdView) -> list[str]:
+    if not view.has_quorum:
+        return ["whether etcd has its quorum"]
+    if not view.configured:
+        return ["which members of etcd Patroni is configured to use"]
+    working = {row.node for row in view.endpoints if row.follows}
+    return [f"whether etcd is working on {host}" for host in view.configured if host not in working]
+
+
+def _find_alerts(view: EtcdView, rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
+    alerts = []
+    foreign = tuple(row.node for row in view.endpoints if view.is_foreign(row))
+    if foreign:
+        text = f"etcd on {', '.join(foreign)} belongs to another cluster"
+        alerts.append(ClusterAlert("etcd-stranger", "critical", text, foreign))
+    alerts += map(_alarm_alert, view.alarms)
+    alerts += [_unstarted_alert(member, view) for member in view.unstarted]
+    if view.waits:
+        alerts.append(ClusterAlert("etcd-waits", "warning", f"etcd {describe_wait(view)}"))
+    elif view.unsure:
+        text = f"etcd quorum unknown: {view.alive} of {view.members} members answer"
+        alerts.append(ClusterAlert("etcd-unheard", "warning", text))
+    elif view.members and not view.has_quorum:
+        alerts.append(ClusterAlert("quorum", "critical", describe_lost_quorum(view)))
+    elif view.alive + len(view.unstarted) < view.members:
+        alerts += _missing_member_alerts(view, rows)
+    elif view.removed and not view.unstarted:
+        text = f"etcd has no member on {join_words(view.removed)}, which Patroni is configured to use"
+        alerts.append(ClusterAlert("etcd-member", "warning", text, view.removed))
+    return alerts
+
+
+def list_silent_members(view: EtcdView) -> list[str]:
+    """Return the nodes without a working member, unless their member belongs to another cluster."""
+    return [row.node for row in view.endpoints if not row.follows and not view.is_foreign(row)]
+
+
+def _missing_member_alerts(view: EtcdView, rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
+    silent = list_silent_members(view)
+    count = f"{view.alive} of {view.members} members alive"
+    if not silent:
+        is_explained = any(map(view.is_foreign, view.endpoints))
+        return [] if is_explained else [ClusterAlert("etcd-member", "warning", f"etcd: {count}")]
+    # The alert of a machine stands for its member, so the other members are the news.
+    machines = {name for alert in find_machine_alerts(rows) for name in alert.nodes}
+    missing = [name for name in silent if name not in machines] or silent
+    are_stopped = all(row.refused for row in view.endpoints if row.node in missing)
+    names = join_words(missing)
+    problem = f"etcd is not running on {names}" if are_stopped else f"etcd on {names} does not answer"
+    return [ClusterAlert("etcd-member", "warning", f"{problem}: {count}", tuple(missing))]
+
+
+def has_stopped(rows: Sequence[NodeHealth], view: EtcdView | None) -> bool:
+    """Whether etcd and Patroni have run before but do not run on any node, as after a restart of the machine."""
+    running = [row for row in rows if row.container == "running"]
+    stopped = all(row.etcd == "stopped" and row.patroni in ("stopped", "none") for row in running)
+    return bool(running) and stopped and ((view is not None and view.members > 0) or any(row.member for row in rows))
+
+
+def _knows_patroni(cluster: ClusterState) -> bool:
+    view = cluster.patroni.value
+    return (view is not None and bool(view.system_id)) or any(row.managed for row in cluster.nodes.value or ())
+
+
+def _alarm_alert(alarm: str) -> ClusterAlert:
+    if alarm == "NOSPACE":
+        todo = "Run `etcdctl compact REVISION`, `etcdctl defrag --cluster` and `etcdctl alarm disarm`"
+        return ClusterAlert(
+            "etcd-alarm", "critical", f"etcd rejects writes: its database is full (alarm NOSPACE). {todo}"
+        )
+    text = "etcd rejects writes: the data of its members differs (alarm CORRUPT)"
+    return ClusterAlert("etcd-alarm", "critical", f"{text}. `etcdctl alarm list` shows the member to replace")
+
+
+def _unstarted_alert(member: EtcdMember, view: EtcdView) -> ClusterAlert:
+    todo = f"remove it with `etcdctl member remove {member.member_id}`" if view.has_quorum else "start it"
+    text = f"etcd member {member.member_id} ({', '.join(member.peer_urls)}) was added but never started"
+    return ClusterAlert("etcd-unstarted", "warning", f"{text}: {todo}")
+
+
+def describe_wait(view: EtcdView) -> str:
+    """Return `is waiting for a majority, 1 of 3`, or that members with a majority have not elected a leader yet."""
+    if view.members and view.alive >= view.majority:
+        return "has a majority but no leader yet"
+    return "is waiting for a majority" + (f", {view.alive} of {view.majority}" if view.members else "")
+
+
+def describe_lost_quorum(view: EtcdView) -> str:
+    """Return `etcd has no quorum: 2 of 5 members alive, 3 needed`, or that a majority has no leader yet."""
+    if view.alive >= view.majority:
+        return f"etcd has no leader: {view.alive} of {view.members} members alive"
+    return f"etcd has no quorum: {describe_members(view)}"
+
+
+def describe_members(view: EtcdView) -> str:
+    """Return `2 of 5 members alive, 3 needed`."""
+    return f"{view.alive} of {view.members} members alive, {view.majority} needed"

@@ -1,0 +1,75 @@
+"""Could at least one replica take over, by Patroni's rules?"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from pghalab.cluster.health.replicas import assess_replica, list_replicas
+from pghalab.cluster.health.verdict import Verdict, combine, get_current_view, warn
+from pghalab.cluster.models import ClusterState, NodeHealth, PatroniMember
+from pghalab.text import join_words
+
+_UNKNOWN = Verdict(unknown=("whether a replica could take over",))
+
+
+def assess_failover(cluster: ClusterState) -> Verdict:
+    """Return whether a replica would become the leader, and serve the clients, if the leader failed now."""
+    view = get_current_view(cluster)
+    if view is None:
+        return _UNKNOWN
+    replicas = list_replicas(view)
+    if cluster.data_nodes == 1 and not replicas:
+        return Verdict()
+    verdicts = []
+    if replicas and all(member.nofailover for member in replicas):
+        names = [member.name for member in replicas]
+        verdicts.append(warn("nofailover", f"no replica may take over: tag nofailover on {join_words(names)}", *names))
+    elif view.holder is None or not view.holder.answers:
+        verdicts.append(_UNKNOWN)
+    else:
+        verdicts.append(_assess_candidates(cluster, replicas, view.holder.name))
+    if view.paused:
+        verdicts.append(warn("paused", "Patroni is in maintenance mode: no automatic failover"))
+    # Patroni can elect a server that the others cannot reach, so one good candidate does not make up for it.
+    for member in view.members:
+        row = cluster.get_node(member.name)
+        if row is not None and member.answers:
+            verdicts.append(_assess_api(row))
+            if member in replicas and not member.nofailover:
+                verdicts.append(_assess_successor(row))
+    return combine(verdicts)
+
+
+def _assess_candidates(cluster: ClusterState, replicas: Sequence[PatroniMember], leader: str) -> Verdict:
+    answers = {member: assess_replica(cluster, member, leader).answer for member in replicas}
+    following = [member for member in replicas if answers[member] != "no"]
+    if not following:
+        return warn("no-replica", "the cluster has no replica that could take over")
+    candidates = [member for member in following if not _find_obstacle(member)]
+    if not candidates:
+        reasons = "; ".join(f"{member.name} {_find_obstacle(member)}" for member in following)
+        return warn("no-candidate", f"no replica can take over: {reasons}", *(member.name for member in following))
+    return Verdict() if any(answers[member] == "yes" for member in candidates) else _UNKNOWN
+
+
+def _find_obstacle(member: PatroniMember) -> str:
+    return "has the tag nofailover" if member.nofailover else member.failover_obstacle
+
+
+def _assess_api(row: NodeHealth) -> Verdict:
+    access = row.api_access
+    if access is None or access.state == "unknown":
+        return Verdict(unknown=[f"whether the other members reach Patroni on {row.name}"])
+    if access.state == "open":
+        return Verdict()
+    return warn("rest-api", f"the other members cannot reach Patroni on {row.name}: {access.reason}", row.name)
+
+
+def _assess_successor(row: NodeHealth) -> Verdict:
+    """Return whether the application could use a replica after its promotion."""
+    access = row.client_access
+    if access is None or access.state == "unknown":
+        return Verdict(unknown=[f"whether a new client reaches {row.name}"])
+    if access.state == "open":
+        return Verdict()
+    return warn("login", f"the application cannot connect to {row.name}: {access.reason}", row.name)

@@ -1,0 +1,47 @@
+"""The answer to one question about the cluster's health."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+
+from pghalab.cluster.models import Answer, ClusterAlert, ClusterState, PatroniView
+
+
+@dataclass(frozen=True, slots=True)
+class Verdict:
+    """The observed problems, and the signs of health that could not be observed."""
+
+    alerts: Sequence[ClusterAlert] = ()
+    unknown: Sequence[str] = ()
+    """Each has the form `whether pgha2 is receiving WAL`."""
+
+    @property
+    def answer(self) -> Answer:
+        """No after any problem that is more than a notice; yes only if no sign is missing."""
+        if any(alert.severity != "notice" for alert in self.alerts):
+            return "no"
+        return "unknown" if self.unknown else "yes"
+
+
+def combine(verdicts: Iterable[Verdict]) -> Verdict:
+    """Return the verdict that is yes only if all of these are."""
+    alerts: list[ClusterAlert] = []
+    unknown: list[str] = []
+    for verdict in verdicts:
+        alerts += verdict.alerts
+        unknown += verdict.unknown
+    return Verdict(alerts, unknown)
+
+
+def warn(kind: str, text: str, *nodes: str) -> Verdict:
+    """Return a no that makes the cluster degraded."""
+    return Verdict([ClusterAlert(kind, "warning", text, nodes)])
+
+
+def get_current_view(cluster: ClusterState) -> PatroniView | None:
+    """Return Patroni's cluster; None before it was created, or if its keys may be outdated."""
+    view = cluster.patroni.value
+    if view is None or not view.system_id or cluster.patroni.error:
+        return None
+    return view

@@ -1,0 +1,40 @@
+"""Find and describe the primaries of the lab's cluster."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+
+from pghalab.cluster.models import NodeHealth
+from pghalab.text import join_words
+
+
+def find_writers(nodes: Iterable[NodeHealth]) -> list[str]:
+    """Return the servers of the lab's cluster that report that they accept writes."""
+    rows = tuple(nodes)
+    primaries = find_primaries(rows)
+    return [row.name for row in rows if row.name in primaries and row.accepts_writes]
+
+
+def find_primaries(nodes: Iterable[NodeHealth]) -> list[str]:
+    """Return the servers of the lab's cluster that are not in recovery, including those that are read-only by default.
+
+    If servers have different system identifiers, the cluster with the most writable servers counts. A server whose
+    identifier is unknown belongs to it.
+    """
+    writing = [node for node in nodes if node.writes]
+    ids = Counter(node.system_id for node in writing if node.system_id)
+    most = max(ids, key=lambda system_id: ids[system_id]) if ids else ""
+    return [node.name for node in writing if node.system_id in ("", most)]
+
+
+def describe_writers(names: Sequence[str]) -> str:
+    """Return `two servers accept writes: pgha1 and pgha2`."""
+    return f"{'two' if len(names) == 2 else len(names)} servers accept writes: {' and '.join(names)}"
+
+
+def describe_read_only_defaults(rows: Sequence[NodeHealth]) -> str:
+    """Return `pgha1 is read-only by default`; empty if no primary of the lab's cluster is."""
+    writing = find_writers(rows)
+    names = [name for name in find_primaries(rows) if name not in writing]
+    return f"{join_words(names)} {'is' if len(names) == 1 else 'are'} read-only by default" if names else ""

@@ -1,0 +1,40 @@
+"""Quote an error from the log of PostgreSQL."""
+
+from __future__ import annotations
+
+import re
+
+from pghalab.cluster.data_dirs import PGDATA
+
+SERVER_LOGS = f"{PGDATA}/log/postgresql-*.log"
+_FATAL = re.compile(r"^(?!.*\buser=[^,]).*?\b(?:FATAL|PANIC):  (?!terminating |the database system is )(.*)$")
+"""An error of the server itself. Errors of its clients name their user."""
+_OF_REPLICATION = re.compile(r"could not [^:]*(?:primary|WAL stream)")
+_SUPPLEMENT = re.compile(r"\b(DETAIL|HINT|CONTEXT):  (.*)$")
+
+
+def find_fatal_error(log: str, *, ends_server: bool = False) -> str:
+    """Return the server's last fatal error with its detail and its hint; empty if there is none.
+
+    With `ends_server`, skip the errors of the replication connection, after which the server tries again.
+    """
+    lines = log.splitlines()
+    for number in reversed(range(len(lines))):
+        fatal = _FATAL.match(lines[number])
+        if fatal and not (ends_server and _OF_REPLICATION.match(fatal[1])):
+            return ". ".join([fatal[1], *_list_supplements(lines[number + 1 :])])
+    return ""
+
+
+def _list_supplements(lines: list[str]) -> list[str]:
+    """Return the detail and the hint with which these lines begin."""
+    supplements = []
+    for line in lines:
+        if line.startswith("\t"):
+            continue
+        supplement = _SUPPLEMENT.search(line)
+        if supplement is None:
+            break
+        if supplement[1] != "CONTEXT":
+            supplements.append(f"{supplement[1]}: {supplement[2].removesuffix('.')}")
+    return supplements
