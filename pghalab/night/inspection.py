@@ -8,6 +8,9 @@ from contextlib import aclosing
 from dataclasses import dataclass
 from typing import Literal
 
+from pghalab.cluster.health.replicas import follow_chain
+from pghalab.cluster.models import ClusterState
+from pghalab.cluster.monitor import Monitor
 from pghalab.cluster.patroni import get_role, get_state
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
 from pghalab.course.running.runner import Runner
@@ -101,10 +104,26 @@ class Inspection:
         while True:
             began = time.monotonic()
             async with aclosing(self._runner.evaluator.new_probe()) as probe:
-                servers = await asyncio.gather(*(_ask_server(probe, node) for node in self._living))
-            if time.monotonic() >= deadline or all(server.state != "unknown" for server in servers):
-                return {node.name: server for node, server in zip(self._living, servers, strict=True)}
+                answers = await asyncio.gather(*(_ask_server(probe, node) for node in self._living))
+            servers = {node.name: server for node, server in zip(self._living, answers, strict=True)}
+            servers |= await self._check_chains(servers)
+            if time.monotonic() >= deadline or all(server.state != "unknown" for server in servers.values()):
+                return servers
             await rest_after(began, CHECK_EVERY)
+
+    async def _check_chains(self, servers: dict[str, _Server]) -> dict[str, _Server]:
+        """Return the streaming replicas that are not known to receive the leader's WAL."""
+        leaders = [name for name, server in servers.items() if server.state == "leads"]
+        replicas = [name for name, server in servers.items() if server.state == "streams"]
+        if len(leaders) != 1 or not replicas:
+            return {}
+        cluster = await read_replication(self._runner, list(servers))
+        corrected = {}
+        for name in replicas:
+            answer, reason = follow_chain(cluster, name, leaders[0])
+            if answer != "yes":
+                corrected[name] = _Server("waits" if answer == "no" else "unknown", reason)
+        return corrected
 
     async def _find_own_faults(self) -> list[_Fault]:
         """Return each entry of the night's `still_broken` whose check passes or has no answer."""
@@ -119,6 +138,12 @@ class Inspection:
             else:
                 faults.append(_Fault(self._runner.names.adapt_text(finding.text)))
         return faults
+
+
+async def read_replication(runner: Runner, names: list[str]) -> ClusterState:
+    """Return the cluster as these servers report it."""
+    expected = ClusterState(data_nodes=runner.course.definition.data_nodes)
+    return await Monitor(runner.lab, cluster=expected).poll_replication(names)
 
 
 async def _is_dead(node: Node) -> bool:

@@ -2,20 +2,21 @@
 
 import pytest
 
+from pghalab.cluster import postgres
 from pghalab.image.node_programs import power_off
 from pghalab.night import inspection
 from pghalab.night.debrief import describe_result, describe_verdict
 from tests.unit.night.test_play import Game
 
 STOPPED = "{} is not streaming: Patroni is not running."
-STARTING = {"role": "replica", "state": "starting"}
+STARTING = {"role": "replica", "state": "starting", "database_system_identifier": "7"}
 
 
 @pytest.fixture
 def game(tmp_path, own_state, monkeypatch):
     monkeypatch.setattr(inspection, "CHECK_EVERY", 0.0)
     monkeypatch.setattr(inspection, "ANSWERS_WITHIN", 0.0)
-    return Game(tmp_path)
+    return Game(tmp_path, monkeypatch)
 
 
 def stop(game, *names):
@@ -114,3 +115,12 @@ async def test_server_without_an_answer_is_no_clean_win(game):
     assert attempt.safe and not attempt.is_clean and not attempt.still_broken
     assert [text.partition(":")[0] for text in attempt.unchecked] == ["whether pgha3 is streaming"]
     assert "not everything was checked" in describe_verdict(attempt)
+
+
+async def test_replicas_that_copy_from_each_other_spoil_the_win(game, monkeypatch):
+    async def fetch_role(lab, name, **options):
+        return postgres.ServerRole(name == "pgha1", "7", source={"pgha2": "pgha3", "pgha3": "pgha2"}.get(name, ""))
+
+    monkeypatch.setattr(postgres, "fetch_role", fetch_role)
+    attempt = await play(game)
+    assert [text.partition(": ")[2] for text in attempt.still_broken] == ["pgha2 and pgha3 copy from each other."] * 2

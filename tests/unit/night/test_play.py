@@ -24,6 +24,7 @@ from pghalab.night.play import play
 from pghalab.night.results import save_if_best
 from tests.fake_lab.lab import FakeLab
 from tests.fake_lab.sources import FakeSources, cluster_of_three
+from tests.fake_lab.wired import Wired
 from tests.substitution import substitute
 from tests.waiting import until
 
@@ -68,10 +69,11 @@ def load(folder, text=NIGHT):
 class Game:
     """A night whose steps print `prints` and end with `statuses`."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, monkeypatch):
         self.prints, self.statuses, self.ran = dict(GOOD), {}, []
         lab, self.sources = FakeLab(), FakeSources()
         cluster_of_three(lab, self.sources)
+        Wired(lab, self.sources, monkeypatch)
         self.nodes = lab.nodes
         self.node = lab.nodes["pgha4"]
         self.node.script = self.run
@@ -92,8 +94,8 @@ class Game:
 
 
 @pytest.fixture
-def game(tmp_path, own_state):
-    return Game(tmp_path)
+def game(tmp_path, own_state, monkeypatch):
+    return Game(tmp_path, monkeypatch)
 
 
 def texts(attempt):
