@@ -18,6 +18,22 @@ SLACK = 1.0
 
 
 @dataclass(frozen=True, slots=True)
+class Change:
+    """An operation on the rows of a table."""
+
+    file: int
+    """The relfilenode of the table."""
+    operation: str
+    """`insert`, `update` or `delete`."""
+
+    @classmethod
+    def parse(cls, word: str) -> Change:
+        """Read a word such as `16390:insert`; raises ValueError."""
+        file, operation = word.split(":")
+        return cls(int(file), operation)
+
+
+@dataclass(frozen=True, slots=True)
 class Commit:
     """A commit in the WAL of a server."""
 
@@ -26,8 +42,7 @@ class Commit:
     node: str
     timeline: int
     lsn: int
-    files: tuple[int, ...] = ()
-    """The relfilenode of each table in which it has changed rows."""
+    changes: tuple[Change, ...] = ()
 
 
 class CommitLog:
@@ -53,8 +68,8 @@ class CommitLog:
 
     def add(self, node: str, line: str) -> None:
         """Add a line of `watch-commits`; raises ValueError."""
-        kind, at, timeline, lsn, *files = line.split()
-        commit = Commit(float(at), node, int(timeline), int(lsn), tuple(map(int, files)))
+        kind, at, timeline, lsn, *changes = line.split()
+        commit = Commit(float(at), node, int(timeline), int(lsn), tuple(map(Change.parse, changes)))
         if kind == "fork":
             self._forks[commit.timeline] = commit.lsn
         elif kind == "beat":

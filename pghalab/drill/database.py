@@ -17,11 +17,11 @@ LONGEST_SCRIPT = 600.0
 _PSQL = "psql -qAtX -v ON_ERROR_STOP=1"
 _AS_OWNER = f"{_PSQL} -d {NAME} -c 'set role {NAME}'"
 _EXTENSION = re.compile(r'^\s*create\s+extension\s+(?:if\s+not\s+exists\s+)?"?([\w-]{1,63})', re.I | re.M)
-# The files of partitions and of long values count for their table.
+# A partition counts for its table. TOAST is left out, because an update of a long value inserts and deletes there.
 _TABLES = """
-select coalesce(json_object_agg(pg_relation_filenode(part), coalesce(pg_partition_root(oid), oid)::regclass), '{}')
-from pg_class, unnest(array[oid, reltoastrelid]) part
-where relkind in ('r', 'm') and oid >= 16384 and pg_relation_filenode(part) is not null"""
+select coalesce(json_object_agg(pg_relation_filenode(oid), coalesce(pg_partition_root(oid), oid)::regclass), '{}')
+from pg_class
+where relkind in ('r', 'm') and oid >= 16384 and pg_relation_filenode(oid) is not null"""
 
 
 async def create_database(cluster: DrillCluster) -> int:

@@ -13,7 +13,7 @@ USUAL_FAILURES = FAILURES[:-1]
 Via = Literal["direct", "haproxy", "pgbouncer"]
 PROXY_NAMES: Mapping[Via, str] = {"haproxy": "HAProxy", "pgbouncer": "PgBouncer"}
 WRITES, ANSWERS = "writes", "answers"
-"""Kinds of work. The writes to each table are one, too."""
+"""Kinds of work. The writes to each table are one, too, and so are its inserts, updates and deletes."""
 SLOW = 2.0
 """Seconds after which an answer is late."""
 SLOW_SHARE = 0.6
@@ -100,6 +100,8 @@ class Rate:
     before: float
     after: float
     is_back: bool
+    part_of: str = ""
+    """The work that includes this one, as `writes to orders` includes `updates of orders`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,6 +119,8 @@ class Comparison:
     """Before and after."""
     irregular_tables: tuple[str, ...] = ()
     """Those that it wrote too rarely for a comparison."""
+    irregular_operations: tuple[str, ...] = ()
+    """The operations on the other tables that were too rare, such as `deletes from orders`."""
 
     @property
     def is_back(self) -> bool:

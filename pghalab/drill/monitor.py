@@ -12,7 +12,7 @@ from pghalab.drill.cluster import POLL_EVERY, DrillCluster
 from pghalab.drill.commits import Commit, CommitLog
 from pghalab.drill.database import fetch_table_names
 from pghalab.drill.models import SLOW, Plan, Probe, Program, Target
-from pghalab.drill.workload import Activity
+from pghalab.drill.workload import Activity, Operation
 from pghalab.lab.background import run_beside
 
 RESTART_AFTER = 1.0
@@ -55,7 +55,7 @@ class Monitor:
         """In the order of their end."""
         self.restarts = 0
         self._tables: dict[int, str] = {}
-        """By relfilenode. The name is empty if the table was dropped before it was looked up."""
+        """By relfilenode. The name is empty for TOAST, and if the table was dropped before it was looked up."""
 
     @property
     def answers(self) -> list[float]:
@@ -87,14 +87,19 @@ class Monitor:
         """Return the work since the start. The server of the last beat must answer."""
         log = self.setup.log
         writes = self._list_writes()
-        if unknown := {file for commit in writes for file in commit.files} - self._tables.keys():
+        if unknown := {change.file for commit in writes for change in commit.changes} - self._tables.keys():
             self._tables |= dict.fromkeys(unknown, "") | await fetch_table_names(self.setup.cluster.node(log.leader))
         tables = defaultdict(list)
+        operations = defaultdict(list)
         for commit in writes:
-            for name in {self._tables[file] for file in commit.files} - {""}:
+            changes = [change for change in commit.changes if self._tables[change.file]]
+            committed = {Operation(change.operation, self._tables[change.file]) for change in changes}
+            for operation in committed:
+                operations[operation].append(commit.at)
+            for name in {operation.table for operation in committed}:
                 tables[name].append(commit.at)
         requests = [request.ended for request in self.requests]
-        return Activity([commit.at for commit in writes], tables, self.answers, requests)
+        return Activity([commit.at for commit in writes], tables, self.answers, requests, operations)
 
     def _list_writes(self) -> list[Commit]:
         # The last commits of the setup, or of an earlier run, can be reported after this run has begun.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from pghalab.drill.models import SLOW, DrillResult, Outcome
 from pghalab.drill.verdict import describe_connections, describe_rate
@@ -10,7 +10,7 @@ from pghalab.text import format_count, join_words
 
 NOTICEABLE_PAUSE = 2.0
 """Seconds between a program's writes above which its outages are imprecise."""
-NAMED_TABLES = 5
+MAX_LISTED_NAMES = 5
 NOT_PRODUCTION = (
     "A lab is not production: its nodes share one machine, and have little data and load. "
     "Each failure ran once, so expect other figures in the next run and on your servers."
@@ -47,12 +47,11 @@ def list_notes(result: DrillResult) -> Iterator[str]:
 
 def _list_notes_on_writes(result: DrillResult) -> Iterator[str]:
     outcomes = result.outcomes
-    if irregular := [set(outcome.work.irregular_tables) for outcome in outcomes if outcome.work]:
-        names = sorted(set.intersection(*irregular))
-        if rest := names[NAMED_TABLES:]:
-            names[NAMED_TABLES:] = [format_count(len(rest), "other table")]
-        if names:
-            yield f"Not compared, because your program did not write to them regularly: {join_words(names)}."
+    comparisons = [outcome.work for outcome in outcomes if outcome.work]
+    if tables := _join_common([work.irregular_tables for work in comparisons], "other table"):
+        yield f"Not compared, because your program did not write to them regularly: {tables}."
+    if operations := _join_common([work.irregular_operations for work in comparisons], "other operation"):
+        yield f"Too rare to be compared separately: {operations}."
     if any(outcome.lost for outcome in outcomes):
         yield _explain_loss(result)
     elif outcomes and all(outcome.failure != "replica-lag" for outcome in outcomes):
@@ -77,6 +76,16 @@ def _list_notes_on_writes(result: DrillResult) -> Iterator[str]:
             "A commit that gets no answer may have succeeded, so a retry can write a row twice. "
             "The drill does not see that; test your data with --check FILE.sql."
         )
+
+
+def _join_common(names_by_trial: Sequence[Sequence[str]], noun: str) -> str:
+    """Return the names that every trial has. The end of a long list is counted with the noun."""
+    if not names_by_trial:
+        return ""
+    names = sorted(set(names_by_trial[0]).intersection(*names_by_trial))
+    if rest := names[MAX_LISTED_NAMES:]:
+        names[MAX_LISTED_NAMES:] = [format_count(len(rest), noun)]
+    return join_words(names)
 
 
 def _explain_loss(result: DrillResult) -> str:

@@ -94,6 +94,7 @@ async def _compare(monitor: Monitor, baseline: Baseline, since: float, *, is_fin
         failed_requests=failed_requests if failed_requests > baseline.failed_requests else 0,
         answer_time=statistics.median(durations) if durations else None,
         irregular_tables=workload.irregular,
+        irregular_operations=workload.irregular_operations,
     )
     # The servers' logs are read only when they decide.
     if not (work.is_back or is_final):

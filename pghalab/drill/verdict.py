@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pghalab.drill.models import WRITES, Check, Comparison, DrillResult, Outcome, Rate
+from pghalab.drill.models import Check, Comparison, DrillResult, Outcome, Rate
 from pghalab.text import format_count, join_words
 
 NAMED_RATES = 4
@@ -70,12 +70,12 @@ def round_seconds(seconds: float | None) -> float | None:
 
 def _explain_work(work: Comparison) -> Iterator[str]:
     missing = [rate for rate in work.rates if not rate.is_back]
-    # The tables explain the sum of all writes.
-    if any(rate.work.startswith(f"{WRITES} ") for rate in missing):
-        missing = [rate for rate in missing if rate.work != WRITES]
+    # The parts explain their sum.
+    sums = {rate.part_of for rate in missing}
+    missing = [rate for rate in missing if rate.work not in sums]
     yield from map(describe_rate, missing[:NAMED_RATES])
     if rest := missing[NAMED_RATES:]:
-        yield f"That also applies to {format_count(len(rest), 'other table')}."
+        yield f"That also applies to {format_count(len(rest), 'other kind')} of write."
     if missing:
         yield from describe_connections(work)
     if work.refused_by:

@@ -1,18 +1,20 @@
 """Learn what a program does before a failure, and compare it with what the program does afterwards.
 
-Each kind of work that it did regularly has to return at a third of its rate: its writes, its writes to each table, and
-the answers of its probe.
+Each kind of work that it did regularly has to return at a third of its rate: its writes, its writes to each table, its
+inserts, updates and deletes in each table, and the answers of its probe.
 """
 
 from __future__ import annotations
 
 import math
 from bisect import bisect_right
+from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from itertools import pairwise
 
 from pghalab.drill.commits import find_longest_gap
-from pghalab.drill.models import ANSWERS, WRITES, Rate
+from pghalab.drill.models import ANSWERS, SLOW_SHARE, WRITES, Rate
 
 PERIODS = 3
 """Work is regular if it occurs in each of so many periods in a row."""
@@ -24,6 +26,24 @@ LASTING = 12.0
 """Seconds for which work has to continue after a failure."""
 CHANCES, LONGEST_WAIT = 20, 60.0
 """Rare work may be random. It is waited for until it was due so many times, but at most for so many seconds."""
+MIN_UNEVEN_COMMITS = 10
+"""Fewer commits of an operation can fill each period by chance, so they are regular only at even intervals."""
+MAX_EVEN_RATIO = 1.1
+"""The longest of some even intervals, divided by the shortest."""
+_LABELS_BY_VERB = {"insert": "inserts into", "update": "updates of", "delete": "deletes from"}
+
+
+@dataclass(frozen=True, slots=True, order=True)
+class Operation:
+    """The inserts, the updates or the deletes of a table. They tell the worker of a queue from its producer."""
+
+    verb: str
+    table: str
+
+    @property
+    def name(self) -> str:
+        """Such as `updates of jobs`."""
+        return f"{_LABELS_BY_VERB[self.verb]} {self.table}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,10 +55,11 @@ class Activity:
     answers: Sequence[float] = ()
     requests: Sequence[float] = ()
     """When a request of the probe has ended, with or without an answer."""
+    operations: Mapping[Operation, Sequence[float]] = field(default_factory=dict)
 
     def list_work(self) -> dict[str, Sequence[float]]:
         """Return the times of each kind of work, by its name."""
-        tables = {f"{WRITES} to {name}": times for name, times in self.tables.items()}
+        tables = {_name_writes(name): times for name, times in self.tables.items()}
         return {ANSWERS: self.answers, WRITES: self.writes, **tables}
 
 
@@ -55,6 +76,10 @@ class Workload:
     """The longest time between two answers, or without a probe between two writes."""
     irregular: tuple[str, ...]
     """The tables that were written, but not in each period."""
+    counts_by_operation: Mapping[Operation, Sequence[int]]
+    """Like `counts`, for the regular operations of the tables that have several."""
+    irregular_operations: tuple[str, ...]
+    """The names of the other operations of those tables."""
 
     @property
     def window(self) -> int:
@@ -64,7 +89,7 @@ class Workload:
     @property
     def patience(self) -> float:
         """The seconds that a comparison can need after the program has begun to work again."""
-        rarest = min(map(min, self.counts.values()))
+        rarest = min(map(min, [*self.counts.values(), *self.counts_by_operation.values()]))
         return max(self.window, min(CHANCES * self.period / rarest, LONGEST_WAIT))
 
 
@@ -95,32 +120,75 @@ def compare_work(workload: Workload, activity: Activity, since: float, now: floa
     # A slower probe sends fewer requests, and so causes less work.
     expected_requests = workload.requests * (now - begin) / workload.window
     pace = min(1.0, len(_select(activity.requests, begin, now)) / expected_requests) if expected_requests else 1.0
+
+    def count_required(counts: Sequence[int]) -> int:
+        # The count of one period, within three periods, is a third of the rate.
+        return max(1, math.floor(min(counts) * pace))
+
+    def measure(name: str, counts: Sequence[int], times: Sequence[float], part_of: str) -> Rate:
+        resumed = _select(times, since, now)
+        latest = _select(resumed, begin, now)
+        is_rare_part = min(counts) == 1 and bool(part_of)
+        is_back = len(latest) >= count_required(counts) and (is_rare_part or resumed[-1] - resumed[0] >= LASTING)
+        seconds = max(workload.period, now - max(begin, resumed[0])) if latest else math.inf
+        return Rate(name, sum(counts) / workload.window, len(latest) / seconds, is_back, part_of)
+
     rates = []
     for name, counts in workload.counts.items():
-        resumed = _select(work.get(name, ()), since, now)
-        latest = _select(resumed, begin, now)
-        # The count of one period, within three periods, is a third of the rate.
-        is_enough = len(latest) >= max(1, math.floor(min(counts) * pace))
-        is_rare_table = min(counts) == 1 and name not in (WRITES, ANSWERS)
-        is_back = is_enough and (is_rare_table or resumed[-1] - resumed[0] >= LASTING)
-        seconds = max(workload.period, now - max(begin, resumed[0])) if latest else math.inf
-        rates.append(Rate(name, sum(counts) / workload.window, len(latest) / seconds, is_back))
+        part_of = "" if name in (WRITES, ANSWERS) else WRITES
+        rates.append(measure(name, counts, work.get(name, ()), part_of))
+    for operation, counts in workload.counts_by_operation.items():
+        times = activity.operations.get(operation, ())
+        rate = measure(operation.name, counts, times, _name_writes(operation.table))
+        if operation.verb == "insert" and rate.after < SLOW_SHARE * rate.before:
+            # The inserts of an upsert turn into updates once its rows exist.
+            updates = Operation("update", operation.table)
+            usual_updates = min(workload.counts_by_operation.get(updates, [0])) * pace * (now - begin) / workload.period
+            extra_updates = len(_select(activity.operations.get(updates, ()), begin, now)) - usual_updates
+            if extra_updates >= count_required(counts):
+                continue
+        rates.append(rate)
     return tuple(rates)
 
 
 def _describe(activity: Activity, period: int, now: float) -> Workload:
     begin = now - PERIODS * period
     begins = [begin + number * period for number in range(PERIODS)]
-    counts = {
-        name: [len(_select(times, at, at + period)) for at in begins] for name, times in activity.list_work().items()
-    }
+
+    def count(times: Sequence[float]) -> list[int]:
+        return [len(_select(times, at, at + period)) for at in begins]
+
+    counts = {name: count(times) for name, times in activity.list_work().items()}
+    irregular_tables = sorted(name for name in activity.tables if not all(counts[_name_writes(name)]))
+    operations_per_table = Counter(operation.table for operation in activity.operations)
+    counts_by_operation = {}
+    irregular_operations = []
+    for operation, times in sorted(activity.operations.items()):
+        if operation.table in irregular_tables or operations_per_table[operation.table] == 1:
+            continue
+        numbers = count(times)
+        if all(numbers) and (sum(numbers) >= MIN_UNEVEN_COMMITS or _is_even(_select(times, begin, now))):
+            counts_by_operation[operation] = numbers
+        else:
+            irregular_operations.append(operation.name)
     return Workload(
         period,
         counts={name: numbers for name, numbers in counts.items() if all(numbers)},
         requests=len(_select(activity.requests, begin, now)),
         pause=_measure_pause(_select(activity.answers or activity.writes, begin, now)),
-        irregular=tuple(sorted(name for name in activity.tables if not all(counts[f"{WRITES} to {name}"]))),
+        irregular=tuple(irregular_tables),
+        counts_by_operation=counts_by_operation,
+        irregular_operations=tuple(irregular_operations),
     )
+
+
+def _is_even(times: Sequence[float]) -> bool:
+    intervals = [later - earlier for earlier, later in pairwise(times)]
+    return max(intervals) <= MAX_EVEN_RATIO * min(intervals)
+
+
+def _name_writes(table: str) -> str:
+    return f"{WRITES} to {table}"
 
 
 def _select(times: Sequence[float], begin: float, end: float) -> Sequence[float]:

@@ -1,10 +1,11 @@
 """Prints the writes of this server while it leads, for `pghalab drill`. Run it as root, which survives a power cut.
 
-    beat TIME TIMELINE LSN            the server has confirmed a commit of this program; five are tried each second
-    commit TIME TIMELINE LSN FILE...  the WAL has a commit that changed rows in the database whose OID is the argument
-    fork TIME TIMELINE LSN            this server's history ends an earlier timeline here
+    beat TIME TIMELINE LSN              the server has confirmed a commit of this program; five are tried each second
+    commit TIME TIMELINE LSN CHANGE...  the WAL has a commit that changed rows in the database with the given OID
+    fork TIME TIMELINE LSN              this server's history ends an earlier timeline here
 
-TIME is in seconds since 1970, and LSN is a whole number. FILE is the relfilenode of a table that was changed.
+TIME is in seconds since 1970, and LSN is a whole number. CHANGE is the relfilenode of a table and an operation, such
+as `16390:insert`.
 """
 
 from __future__ import annotations
@@ -34,7 +35,13 @@ POSITION = "select substr(pg_walfile_name(lsn), 1, 8), lsn::text from pg_current
 # A commit waits for a synchronous replica only if it has written WAL.
 BEAT = "select pg_logical_emit_message(true, 'beat', '')::text"
 RECORD = re.compile(r"rmgr: (\w+) .*? tx: +(\d+), lsn: (\w+/\w+), prev \S+ desc: (\w+)(.*)")
-CHANGES = ("INSERT", "MULTI_INSERT", "UPDATE", "HOT_UPDATE", "DELETE")
+OPERATIONS_BY_ACTION = {
+    "INSERT": "insert",
+    "MULTI_INSERT": "insert",
+    "UPDATE": "update",
+    "HOT_UPDATE": "update",
+    "DELETE": "delete",
+}
 TIME = re.compile(r"(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d)(\.\d+)")
 
 
@@ -43,9 +50,9 @@ def parse_lsn(text: str) -> int:
     return int(high, 16) << 32 | int(low, 16)
 
 
-def say(kind: str, at: float, timeline: int, lsn: int, *files: int) -> None:
+def say(kind: str, at: float, timeline: int, lsn: int, *changes: str) -> None:
     # One call, so that the lines of both threads stay whole.
-    os.write(1, (" ".join(map(str, (kind, f"{at:.3f}", timeline, lsn, *files))) + "\n").encode())
+    os.write(1, (" ".join(map(str, (kind, f"{at:.3f}", timeline, lsn, *changes))) + "\n").encode())
 
 
 class WalReader:
@@ -56,8 +63,8 @@ class WalReader:
         self.last = -1
         """Where the last record that was read begins."""
         self.relation = re.compile(rf" rel \d+/{database}/(\d+) ")
-        self.writing: dict[str, set[int]] = {}
-        """The files in which each open transaction has changed rows. A commit record does not name its database."""
+        self.writing: dict[str, set[str]] = {}
+        """The changes of each open transaction. A commit record does not name its database."""
 
     def read(self) -> None:
         """Print the commits since the last call."""
@@ -68,25 +75,25 @@ class WalReader:
             command, env={"TZ": "UTC"}, errors="replace", stdout=subprocess.PIPE, stderr=subprocess.DEVNULL
         ) as dump:
             assert dump.stdout is not None
-            for at, lsn, files in self.find_commits(dump.stdout):
-                say("commit", at, self.timeline, lsn, *files)
+            for at, lsn, changes in self.find_commits(dump.stdout):
+                say("commit", at, self.timeline, lsn, *changes)
 
-    def find_commits(self, lines: Iterable[str]) -> Iterator[tuple[float, int, list[int]]]:
-        """Yield the time, position and files of each commit in the output of pg_waldump."""
+    def find_commits(self, lines: Iterable[str]) -> Iterator[tuple[float, int, list[str]]]:
+        """Yield the time, position and changes of each commit in the output of pg_waldump."""
         for record in filter(None, map(RECORD.match, lines)):
             manager, transaction, position, action, details = record.groups()
             if (lsn := parse_lsn(position)) <= self.last:
                 continue
             self.last = lsn
-            if manager in ("Heap", "Heap2") and action in CHANGES:
+            if manager in ("Heap", "Heap2") and action in OPERATIONS_BY_ACTION:
                 if (relation := self.relation.search(details)) and int(relation[1]) >= FIRST_USER_OID:
-                    self.writing.setdefault(transaction, set()).add(int(relation[1]))
+                    self.writing.setdefault(transaction, set()).add(f"{relation[1]}:{OPERATIONS_BY_ACTION[action]}")
             elif manager == "Transaction" and action.startswith(("COMMIT", "ABORT")):
                 others = re.findall(r"^ (\d+): |; subxacts:([ \d]+)", details)
                 ended = {transaction, *" ".join(map("".join, others)).split()}
-                files = sorted({file for number in ended for file in self.writing.pop(number, ())})
-                if files and action.startswith("COMMIT") and (at := TIME.search(details)):
-                    yield calendar.timegm(time.strptime(at[1], "%Y-%m-%d %H:%M:%S")) + float(at[2]), lsn, files
+                changes = sorted({change for number in ended for change in self.writing.pop(number, ())})
+                if changes and action.startswith("COMMIT") and (at := TIME.search(details)):
+                    yield calendar.timegm(time.strptime(at[1], "%Y-%m-%d %H:%M:%S")) + float(at[2]), lsn, changes
 
 
 class Watcher:

@@ -2,6 +2,7 @@
 
 import asyncio
 from contextlib import nullcontext
+from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
@@ -10,6 +11,7 @@ from pghalab.drill import monitor, recovery, startup, trial
 from pghalab.drill.commits import CommitLog
 from pghalab.drill.models import DrillResult, Limits, Plan, Probe, Socket, Target
 from pghalab.drill.monitor import Setup
+from pghalab.drill.notes import list_notes
 from pghalab.drill.trial import Trial
 from pghalab.drill.verdict import list_faults
 from pghalab.lab.types import LabError
@@ -47,7 +49,11 @@ class World(CommitLog):
             self.add(node, f"beat {self.time} {timeline} {int(2 * self.time) if self.has('no_replica') else 0}")
         if self.time > self.begins and not self.is_down("program") and self.time >= self.wrote + self.pause:
             self.wrote = self.time
-            self.add(node, f"commit {self.time} {timeline} {int(2 * self.time)} 1 {'' if self.has('no_orders') else 2}")
+            for changes in self.list_commits():
+                self.add(node, f"commit {self.time} {timeline} {int(2 * self.time)} {changes}")
+
+    def list_commits(self):
+        return ["1:insert" if self.has("no_orders") else "1:insert 2:insert"]
 
     async def fail(self, cluster):
         self.failed = self.time
@@ -219,7 +225,7 @@ async def test_late_report_of_an_earlier_commit_is_not_the_start(run):
     world = World(begins=100)
 
     async def start(target, title):
-        world.add("pgha1", "commit 0 1 0 1")
+        world.add("pgha1", "commit 0 1 0 1:insert")
 
     world.start = start
     assert (await run(world, start_timeout=120)).work.is_back
@@ -267,3 +273,45 @@ async def test_time_for_causing_the_failure_does_not_count_against_the_limit(run
 async def test_reported_wait_is_the_time_without_writes(run):
     outcome = await run(SlowSockets(program=80), limits=Limits(outage=70))
     assert outcome.program_outage is None and outcome.waited == pytest.approx(70, abs=1)
+
+
+class Changing(World):
+    """The program makes other commits after the failure."""
+
+    def __init__(self, before, after, **options):
+        super().__init__(**options)
+        self.before = before
+        self.after = after
+
+    def list_commits(self):
+        return self.after if self.time > self.failed else self.before
+
+
+@pytest.mark.parametrize(
+    ("stopped", "pause", "name"),
+    [
+        ("1:update", 0.5, "updates of"),
+        ("1:update", 20, "updates of"),
+        ("1:delete", 0.5, "deletes from"),
+        ("1:insert", 0.5, "inserts into"),
+    ],
+)
+async def test_stopped_operation_fails_although_its_table_is_written(run, stopped, pause, name):
+    commits = {"1:insert", "1:update", "1:delete"}
+    outcome = await run(Changing(commits, commits - {stopped}, pause=pause))
+    assert list_faults(outcome, DrillResult.begin(Plan(), "shop"))[1:] == [f"Its {name} queue have stopped."]
+
+
+@pytest.mark.parametrize("after", [["1:insert", "1:update"], ["1:update", "1:update"]], ids=["queue", "upsert"])
+async def test_correct_program_with_several_operations_passes(run, after):
+    outcome = await run(Changing(["1:insert", "1:update"], after))
+    assert outcome.work.is_back and not outcome.work.is_slow
+
+
+async def test_rare_operation_is_listed_instead_of_compared(run):
+    world = World()
+    world.list_commits = lambda: ["1:delete" if world.time in (3, 12, 15) else "1:insert"]
+    outcome = await run(world)
+    assert outcome.work.is_back
+    result = replace(DrillResult.begin(Plan(), "shop"), outcomes=(outcome,))
+    assert "Too rare to be compared separately: deletes from queue." in list_notes(result)
