@@ -10,6 +10,8 @@ Failure = Literal["switchover", "crash", "power-cut", "freeze", "etcd-loss", "re
 FAILURES: tuple[Failure, ...] = get_args(Failure)
 USUAL_FAILURES = FAILURES[:-1]
 """Those of a drill without `--only`. In asynchronous mode, no program can pass the last one without a loss."""
+SILENT_FAILURES: tuple[Failure, ...] = ("power-cut", "freeze", "replica-lag")
+"""After these, the old leader neither answers nor closes its connections."""
 Via = Literal["direct", "haproxy", "pgbouncer"]
 PROXY_NAMES: Mapping[Via, str] = {"haproxy": "HAProxy", "pgbouncer": "PgBouncer"}
 WRITES, ANSWERS = "writes", "answers"
@@ -17,7 +19,7 @@ WRITES, ANSWERS = "writes", "answers"
 SLOW = 2.0
 """Seconds after which an answer is late."""
 SLOW_SHARE = 0.6
-"""A share of an earlier rate. Less than this is reported, even if it passes."""
+"""A share of an earlier rate. Less than this is slow, and fails if a connection hangs."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,6 +45,8 @@ class Socket:
     """Bytes that the node has not acknowledged."""
     keepalive: float | None
     """Seconds until the next keepalive probe; None without such a timer."""
+    local_port: int = 0
+    """It tells a connection from the next one to the same node."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,6 +107,12 @@ class Rate:
     part_of: str = ""
     """The work that includes this one, as `writes to orders` includes `updates of orders`."""
 
+    @property
+    def has_fallen(self) -> bool:
+        """Whether the work is much rarer than before."""
+        # The rate of rare work depends on the moment at which it is measured.
+        return self.before >= 1 and self.after < SLOW_SHARE * self.before
+
 
 @dataclass(frozen=True, slots=True)
 class Comparison:
@@ -130,9 +140,7 @@ class Comparison:
     @property
     def is_slow(self) -> bool:
         """Whether its answers are late, or some work is much rarer than before."""
-        # The rate of rare work depends on the moment at which it is measured.
-        is_rarer = any(rate.before >= 1 and rate.after < SLOW_SHARE * rate.before for rate in self.rates)
-        return is_rarer or (self.answer_time or 0) > SLOW
+        return any(rate.has_fallen for rate in self.rates) or (self.answer_time or 0) > SLOW
 
     @property
     def reads_only(self) -> bool:

@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 
 from pghalab.drill.causes import find_cause
 from pghalab.drill.cluster import POLL_EVERY
-from pghalab.drill.models import Cause, Comparison, Evidence, Failure
+from pghalab.drill.models import SILENT_FAILURES, Cause, Comparison, Evidence, Failure
 from pghalab.drill.monitor import Monitor
 from pghalab.drill.startup import watch_start
 from pghalab.drill.workload import LASTING, Workload, compare_work
@@ -66,6 +66,8 @@ async def wait_for_recovery(
     allowed = cluster_back + PATIENCE + workload.pause if limit is None else began + limit
     deadline = max(cluster_back + LATE, allowed)
     held_up = None
+    # A program with time limits also tries the silent server, but with a new connection each time.
+    waiting_ports = await _list_waiting_ports(monitor) if failure in SILENT_FAILURES else set()
     while True:
         now, last_work = log.now(), max(monitor.work_times, default=0.0)
         has_resumed = last_work > cluster_back
@@ -73,7 +75,7 @@ async def wait_for_recovery(
         has_stopped = not has_resumed or now > last_work + workload.window
         if await monitor.fetch_final_status() is not None or (is_over and has_stopped):
             return Recovery(now, None, await _find_cause(monitor, failure, began, None))
-        if has_resumed and (work := await _compare(monitor, baseline, cluster_back, is_final=is_over)):
+        if has_resumed and (work := await _compare(monitor, baseline, cluster_back, waiting_ports, is_final=is_over)):
             cause = await _find_cause(monitor, failure, began, work)
             return Recovery(now, work, (held_up or cause) if work.is_back else cause)
         # Once the program is back, its sockets no longer show why it was late.
@@ -82,15 +84,21 @@ async def wait_for_recovery(
         await asyncio.sleep(POLL_EVERY)
 
 
-async def _compare(monitor: Monitor, baseline: Baseline, since: float, *, is_final: bool) -> Comparison | None:
+async def _compare(
+    monitor: Monitor, baseline: Baseline, since: float, waiting_ports: set[int], *, is_final: bool
+) -> Comparison | None:
     """Return the program's work beside its earlier work; None if it is not back, and there is still time."""
     setup, workload = monitor.setup, baseline.workload
     activity, now = await monitor.read_activity(), setup.log.now()
     lately = max(since, now - LASTING)
     failed_requests = _count_failed_requests(monitor, lately)
     durations = [request.ended - request.began for request in monitor.requests if request.began > lately]
+    rates = compare_work(workload, activity, since, now)
+    may_hang = bool(waiting_ports) and any(rate.is_back and rate.has_fallen for rate in rates)
+    if may_hang and waiting_ports & await _list_waiting_ports(monitor):
+        rates = tuple(replace(rate, is_back=False) if rate.has_fallen else rate for rate in rates)
     work = Comparison(
-        rates=compare_work(workload, activity, since, now),
+        rates=rates,
         failed_requests=failed_requests if failed_requests > baseline.failed_requests else 0,
         answer_time=statistics.median(durations) if durations else None,
         irregular_tables=workload.irregular,
@@ -108,6 +116,15 @@ async def _compare(monitor: Monitor, baseline: Baseline, since: float, *, is_fin
         work, refused_by=tuple(refusing), connections=(baseline.connections, await count_connections(monitor))
     )
     return work if work.is_back or is_final else None
+
+
+async def _list_waiting_ports(monitor: Monitor) -> set[int]:
+    """Return the local ports of the program's connections to the former leader."""
+    setup = monitor.setup
+    failed = setup.cluster.first
+    if setup.plan.via != "direct" or setup.log.leader == failed.name:
+        return set()
+    return {socket.local_port for socket in await monitor.program.list_sockets() if socket.address == failed.address}
 
 
 def _count_failed_requests(monitor: Monitor, since: float) -> int:

@@ -20,7 +20,7 @@ def parse_sockets(tables: str, target: Target, inodes: Container[str] | None = N
     sockets = []
     for line in tables.splitlines():
         match line.split():
-            case [_, _, peer, state, queues, timer, _, _, _, inode, *_] if state in (_ESTABLISHED, _SYN_SENT):
+            case [_, local, peer, state, queues, timer, _, _, _, inode, *_] if state in (_ESTABLISHED, _SYN_SENT):
                 host, _, port = peer.partition(":")
                 address = _parse_address(host)
                 if address not in target.hosts or int(port, 16) != target.port:
@@ -32,7 +32,8 @@ def parse_sockets(tables: str, target: Target, inodes: Container[str] | None = N
                 unsent = 0 if connecting else int(queues.partition(":")[0], 16)
                 kind, _, ticks = timer.partition(":")
                 keepalive = int(ticks, 16) / _TICKS_PER_SECOND if kind == _KEEPALIVE_TIMER else None
-                sockets.append(Socket(address, connecting, unsent, keepalive))
+                local_port = int(local.partition(":")[2], 16)
+                sockets.append(Socket(address, connecting, unsent, keepalive, local_port))
     return sockets
 
 

@@ -84,7 +84,7 @@ async def test_container_is_admitted_observed_and_removed(client_image, lab, eng
         assert await run_client(program, target) == f"[{ADMITTED}] (removed)"
         (socket,) = await program.list_sockets()
         assert socket.keepalive
-        assert socket == Socket(target.hosts[0], False, 0, socket.keepalive)
+        assert socket == Socket(target.hosts[0], False, 0, socket.keepalive, socket.local_port)
         assert await program.probe(Probe("http://localhost:8000/")) == ""
         assert await program.probe(Probe("http://localhost:8000/missing")) == "HTTP status 404"
         assert "connect" in await program.probe(Probe("http://localhost:8001/"))

@@ -42,7 +42,7 @@ async def test_dead_writers_and_a_real_loss_are_found(drill):
 
 @pytest.mark.soak
 @pytest.mark.parametrize(
-    "workload", ["write_steadily", "write_bursts", "fill_a_table_first", "shrink_pool", "serve_reads"]
+    "workload", ["write_steadily", "write_bursts", "fill_a_table_first", "shrink_pool", "run_queue", "serve_reads"]
 )
 async def test_correct_program_passes(drill, workload, port):
     probe = Probe(f"http://127.0.0.1:{port}/orders") if workload == "serve_reads" else None
@@ -62,6 +62,18 @@ async def test_queue_that_only_records_its_errors_fails(drill):
     assert "Its writes to orders have stopped." in list_faults(outcome, result)
     assert outcome.work.refused_by and outcome.cause.code == "read-only-server"
     assert outcome.check.first_rows == ("wrong | NULL",)
+
+
+@pytest.mark.soak
+async def test_queue_without_its_worker_fails(drill):
+    result = await drill("lose_queue_worker", "switchover", limits=Limits(outage=30))
+    assert "Its deletes from orders have stopped." in list_faults(result.outcomes[0], result)
+
+
+@pytest.mark.soak
+async def test_program_with_a_hanging_writer_fails(drill):
+    result = await drill("hang_one_writer", "power-cut")
+    assert "only partly back. Its writes to orders fell" in " ".join(list_faults(result.outcomes[0], result))
 
 
 @pytest.mark.soak

@@ -1,4 +1,4 @@
-"""Programs that work in different rhythms, and two that only seem to work. The argument names one."""
+"""Programs that work in different rhythms, and some that only seem to work. The argument names one."""
 
 import http.server
 import os
@@ -97,6 +97,31 @@ def record_failed_jobs():
         Session("any").insert("orders")
         queue.insert("jobs")
         time.sleep(1)
+
+
+def run_queue(reconnects=True):
+    def work():
+        session = Session()
+        while session.execute("delete from orders") or reconnects:
+            time.sleep(0.3)
+
+    threading.Thread(target=work, daemon=True).start()
+    write_steadily(0.3)
+
+
+def lose_queue_worker():
+    run_queue(reconnects=False)
+
+
+def hang_one_writer():
+    def write_without_limits():
+        session = Session()
+        session.connection = psycopg.connect(autocommit=True)
+        while session.insert("orders"):
+            time.sleep(0.2)
+
+    threading.Thread(target=write_without_limits, daemon=True).start()
+    write_steadily(0.25)
 
 
 if __name__ == "__main__":

@@ -105,7 +105,9 @@ async def test_sockets_are_those_of_the_program_and_its_children(start):
         sockets = await (await start(script, replace(TARGET, port=port))).list_sockets()
         for writer in (own, *accepted):
             writer.close()
-    assert sockets == [Socket("127.0.0.1", connecting=False, unsent=0, keepalive=None)]
+    assert sockets == [
+        Socket("127.0.0.1", connecting=False, unsent=0, keepalive=None, local_port=sockets[0].local_port)
+    ]
 
 
 async def test_leftover_is_ended(start):

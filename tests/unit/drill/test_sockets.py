@@ -19,9 +19,9 @@ TABLES = """\
 
 def test_only_open_and_opening_connections_to_the_target_are_listed():
     assert parse_sockets(TABLES, TARGET) == [
-        Socket("192.168.64.10", connecting=False, unsent=42, keepalive=None),
-        Socket("192.168.64.11", connecting=True, unsent=0, keepalive=None),
-        Socket("192.168.64.10", connecting=False, unsent=0, keepalive=7020.0),
+        Socket("192.168.64.10", connecting=False, unsent=42, keepalive=None, local_port=0xA001),
+        Socket("192.168.64.11", connecting=True, unsent=0, keepalive=None, local_port=0xA002),
+        Socket("192.168.64.10", connecting=False, unsent=0, keepalive=7020.0, local_port=0xA006),
     ]
 
 

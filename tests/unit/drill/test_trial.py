@@ -315,3 +315,38 @@ async def test_rare_operation_is_listed_instead_of_compared(run):
     assert outcome.work.is_back
     result = replace(DrillResult.begin(Plan(), "shop"), outcomes=(outcome,))
     assert "Too rare to be compared separately: deletes from queue." in list_notes(result)
+
+
+class Waiting(Changing):
+    """Some of four workers return, and the program has a connection to the old leader for some seconds."""
+
+    def __init__(self, workers, *, seconds=NEVER, connecting=False, retries=False):
+        super().__init__(["1:insert"] * 4, ["1:insert"] * workers)
+        self.seconds = seconds
+        self.connecting = connecting
+        self.retries = retries
+
+    async def list_sockets(self):
+        if self.time > self.failed + self.seconds:
+            return []
+        port = int(self.time / 2) if self.retries else 1
+        return [Socket(NODES[0].address, self.connecting, 80, None, port)]
+
+
+@pytest.mark.parametrize(("connecting", "code"), [(False, "waits-for-dead-server"), (True, "still-connecting")])
+async def test_fallen_rate_with_a_waiting_connection_fails_at_the_limit(run, connecting, code):
+    outcome = await run(Waiting(2, connecting=connecting))
+    faults = " ".join(list_faults(outcome, DrillResult.begin(Plan(), "shop")))
+    assert "only partly back. Its writes to queue fell from 8 to 4 a second." in faults
+    assert outcome.cause.code == code and outcome.waited > 85
+
+
+@pytest.mark.parametrize("options", [{"seconds": 60}, {"retries": True}])
+async def test_fallen_rate_passes_if_the_connections_time_out(run, options):
+    outcome = await run(Waiting(2, **options))
+    assert outcome.work.is_back and outcome.work.is_slow
+
+
+async def test_full_rate_passes_despite_a_waiting_connection(run):
+    outcome = await run(Waiting(4))
+    assert outcome.work.is_back and outcome.cause.code == "connections-still-wait"
