@@ -32,12 +32,13 @@ class Driver:
 
     name: str
     sign: str
-    """A pattern for the program's command, variables, libraries and output."""
+    """A pattern for the driver's own names and messages. It also applies to the output, so it has no common word."""
     settings: Mapping[Need, tuple[str, ...]]
-    harmful: str = ""
-    """A setting that prevents its failover."""
+    programs: str = ""
+    """A pattern for the names of the programs that use it. They count only where a command runs them."""
 
 
+_RUBY = "Ruby's pg"
 _LEADER = ("target_session_attrs=read-write",)
 _TCP = ("tcp_user_timeout=5000", "keepalives_idle=2", "keepalives_interval=1", "keepalives_count=3")
 _JDBC = ("connectTimeout=2", "socketTimeout=10", "hostRecheckSeconds=1", "in HikariCP setValidationTimeout(1000)")
@@ -45,37 +46,46 @@ _PGX = ("connect_timeout=2", "for each query context.WithTimeout(ctx, 10*time.Se
 DRIVERS = (
     Driver(
         "psycopg",
-        r"psycopg|\bdjango\b|\bmanage\.py\b",
+        r"psycopg|\bdjango[./]db\b|\bmanage\.py\b",
         {
             "leader": _LEADER,
             "timeouts": ("connect_timeout=2", *_TCP),
             "deadline": (
                 "connect_timeout=2",
-                "a deadline for each query, as in examples/drill/orders_with_deadline.py",
+                "a deadline for each query (a timer that shuts down its socket with socket.SHUT_RDWR)",
             ),
         },
+        programs="django-admin",
     ),
+    Driver("asyncpg", r"\basyncpg\b", {"leader": _LEADER}),
     Driver(
         "JDBC",
-        r"jdbc[:_]|org\.postgresql|libjvm|\bjava\b",
+        r"jdbc[:_]|org\.postgresql|libjvm",
         {"leader": ("targetServerType=primary",), "timeouts": _JDBC, "deadline": _JDBC},
+        programs="java",
     ),
-    Driver("pgx", r"\bpgx|pgconn|failed to connect to `", {"leader": _LEADER, "timeouts": _PGX, "deadline": _PGX}),
+    Driver(
+        "pgx",
+        r"jackc/pg|\bpgxpool\b|\bpgconn\.[A-Z]|failed to connect to `",
+        {"leader": _LEADER, "timeouts": _PGX, "deadline": _PGX},
+    ),
     Driver(
         "node-postgres",
-        r"(?:^|/)(?:node|nodejs|npm)(?: |$)|/pg(?:-pool|-protocol)?/(?:lib|dist|index)",
-        {"errors": ('pool.on("error", ...)',)},
+        r"/pg(?:-pool|-protocol)?/(?:lib|dist|index)",
+        {"errors": ('pool.on("error", ...)', 'client.on("error", ...) on each client from pool.connect()')},
+        programs="node|nodejs|npm",
     ),
     Driver(
-        "Ruby's pg",
-        r"pg_ext|\bPG::|(?:^|/)(?:ruby|rails|bundle|sidekiq)(?: |$)",
+        _RUBY,
+        r"pg_ext|\bPG::",
         {"leader": _LEADER, "timeouts": _TCP},
-        harmful="connect_timeout",
+        programs="ruby|rails|bundle|sidekiq",
     ),
     Driver(
         "PDO",
-        r"pdo_pgsql|PDOException|\bpgsql:host|(?:^|/)php[\w.-]*(?: |$)",
+        r"pdo_pgsql|PDOException|\bpgsql:host",
         {"leader": _LEADER, "timeouts": (*_TCP, "PDO::ATTR_TIMEOUT => 2")},
+        programs=r"php[\w.-]*",
     ),
 )
 _PRICES = {
@@ -86,36 +96,75 @@ _PRICES = {
 }
 """The healthy work that a limit also ends."""
 _PRINCIPLES: Mapping[Need, str] = {
-    "leader": "Let it accept only a server that allows writes.",
+    "leader": "Let it accept only a server that allows writes. Many drivers take target_session_attrs=read-write.",
     "timeouts": "Give it a time limit for connecting, and one for a server that has fallen silent.",
     "deadline": "Give it a time limit for connecting, and a deadline for each query.",
 }
 _HAPROXY = ("HAProxy", "It finds the leader, and closes the connections to the old one. Try it with --via haproxy.")
 _SUPERVISOR = ("Supervisor", "If one starts your program again in production, add --restart.")
-_VARIABLES = {"PGCONNECT_TIMEOUT": "connect_timeout", "PGTARGETSESSIONATTRS": "target_session_attrs"}
+_VARIABLES_BY_SETTING = {"connect_timeout": "PGCONNECT_TIMEOUT", "target_session_attrs": "PGTARGETSESSIONATTRS"}
+_ALTERNATIVES_BY_SETTING = {"target_session_attrs": "primary", "targetServerType": "master", "hostRecheckSeconds": "0"}
+"""A value that works as well as the advised one."""
+_COMMAND_START = r"(?:^|[;&|] *|(?: -\w?c| --|\bexec|\.sh|entrypoint) +)"
+"""The start of a line, or of the command that a shell or an entry point runs."""
 
 
 def list_remedies(code: str, description: str, output: str) -> tuple[tuple[str, str], ...]:
     """Return a driver or a setup, and its remedy. A setting that the program's description has is left out."""
     if (need := NEEDS.get(code)) is None:
         return ()
-    for variable, setting in _VARIABLES.items():
-        description = description.replace(variable, setting)
-    drivers = [driver for driver in DRIVERS if re.search(driver.sign, f"{description}\n{output}", re.MULTILINE)]
+    drivers = [driver for driver in DRIVERS if _is_used(driver, description, output)]
     remedies = [(driver.name, _advise(driver, need, description)) for driver in drivers if need in driver.settings]
     if need == "errors":
         return (*remedies, _SUPERVISOR)
     if not drivers:
-        remedies.append(("Your driver", f"{_PRINCIPLES[need]} docs/drill.md has a table of drivers."))
+        remedies.append(("Your driver", _PRINCIPLES[need]))
     return (*remedies, _HAPROXY)
 
 
+def _is_used(driver: Driver, description: str, output: str) -> bool:
+    if re.search(driver.sign, f"{description}\n{output}"):
+        return True
+    command = rf"{_COMMAND_START}(?:[^\s=]*/)?(?:{driver.programs})(?: |$)"
+    return bool(driver.programs and re.search(command, description, re.MULTILINE))
+
+
 def _advise(driver: Driver, need: Need, description: str) -> str:
-    words = set(re.split(r"""[\s?&;'"]+|(?<=OPTIONS)=""", description))
-    missing = [setting for setting in driver.settings[need] if setting not in words]
-    sentences = [f"Add {', '.join(missing)}."] if missing else []
-    if need == "timeouts" and driver.harmful and f"{driver.harmful}=" in description:
-        sentences.append(f"Remove {driver.harmful}: when it expires, this driver does not try the next host.")
-    if prices := [price for pattern, price in _PRICES.items() if re.search(pattern, " ".join(missing))]:
+    missing = []
+    changes = []
+    for setting in driver.settings[need]:
+        name, _, value = setting.partition("=")
+        if not _find_values(name, description):
+            missing.append(setting)
+        elif not _is_sufficient(name, value, description):
+            changes.append(f"{name} to {value}")
+    sentences = []
+    if missing:
+        sentences.append(f"Add {', '.join(missing)}.")
+    if changes:
+        sentences.append(f"Change {join_words(changes)}.")
+    depends_on_version = driver.name == _RUBY and need == "timeouts"
+    if depends_on_version and not _is_sufficient("connect_timeout", "2", description):
+        sentences.append("With pg 1.6 or later, set connect_timeout=2.")
+    if prices := [price for pattern, price in _PRICES.items() if re.search(pattern, " ".join(sentences))]:
         sentences.append(f"The price: this also ends {join_words(prices)}.")
+    if depends_on_version and _find_values("connect_timeout", description):
+        sentences.append("With pg before 1.6, remove connect_timeout: when it expires, pg does not try the next host.")
     return " ".join(sentences) or "Its settings are right. Check that each of your connections uses them."
+
+
+def _find_values(name: str, description: str) -> list[str]:
+    """Return the values that the program gives a setting. As in libpq, a variable is only the default."""
+    values = re.findall(rf"""\b{re.escape(name)} *= *['"]?([\w-]+)""", description)
+    if not values and name in _VARIABLES_BY_SETTING:
+        return _find_values(_VARIABLES_BY_SETTING[name], description)
+    return values
+
+
+def _is_sufficient(name: str, advised: str, description: str) -> bool:
+    """Return whether the program has a value for a setting that is at least as strict as the advised one."""
+    values = _find_values(name, description)
+    if advised in values or _ALTERNATIVES_BY_SETTING.get(name) in values:
+        return True
+    # Zero turns a limit off.
+    return advised.isdecimal() and any(value.isdecimal() and 0 < int(value) < int(advised) for value in values)

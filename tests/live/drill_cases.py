@@ -46,6 +46,8 @@ PSYCOPG, LISTEN = CLIENTS / "with_psycopg.py", CLIENTS / "with_listen.py"
 DJANGO, DJANGO_URL = CLIENTS / "with_django.py", "postgres://{user}:{password}@{hosts}:{port}/{database}"
 SQLALCHEMY, SQLALCHEMY_URL = CLIENTS / "with_sqlalchemy.py", "postgresql+psycopg:///{database}"
 PGX, NODE, RUBY = CLIENTS / "with_pgx.go", CLIENTS / "with_node.js", CLIENTS / "with_ruby.rb"
+ASYNCPG = CLIENTS / "with_asyncpg.py"
+NODE_TRANSACTION = CLIENTS / "with_node_transaction.js"
 RUBY_URL = "postgresql:///{database}"
 PDO, PDO_URL = CLIENTS / "with_pdo.php", "pgsql:host={hosts};dbname={database}"
 CASES = {
@@ -59,13 +61,17 @@ CASES = {
     "django-timeouts": Case("psycopg", DJANGO, PASSES, f"{DJANGO_URL}?{LEADER}&{TIMEOUTS}"),
     "sqlalchemy": Case("psycopg", SQLALCHEMY, FAILS, SQLALCHEMY_URL),
     "sqlalchemy-timeouts": Case("psycopg", SQLALCHEMY, PASSES, f"{SQLALCHEMY_URL}?{LEADER}&{TIMEOUTS}"),
-    "asyncpg": Case("", CLIENTS / "with_asyncpg.py", {"power-cut": DEAD}),
+    "asyncpg": Case("asyncpg", ASYNCPG, {"switchover": READ_ONLY}),
+    "asyncpg-leader": Case("asyncpg", ASYNCPG, {"switchover": BACK, "power-cut": DEAD}, f"{{url}}?{LEADER}"),
+    "asyncpg-haproxy": Case("asyncpg", ASYNCPG, {"power-cut": BACK}, via="haproxy"),
     "jdbc": Case("JDBC", EXAMPLES / "Orders.java", HANGS),
     "jdbc-timeouts": Case("JDBC", EXAMPLES / "OrdersWithTimeouts.java", expect()),
     "pgx": Case("", PGX, FAILS | {"freeze": FROZEN}),
     "pgx-timeouts": Case("pgx", PGX, PASSES | {"freeze": BACK}, f"{{url}}?{LEADER}&connect_timeout=2", repaired=True),
     "node": Case("node-postgres", NODE, {"switchover": ENDED}, via="haproxy"),
     "node-handler": Case("node-postgres", NODE, PASSES | {"freeze": BACK}, repaired=True, via="haproxy"),
+    "node-transaction": Case("node-postgres", NODE_TRANSACTION, {"switchover": ENDED}, via="haproxy"),
+    "node-listener": Case("node-postgres", NODE_TRANSACTION, {"switchover": BACK}, repaired=True, via="haproxy"),
     "ruby": Case("Ruby's pg", RUBY, FAILS, RUBY_URL),
     "ruby-connect-timeout": Case("Ruby's pg", RUBY, {"power-cut": CONNECTING}, f"{RUBY_URL}?{LEADER}&{TIMEOUTS}"),
     "ruby-timeouts": Case("Ruby's pg", RUBY, PASSES, f"{RUBY_URL}?{LEADER}&{TCP}"),

@@ -37,10 +37,11 @@ PACKAGES = {
 }
 IMAGE = "pghalab-drill-clients:trixie"
 IN_IMAGE = {
-    ".go": ("orders",),
-    ".js": ("node", "with_node.js"),
-    ".rb": ("ruby", "with_ruby.rb"),
-    ".php": ("php", "with_pdo.php"),
+    "with_pgx": ("orders",),
+    "with_node": ("node", "with_node.js"),
+    "with_node_transaction": ("node", "with_node_transaction.js"),
+    "with_ruby": ("ruby", "with_ruby.rb"),
+    "with_pdo": ("php", "with_pdo.php"),
 }
 JARS = [Path("/usr/share/java", f"{name}.jar") for name in ("postgresql", "HikariCP", "slf4j-api", "slf4j-nop")]
 
@@ -70,7 +71,7 @@ def clients_image(engine, image, shared_folder):
 def prepare_client(case, folder):
     """Install the packages of a client, and return how to run it."""
     url = f"DATABASE_URL={case.url}"
-    if command := IN_IMAGE.get(case.source.suffix):
+    if command := IN_IMAGE.get(case.source.stem):
         return ProgramSpec(IMAGE, (*command, "repaired") if case.repaired else command, (url,))
     if case.source.suffix == ".java":
         if not (shutil.which("javac") and all(jar.exists() for jar in JARS)):

@@ -2,13 +2,14 @@
 
 import asyncio
 import itertools
+import os
 import time
 
 import asyncpg
 
 
 async def main():
-    pool = await asyncpg.create_pool(target_session_attrs="read-write")
+    pool = await asyncpg.create_pool(os.environ["DATABASE_URL"])
     for number in itertools.count(time.time_ns()):
         try:
             await pool.execute("insert into orders values ($1)", number)

@@ -12,14 +12,14 @@ from tests.live.drill_cases import BACK, CASES, DEAD, ENDED, FROZEN, READ_ONLY
 from tests.paths import ROOT
 from tests.shipped import shipped_course
 
-PROOF = re.compile(r"\w+=[\w-]+|\w+\((?:\d+\)|ctx.*|\"error\")|PDO::.*|examples/\S+")
+PROOF = re.compile(r"\w+=[\w-]+|\w+\((?:\d+\)|ctx.*|\"error\")|PDO::.*|socket\.SHUT_RDWR")
 FAILURES = {"leader": "switchover", "errors": "switchover", "timeouts": "power-cut", "deadline": "freeze"}
 MANUAL = (ROOT / "docs/drill.md").read_text()
 
 
 def uses(case, proofs):
     source = case.source.read_text().replace('="', "=")
-    return all(proof in f"{case.url} {case.source.relative_to(ROOT)} {source}" for proof in proofs)
+    return all(proof in f"{case.url} {source}" for proof in proofs)
 
 
 @pytest.mark.parametrize(("driver", "need"), [(driver, need) for driver in DRIVERS for need in driver.settings])
@@ -28,7 +28,7 @@ def test_remedy_is_used_by_a_client_that_passes_the_failure(driver, need):
     passing = [case for case in CASES.values() if case.expected.get(FAILURES[need]) == BACK]
     assert any(case.driver == driver.name and uses(case, proofs) for case in passing)
     assert any(NEEDS.get(case.expected.get(FAILURES[need])) == need for case in CASES.values())
-    assert [proof for proof in proofs if proof.removeprefix("examples/drill/") not in MANUAL] == []
+    assert [proof for proof in proofs if proof not in MANUAL] == []
 
 
 @pytest.mark.parametrize(
@@ -41,6 +41,12 @@ def test_remedy_is_used_by_a_client_that_passes_the_failure(driver, need):
         ("bundle exec puma", "", "Ruby's pg"),
         ("/usr/bin/php8.4 -S 0:80", "", "PDO"),
         ("python worker.py --node 3", "javascript is off", "Your driver"),
+        ("python worker.py", "node pgdr1 is down", "Your driver"),
+        ("python worker.py", "sold java beans\nbundle 7 is ready\nGET /php\ndjango on pgx1", "Your driver"),
+        ("python worker.py --sell java\nTOOLS=/opt/node", "", "Your driver"),
+        ("sh -c cd shop && exec java Shop", "", "JDBC"),
+        ("docker-entrypoint.sh php shop.php", "", "PDO"),
+        ("./start\n/usr/bin/ruby", "", "Ruby's pg"),
     ],
 )
 def test_only_the_remedy_of_the_driver_is_printed(description, output, driver):
@@ -62,9 +68,61 @@ def test_complete_settings_are_not_repeated():
     assert "=" not in dict(list_remedies(READ_ONLY, "psycopg\nPGTARGETSESSIONATTRS=read-write", ""))["psycopg"]
 
 
-def test_ruby_is_told_to_remove_its_connect_timeout():
-    assert "Remove connect_timeout" in dict(list_remedies(DEAD, "ruby a.rb\nURL=?connect_timeout=2", ""))["Ruby's pg"]
-    assert "connect_timeout" not in dict(list_remedies(DEAD, "ruby a.rb", ""))["Ruby's pg"]
+@pytest.mark.parametrize(
+    ("code", "given"),
+    [
+        (DEAD, "connect_timeout=1"),
+        (DEAD, "connect_timeout = '2'"),
+        (DEAD, "tcp_user_timeout=3000"),
+        (DEAD, "hostRecheckSeconds=0"),
+        (READ_ONLY, "target_session_attrs=primary"),
+        (READ_ONLY, "targetServerType=master"),
+    ],
+)
+def test_other_sufficient_value_is_accepted(code, given):
+    name = given.partition("=")[0].strip()
+    assert name not in str(list_remedies(code, f"java psycopg\nDSN={given}", ""))
+
+
+@pytest.mark.parametrize(
+    ("code", "given", "advice"),
+    [
+        (DEAD, "connect_timeout=30", "Change connect_timeout to 2."),
+        (DEAD, "connect_timeout=0", "Change connect_timeout to 2."),
+        (DEAD, "connect_timeout=30\nPGCONNECT_TIMEOUT=2", "Change connect_timeout to 2."),
+        (DEAD, "redis_connect_timeout=2", "Add connect_timeout=2"),
+        (READ_ONLY, "target_session_attrs=any", "Change target_session_attrs to read-write."),
+    ],
+)
+def test_insufficient_value_is_corrected(code, given, advice):
+    remedy = dict(list_remedies(code, f"psycopg\nURL=?{given}", ""))["psycopg"]
+    assert advice in remedy and remedy.count("connect_timeout") <= 1
+
+
+@pytest.mark.parametrize(
+    ("given", "advice"),
+    [
+        ("URL=?connect_timeout=2", "With pg before 1.6, remove connect_timeout"),
+        ("URL=?connect_timeout=30", "With pg 1.6 or later, set connect_timeout=2."),
+        ("", "With pg 1.6 or later, set connect_timeout=2."),
+    ],
+)
+def test_connect_timeout_of_ruby_depends_on_the_version(given, advice):
+    assert advice in dict(list_remedies(DEAD, f"ruby a.rb\n{given}", ""))["Ruby's pg"]
+
+
+def test_node_needs_a_listener_on_each_taken_client():
+    assert 'client.on("error"' in dict(list_remedies(ENDED, "node orders.js", ""))["node-postgres"]
+
+
+def test_asyncpg_gets_the_setting_that_finds_the_leader():
+    remedies = dict(list_remedies(READ_ONLY, "uvicorn shop\n/venv/asyncpg/protocol/protocol.so", ""))
+    assert remedies["asyncpg"] == "Add target_session_attrs=read-write."
+
+
+@pytest.mark.parametrize("description", ["shop", "psycopg"])
+def test_remedy_names_no_file_of_the_repository(description):
+    assert not re.search("docs/|examples/", str(list_remedies(FROZEN, description, "")))
 
 
 def test_deadline_has_its_price():
