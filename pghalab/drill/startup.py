@@ -52,9 +52,11 @@ async def check_probe(setup: Setup, program: Program) -> None:
                 if any(request.began > since + CACHED_FOR and not request.error for request in monitor.requests):
                     raise LabError(
                         f"Not tested: the probe was still answered {CACHED_FOR:.0f} s after {program.name} had been "
-                        "cut off from all servers. So it does not use the database.",
-                        todo="Choose a request that fails without the database: no login page, redirect or cached "
-                        "page. In a command, curl needs --fail.",
+                        "cut off from all servers. Either the request does not use the database, or your program "
+                        "hides the error and drops the request.",
+                        todo="Check that your program answers with an error when it cannot reach the database. If it "
+                        "does, choose a request that needs the database: no login page, redirect or cached page. "
+                        "In a command, curl needs --fail.",
                     )
                 await asyncio.sleep(POLL_EVERY)
 

@@ -233,7 +233,7 @@ async def test_late_report_of_an_earlier_commit_is_not_the_start(run):
 
 async def test_probe_has_to_fail_without_the_database(prepare):
     world = World()
-    with pytest.raises(LabError, match="does not use the database"):
+    with pytest.raises(LabError, match="does not use the database, or your program hides the error"):
         await startup.check_probe(prepare(world, probe=PROBE), world)
     world.failed = world.time + 5
     await startup.check_probe(prepare(world, probe=PROBE), world)
