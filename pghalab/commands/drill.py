@@ -23,8 +23,9 @@ from pghalab.drill.program_spec import ProgramSpec, split_command
 from pghalab.drill.report import describe_output_file, format_report, to_json, write_junit
 from pghalab.drill.settings import UserSettings, read_user_settings
 from pghalab.drill.verdict import passes_all
-from pghalab.lab.host.files import UnusableFile, read_text
-from pghalab.lab.host.paths import state_dir
+from pghalab.lab.host.files import UnusableFile, read_text, unusable_file, write_atomic
+from pghalab.lab.host.paths import lab_folder, state_dir
+from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError
 from pghalab.out import say, say_error, say_json
@@ -38,13 +39,14 @@ _PROGRAM_OPTIONS = ("probe", "probe-command", "env", "setup", "check", "restart"
 
 def drill(arguments: argparse.Namespace) -> int:
     """Run a drill and print its report; raises LabError."""
+    name = DRILL_LAB if arguments.lab == DEFAULT_LAB else arguments.lab
+    # However early this drill fails, the files of an earlier one must not pass for its own.
+    if arguments.junit:
+        write_report(arguments.junit, "")
+    _clear_output(name)
     spec = _read_program(arguments)
     plan = _read_plan(arguments)
     settings = read_user_settings(arguments.config) if arguments.config else None
-    if arguments.junit:
-        # A wrong path is reported now, and the report of an earlier drill cannot pass for this one.
-        write_report(arguments.junit, "")
-    name = DRILL_LAB if arguments.lab == DEFAULT_LAB else arguments.lab
 
     async def run() -> int:
         results = [DrillResult.begin(plan, spec.name if spec else "")]
@@ -59,6 +61,16 @@ def drill(arguments: argparse.Namespace) -> int:
     # A course of the user could ask for other nodes.
     with use_lab(name, find_program()), use_course(str(LESSONS_FOLDER)):
         return run_until_signal(run())
+
+
+def _clear_output(name: str) -> None:
+    """Empty the output of the lab's last drill, unless that drill is still running; raises LabError."""
+    path = lab_folder(name) / OUTPUT_NAME
+    try:
+        if path.exists() and LabLock(name).holder() is None:
+            write_atomic(path, "")
+    except OSError as error:
+        raise unusable_file(path, error) from error
 
 
 async def _run(

@@ -10,6 +10,8 @@ import pytest
 from pghalab import cli
 from pghalab.commands import drill
 from pghalab.drill.models import DrillResult, Outcome
+from pghalab.lab.host.paths import state_dir
+from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.types import LabError
 
 pytestmark = pytest.mark.usefixtures("own_state")
@@ -64,3 +66,23 @@ def test_option_that_cannot_work_is_refused_at_once(monkeypatch, capsys, tmp_pat
     (tmp_path / "empty.sql").write_text("\n")
     end_with(monkeypatch, ERROR, after_switchover=False)
     assert cli.main(["drill", *words]) != 0 and problem in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("words", [[], ["--", "shop"], ["--init", "missing.sql", "--", "shop"]])
+def test_files_of_an_earlier_drill_do_not_outlast_a_failed_start(monkeypatch, tmp_path, words):
+    output = state_dir("pgdr") / drill.OUTPUT_NAME
+    junit = tmp_path / "drill.xml"
+    output.write_text("yesterday")
+    junit.write_text("yesterday")
+    end_with(monkeypatch, ERROR, after_switchover=False)
+    assert cli.main(["drill", "--junit", str(junit), *words]) != 0
+    assert output.read_text() == "" and "yesterday" not in junit.read_text()
+
+
+def test_output_of_a_running_drill_stays(monkeypatch):
+    output = state_dir("pgdr") / drill.OUTPUT_NAME
+    output.write_text("running")
+    end_with(monkeypatch, ERROR, after_switchover=False)
+    with LabLock("pgdr"):
+        assert cli.main(["drill"]) == 1
+    assert output.read_text() == "running"
