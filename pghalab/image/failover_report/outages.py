@@ -80,8 +80,38 @@ class _Tracker:
         """The first stop or alarm of each node since its last healthy line."""
         self.unreachable_at = float("-inf")
         """When a replica last failed to reach the store, if the leader's log is missing."""
+        self.owners_by_node: Dict[str, str] = {}
+        """The owner of the key that each node has named last; empty if it found none."""
 
     def add(self, event: Event) -> None:
+        if not self._is_stale(event):
+            self._apply(event)
+        if event.kind in ("leads", "promoted", "returned"):
+            self.owners_by_node[event.node] = event.node
+        elif event.kind in VACANT_KINDS:
+            self.owners_by_node[event.node] = ""
+        elif event.kind in ("owner", "follows") and event.detail == self.leader:
+            self.owners_by_node[event.node] = event.detail
+
+    def _is_stale(self, event: Event) -> bool:
+        """Return whether a line is from a node that still knows only a former owner of the key.
+
+        Patroni reads the owner from its cache, so a node that is cut off names the same one until it is back.
+        """
+        if event.kind in STORE_TROUBLE and event.node != self.leader:
+            # Its errors belong to the outage of that owner, and say nothing about the next leader.
+            return self.owners_by_node.get(event.node, "") not in ("", self.leader)
+        owner = event.detail
+        if event.kind not in ("owner", "follows") or not owner or not self.leader:
+            return False
+        if owner == self.leader and not (self.current and self.current.vacancy):
+            return False
+        if event.node in self.owners_by_node:
+            return self.owners_by_node[event.node] == owner
+        # An extract can begin with stale lines. If that owner really leads, its own log shows it.
+        return owner in self.logged
+
+    def _apply(self, event: Event) -> None:
         kind, current = event.kind, self.current
         if kind in (*STOPS, *ALARMS):
             self.alarms.setdefault(event.node, event)

@@ -955,3 +955,51 @@ def test_switchover_that_hangs_is_a_fault(tmp_path, seconds, has_hung):
 def test_slow_demotion_is_measured_to_its_end(tmp_path):
     oak = [*HEALTHY, (50, OFFLINE), (350, OFFLINE.replace("demoting", "demoted"))]
     assert "its demotion was still running after 300 s." in explain(write_logs(tmp_path, oak=oak))
+
+
+# A node that is cut off keeps naming the last owner that it knew.
+
+
+def list_changes(*arguments):
+    return re.findall(r"(\w+) -> (\w+)", explain(*arguments))
+
+
+@pytest.mark.parametrize("files", ["before", "after", "after/*/patroni.log", "after/hdr[12]", "after/hdr1"])
+def test_changes_agree_with_the_history_after_the_leader_was_cut_off(tmp_path, files):
+    """In a restored lab, the leader hdr1 could neither send nor receive for three minutes."""
+    folder = unpack("cut-off.tar.xz", tmp_path)
+    leaders = re.findall(r"hdr\d", (folder / "history.txt").read_text())
+    assert [new for _, new in list_changes(*folder.glob(files))] == leaders
+
+
+def repeat_lines(start, end, *messages):
+    return [(second, message) for second in range(start, end, 10) for message in messages]
+
+
+NO_STORE = "INFO: DCS is not accessible"
+ELM_LEADS = "INFO: no action. I am (elm), the leader with the lock"
+FIR_FOLLOWS = "INFO: no action. I am (fir), a secondary, and following a leader ({})"
+
+
+@pytest.mark.parametrize("message", ["INFO: Lock owner: oak; I am fir", FIR_FOLLOWS.format("oak")])
+def test_replica_that_is_cut_off_does_not_bring_the_old_leader_back(tmp_path, message):
+    elm = [*FOLLOWS, (55, "INFO: Lock owner: None; I am elm"), (61, PROMOTED), *repeat_lines(71, 240, ELM_LEADS)]
+    assert list_changes(write_logs(tmp_path, elm=elm, fir=repeat_lines(8, 240, message))) == [("oak", "elm")]
+
+
+def test_extract_with_only_stale_lines_has_no_change(tmp_path):
+    oak = repeat_lines(5, 240, OWNER, NO_STORE)
+    assert list_changes(write_logs(tmp_path, oak=oak, elm=repeat_lines(0, 240, ELM_LEADS))) == []
+
+
+def test_real_return_of_a_leader_is_seen_in_the_log_of_a_replica(tmp_path):
+    fir = [(100 * number, FIR_FOLLOWS.format(owner)) for number, owner in enumerate(("oak", "elm", "oak"))]
+    assert list_changes(write_logs(tmp_path, fir=fir)) == [("oak", "elm"), ("elm", "oak")]
+
+
+def test_hour_of_stale_lines_is_not_a_time_zone(tmp_path):
+    oak = [*HEALTHY, (50, OFFLINE), *repeat_lines(55, 3660, NO_STORE, OWNER), (3662, "INFO: Lock owner: elm; I am oak")]
+    elm = [*FOLLOWS, (61, PROMOTED), *repeat_lines(71, 3700, ELM_LEADS)]
+    folder = write_logs(tmp_path, oak=oak, elm=elm)
+    assert list_changes(folder) == [("oak", "elm")]
+    assert "10:00:50 oak went read-only" in explain(folder) and "10:01:01 elm BECAME" in explain(folder)
