@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import textwrap
 from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager, closing, suppress
 from dataclasses import replace
@@ -9,10 +10,12 @@ from dataclasses import replace
 from pghalab.course.node_files import NodeFiles
 from pghalab.course.reading.loader import LESSONS_FOLDER, load_course
 from pghalab.course.running.runner import Runner
+from pghalab.drill.cluster import run
 from pghalab.lab.host.files import write_atomic
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.local_lab import LocalLab
-from pghalab.lab.types import LabError, Report
+from pghalab.lab.types import LabError, Node, Report
+from pghalab.redact import Secrets
 from pghalab.session.lesson_start import (
     LessonStart,
     explain_failed_start,
@@ -20,11 +23,13 @@ from pghalab.session.lesson_start import (
     mark_data_as_prepared,
     return_to_start,
 )
+from pghalab.text import clean
 
 SUBNET = "192.168.91"
 """The first subnets are for the user's own labs."""
 LESSON = "failover"
 """A drill needs the same cluster as this lesson."""
+MAX_LOG_LINES = 5
 _RUNNING = "running"
 """The text of the marker while a drill can change the date of the data, as a restore does."""
 
@@ -67,7 +72,24 @@ async def restore_cluster(lab: LocalLab, report: Report) -> None:
     """Restore the snapshot of a new cluster, or build the cluster and save one; raises LabError."""
     start = _find_start()
     runner = Runner.open(lab, state_dir(lab.name), course=start.course)
-    with explain_failed_start("the drill", "Start the drill again."):
-        await return_to_start(lab, runner, start, report, wipe=True)
+    with explain_failed_start("the drill", "Your program was not tested. Start the drill again."):
+        try:
+            await return_to_start(lab, runner, start, report, wipe=True)
+        except LabError as error:
+            if error.kind != "no-answer" or error.node is None:
+                raise
+            # The drill stops its nodes, so the user could not read a log there.
+            log = await _quote_patroni_log(lab.nodes[error.node])
+            raise LabError(f"{error.what}\n{log}", node=error.node) from error
     with closing(NodeFiles(start.course, lab)) as files:
         await files.copy(runner.names)
+
+
+async def _quote_patroni_log(node: Node) -> str:
+    """Return the end of Patroni's log, or the reason why it cannot be read."""
+    try:
+        log = await run(node, f"tail -n {MAX_LOG_LINES} /var/log/patroni/patroni.log")
+    except LabError as error:
+        return f"Patroni's log cannot be read. {error.what}"
+    quote = Secrets().redact(clean(log)).rstrip()
+    return f"The end of Patroni's log:\n{textwrap.indent(quote, '  ')}"

@@ -4,9 +4,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from pghalab.drill.lab import _find_start, claim_lab
+from pghalab.drill.lab import _find_start, claim_lab, restore_cluster
 from pghalab.lab.host.paths import state_dir
-from pghalab.lab.types import LabError
+from pghalab.lab.types import CommandOutput, LabError, report_nothing
 from pghalab.session.lesson_start import mark_data_as_prepared
 from tests.fake_lab.lab import FakeLab
 
@@ -66,3 +66,16 @@ async def test_lab_that_has_replaced_that_of_a_killed_drill_is_refused(lab):
     lab.created, lab.kept = "Friday", []
     with pytest.raises(LabError, match="not from a drill"):
         await run_drill(lab, "Saturday")
+
+
+@pytest.mark.parametrize(("status", "text"), [(0, "INFO: waiting on etcd"), (1, "No such file or directory")])
+async def test_failed_start_quotes_the_log_instead_of_naming_it(lab, monkeypatch, status, text):
+    async def time_out(*arguments, **options):
+        raise LabError("Patroni did not lead.", node="pgha1", todo="Check its log on the node.", kind="no-answer")
+
+    monkeypatch.setattr("pghalab.drill.lab.return_to_start", time_out)
+    lab.nodes["pgha1"].answers["patroni.log"] = CommandOutput(status, text, "", 0.1)
+    with pytest.raises(LabError, match=r"could not be prepared\. Patroni did not lead") as raised:
+        await restore_cluster(lab, report_nothing)
+    assert text in raised.value.what
+    assert "Your program was not tested. Start the drill again." in raised.value.todo
