@@ -1,109 +1,47 @@
 """Connect to each member from other nodes, as its clients and the other members do.
 
-A server that is fine from the inside can listen on the wrong address, or announce one.
+A server that is fine from the inside can listen on the wrong address, announce one, or reject those who need it.
 """
 
 from __future__ import annotations
 
 import asyncio
-import re
-import shlex
 import time
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from typing import Final, Literal
+from typing import Final
 from urllib.parse import urlsplit
 
-from pghalab.cluster import http, patroni, postgres
+from pghalab.cluster import http, login, patroni, postgres
+from pghalab.cluster.member_config import MemberConfigReader
 from pghalab.cluster.models import Access
 from pghalab.cluster.patroni import PatroniDcsReader
 from pghalab.cluster.postgres import ServerRole, WriteRoleTracker
 from pghalab.lab.types import Lab, LabError, Node
 
-CONNECT_TIMEOUT_SECONDS: Final = 4
-COMMAND_TIMEOUT_SECONDS: Final = 10.0
+API_TIMEOUT_SECONDS: Final = 4.0
 VALID_SECONDS: Final = 30.0
 """A reload, a restart, a promotion and a change of the application's role cause a new attempt before that."""
 RETRY_SECONDS: Final = 3.0
 LOGGED_RETRY_SECONDS: Final = 60.0
 """The pause after a rejected login, which writes a line into the server's log."""
-_NO_CONNECTION: Final = 2
-"""An exit status of psql."""
-_PREAMBLE: Final = re.compile(r"^psql: error: (?:connection to server at .*? failed: )?")
+_OPEN: Final = Access("open")
 _UNKNOWN: Final = Access("unknown")
 
-
-@dataclass(frozen=True, slots=True)
-class Login:
-    """The result of one attempt to log in."""
-
-    result: Literal["admitted", "rejected", "unreachable", "unknown"]
-    """`rejected` is the server's own decision."""
-    message: str = ""
+Attempt = tuple[Access, float]
+"""A result, and the seconds until the next attempt."""
 
 
-def list_clients(nodes: Mapping[str, Node], data_nodes: int, server: str) -> list[Node]:
-    """Return the nodes from which to try a server: the application's, and then another server for comparison."""
-    ordered = list(nodes.values())
-    clients = []
-    for group in (ordered[data_nodes:], ordered[:data_nodes]):
-        clients += [node for node in group if node.name != server and node.link == "up"][:1]
-    return clients if len(ordered) > 1 else ordered
-
-
-def build_login_command(server: str, *, has_role: bool = True) -> str:
-    """Return the command that logs in as the application, for `parse_login`. It runs no statement.
-
-    It needs psql on a node, because libpq uses no TLS on the socket of a tunnel. If the role does not exist, the client
-    leaves when it is asked for a password, which the server does not log.
-    """
-    target = (
-        f"host={server} port={postgres.PORT} user={postgres.APPLICATION_ROLE} dbname=postgres application_name=pghalab"
-        f" target_session_attrs=any connect_timeout={CONNECT_TIMEOUT_SECONDS}"
-    )
-    if not has_role:
-        target += " passfile=/nonexistent"
-    return f"runuser -u postgres -- psql -Xw {shlex.quote(target)} -c '\\echo admitted' 2>&1"
-
-
-def parse_login(exit_status: int, output: str, *, has_role: bool = True) -> Login:
-    """Return the result of `build_login_command`."""
-    lines = output.splitlines()
-    if exit_status == 0 and "admitted" in lines:
-        return Login("admitted")
-    errors = [_PREAMBLE.sub("", line) for line in lines if _PREAMBLE.match(line)]
-    if exit_status != _NO_CONNECTION or not errors:
-        return Login("unknown")
-    message = errors[0]
-    # The server's own state has these two, and shows at once when they end.
-    if postgres.NOT_READY in message or postgres.is_out_of_connections(message):
-        return Login("unknown")
-    if "no password supplied" in message:
-        return Login("rejected", "the client has no password") if has_role else Login("admitted")
-    if message.startswith("FATAL:"):
-        return Login("rejected", message.removeprefix("FATAL:").strip())
-    return Login("unreachable", message)
-
-
-def judge_rejection(login: Login, role: ServerRole | None, lab: Lab, server: Node) -> Access:
+def _judge_rejection(message: str, role: ServerRole | None, lab: Lab, server: Node) -> Access:
     """Return whether a rejected login stands for all clients, for the application, or only for a missing role.
 
     The rules only tell these apart, because `pg_hba_file_rules` shows the file instead of the loaded rules.
     """
-    if postgres.BY_RULES in login.message and (role is None or role.rejects_clients(lab, server)):
+    if postgres.BY_RULES in message and (role is None or role.rejects_clients(lab, server)):
         return Access("closed", "pg_hba.conf rejects the clients")
     if role is not None and not role.has_application_role:
-        return Access("open")
-    return Access("limited", login.message)
-
-
-async def try_login(client: Node, server: str, *, has_role: bool) -> Login:
-    """Log in to a server as the application."""
-    try:
-        output = await client.run(build_login_command(server, has_role=has_role), timeout=COMMAND_TIMEOUT_SECONDS)
-    except LabError as error:
-        return Login("unknown", error.what)
-    return parse_login(output.exit_status, output.stdout, has_role=has_role)
+        return _OPEN
+    return Access("limited", message)
 
 
 async def try_api(peer: Node, member: str, url: str) -> Access:
@@ -112,14 +50,14 @@ async def try_api(peer: Node, member: str, url: str) -> Access:
         address = urlsplit(url)
         port = address.port or patroni.PORT
         reply = await http.get(
-            peer, port, "/patroni", service="Patroni", host=address.hostname or "", timeout=CONNECT_TIMEOUT_SECONDS
+            peer, port, "/patroni", service="Patroni", host=address.hostname or "", timeout=API_TIMEOUT_SECONDS
         )
         name = reply.json()["patroni"]["name"]
     except (http.TimedOut, http.NodeUnreachable):
         return _UNKNOWN
     except (LabError, ValueError, LookupError, TypeError):
         return Access("closed", f"it is not at {url}")
-    return Access("open") if name == member else Access("closed", f"{url} leads to another member")
+    return _OPEN if name == member else Access("closed", f"{url} leads to another member")
 
 
 @dataclass(frozen=True, slots=True)
@@ -130,46 +68,84 @@ class _Result:
     expires: float
 
 
-class AccessProbe:
-    """Stores whether the clients reach each member's PostgreSQL, and the other members its Patroni."""
+class AccessCheck:
+    """Stores the results of one kind of connection, by node."""
 
-    def __init__(self, lab: Lab, data_nodes: int, roles: WriteRoleTracker, members: PatroniDcsReader) -> None:
+    def __init__(self, get_basis: Callable[[str], object], attempt: Callable[[str], Awaitable[Attempt]]) -> None:
+        """`get_basis` returns the facts on which a result depends, or None if there is nothing to try."""
+        self._get_basis = get_basis
+        self._attempt = attempt
+        self._results: dict[str, _Result] = {}
+
+    def get(self, name: str) -> Access | None:
+        """Return the result of a node; None if it was not tried in its present state."""
+        result = self._results.get(name)
+        return result.access if result is not None and result.basis == self._get_basis(name) else None
+
+    def is_due(self, name: str) -> bool:
+        """Return whether a node can be tried, and its result is missing, unknown or outdated."""
+        if self._get_basis(name) is None:
+            return False
+        return self.get(name) is None or time.monotonic() >= self._results[name].expires
+
+    async def poll(self, name: str) -> None:
+        """Try a node if it is due."""
+        if self.is_due(name):
+            basis = self._get_basis(name)
+            access, seconds = await self._attempt(name)
+            self._results[name] = _Result(access, basis, time.monotonic() + seconds)
+
+
+class AccessProbe:
+    """Checks the connections to each member that a leader needs."""
+
+    def __init__(
+        self, lab: Lab, data_nodes: int, roles: WriteRoleTracker, members: PatroniDcsReader, configs: MemberConfigReader
+    ) -> None:
         self._lab = lab
         self._data_nodes = data_nodes
         self._roles = roles
         self._members = members
-        self._logins: dict[str, _Result] = {}
-        self._apis: dict[str, _Result] = {}
-
-    def get_client_access(self, name: str) -> Access | None:
-        """Return whether a new client reaches a server; None if it was not tried in its present state."""
-        return _get_valid(self._logins.get(name), self._get_login_basis(name))
-
-    def get_api_access(self, name: str) -> Access | None:
-        """Return whether another member reaches a Patroni; None if its present address was not tried."""
-        return _get_valid(self._apis.get(name), self._get_api_url(name))
+        self._configs = configs
+        self.clients = AccessCheck(self._get_server_state, self._try_clients)
+        self.replication = AccessCheck(self._get_replica_state, self._try_replication)
+        self.api = AccessCheck(self._get_api_url, self._try_peers)
+        self._checks = (self.clients, self.replication, self.api)
 
     def has_failed(self, name: str) -> bool:
         """Return whether the last attempt to reach a service of this node did not succeed."""
-        results = (self.get_client_access(name), self.get_api_access(name))
-        return any(access is not None and access.state != "open" for access in results)
+        return any(check.get(name) not in (None, _OPEN) for check in self._checks)
 
     def is_due(self, name: str) -> bool:
         """Return whether `poll` would try a node."""
-        is_login_due = _is_due(self._logins.get(name), self._get_login_basis(name))
-        return is_login_due or _is_due(self._apis.get(name), self._get_api_url(name))
+        return any(check.is_due(name) for check in self._checks)
 
-    async def poll(self, name: str, stopped: Collection[str]) -> None:
-        """Try the services of a node whose results are outdated, from nodes that are not `stopped`."""
-        await asyncio.gather(self._poll_login(name, stopped), self._poll_api(name))
+    async def poll(self, name: str) -> bool:
+        """Try the services of a node that are due. Return True, because `is_due` decides about the next attempt."""
+        await asyncio.gather(*(check.poll(name) for check in self._checks))
+        return True
 
-    def _get_login_basis(self, name: str) -> object | None:
-        """Return the facts on which a login depends; None unless the node has a running server of the cluster."""
+    def _get_server_state(self, name: str) -> object:
+        """Return the facts on which a login depends; None unless a server of the cluster has a free connection."""
         writes = self._roles.answers.writes(name)
-        if writes is None or self._members.get_member(name) is None:
+        if writes is None or self._members.get_member(name) is None or self._roles.is_full(name):
             return None
         role = self._roles.get_role(name)
-        return writes, self._roles.is_full(name), role and role.access_version
+        return (writes,) if role is None else (writes, role.access_version, role.read_only_default)
+
+    def _get_replica_state(self, name: str) -> object:
+        state = self._get_server_state(name)
+        target = self._get_replication_target(name)
+        if state is None or target is None or self._roles.answers.writes(name) or not self._list_peers(name):
+            return None
+        return state, target
+
+    def _get_replication_target(self, name: str) -> login.Target | None:
+        member = self._members.get_member(name)
+        user = self._configs.get(name).replication_user
+        if member is None or not user:
+            return None
+        return login.Target(member.host, member.port or postgres.PORT, user, replicates=True, sends_password=False)
 
     def _get_api_url(self, name: str) -> str | None:
         """Return the address that a member announces; None unless it and another one answer on their own nodes."""
@@ -182,60 +158,64 @@ class AccessProbe:
         others = [node for node in self._lab.nodes.values() if node.name != name]
         return [node for node in others if self._members.answers(node.name) and self._members.get_member(node.name)]
 
-    async def _poll_login(self, name: str, stopped: Collection[str]) -> None:
-        basis = self._get_login_basis(name)
-        if not _is_due(self._logins.get(name), basis):
-            return
-        clients = [node for node in list_clients(self._lab.nodes, self._data_nodes, name) if node.name not in stopped]
-        access, seconds = await self._try_clients(name, clients)
-        self._logins[name] = _Result(access, basis, time.monotonic() + seconds)
-
-    async def _try_clients(self, name: str, clients: Sequence[Node]) -> tuple[Access, float]:
-        """Return whether the clients reach a server, and the seconds until the next attempt."""
+    async def _try_clients(self, name: str) -> Attempt:
+        """Return whether the application reaches a server, and could write there after a promotion."""
         role = self._roles.get_role(name)
+        if role is not None and role.read_only_default and not role.writes:
+            return Access("closed", "it is read-only by default"), VALID_SECONDS
+        target = login.Target(name, sends_password=role is None or role.has_application_role)
+        clients = login.list_clients(self._lab.nodes, self._data_nodes, name)
         failures: list[str] = []
         for client in clients:
-            login = await try_login(client, name, has_role=role is None or role.has_application_role)
-            if login.result == "rejected":
-                return judge_rejection(login, role, self._lab, self._lab.nodes[name]), LOGGED_RETRY_SECONDS
-            if login.result == "admitted" and failures:
+            answer = await self._log_in(client, name, target)
+            if answer.result == "rejected":
+                return _judge_rejection(answer.message, role, self._lab, self._lab.nodes[name]), LOGGED_RETRY_SECONDS
+            if answer.result == "admitted" and failures:
                 return Access("limited", failures[0]), RETRY_SECONDS
-            if login.result == "admitted":
-                return Access("open"), VALID_SECONDS
-            # A server that does not answer on its own node either is stopping or slow.
-            if login.result == "unreachable" and await self._roles.answers_locally(name):
-                failures.append(f"{login.message} (from {client.name})")
-        if not failures or len(failures) < len(clients):
-            return _UNKNOWN, LOGGED_RETRY_SECONDS if self._roles.is_full(name) else RETRY_SECONDS
-        return Access("closed", failures[0]), RETRY_SECONDS
+            if answer.result == "admitted":
+                return _OPEN, VALID_SECONDS
+            if answer.result == "unreachable":
+                failures.append(f"{answer.message} (from {client.name})")
+        if failures and len(failures) == len(clients):
+            return Access("closed", failures[0]), RETRY_SECONDS
+        return _UNKNOWN, 0.0
 
-    async def _poll_api(self, name: str) -> None:
+    async def _try_replication(self, name: str) -> Attempt:
+        """Return whether any other member could stream from a replica, at the address that it announces."""
+        target = self._get_replication_target(name)
+        assert target is not None
+        if target.host in postgres.LOOPBACK_HOSTS:
+            return Access("closed", f"it announces {target.host}"), VALID_SECONDS
+        answers = []
+        for peer in self._list_peers(name):
+            answer = await self._log_in(peer, name, target)
+            if answer.result == "admitted":
+                return _OPEN, VALID_SECONDS
+            if answer.result == "rejected":
+                return Access("closed", answer.message), LOGGED_RETRY_SECONDS
+            answers.append(answer)
+        if all(answer.result == "unreachable" for answer in answers):
+            return Access("closed", answers[0].message), RETRY_SECONDS
+        return _UNKNOWN, 0.0
+
+    async def _log_in(self, client: Node, name: str, target: login.Target) -> login.Login:
+        answer = await login.attempt(client, target)
+        # A server that does not answer on its own node either is stopping or slow.
+        if answer.result == "unreachable" and not await self._roles.answers_locally(name):
+            return login.Login("unknown")
+        return answer
+
+    async def _try_peers(self, name: str) -> Attempt:
+        """Return whether any other member reaches a Patroni. A peer that alone fails is cut off itself."""
         url = self._get_api_url(name)
-        if url is None or not _is_due(self._apis.get(name), url):
-            return
-        access = await self._try_peers(name, url)
-        seconds = VALID_SECONDS if access.state == "open" else RETRY_SECONDS
-        self._apis[name] = _Result(access, url, time.monotonic() + seconds)
-
-    async def _try_peers(self, name: str, url: str) -> Access:
-        """Return whether any peer reaches a member. A peer that alone fails is cut off itself."""
+        assert url is not None
         results = []
         for peer in self._list_peers(name):
             access = await try_api(peer, name, url)
-            if access.state == "open":
-                return access
+            if access == _OPEN:
+                return access, VALID_SECONDS
             results.append(access)
         # It may have stopped since its last answer.
         if _UNKNOWN in results or not await self._members.poll(name):
-            return _UNKNOWN
-        return results[0]
-
-
-def _get_valid(result: _Result | None, basis: object | None) -> Access | None:
-    return result.access if result is not None and result.basis == basis else None
-
-
-def _is_due(result: _Result | None, basis: object | None) -> bool:
-    if basis is None:
-        return False
-    return result is None or result.basis != basis or time.monotonic() >= result.expires
+            return _UNKNOWN, 0.0
+        return results[0], RETRY_SECONDS

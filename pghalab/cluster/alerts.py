@@ -24,7 +24,8 @@ _CAUSES_BY_KIND: Final[dict[str, tuple[str, ...]]] = {
     "no-candidate": (*_WITHOUT_KEYS, *_OF_LEADER),
     "no-replica": (*_WITHOUT_KEYS, *_OF_LEADER, *_OF_MACHINE, "member", "replica", "writers"),
     "rest-api": ("address", "firewall"),
-    "login": ("address", "firewall", "refusal"),
+    "login": ("address", "firewall", "refusal", "read-only"),
+    "successor": ("address", "firewall", "refusal", "replica"),
 }
 """For a kind of alert, the kinds from which it follows, on whichever node."""
 

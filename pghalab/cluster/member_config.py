@@ -1,4 +1,4 @@
-"""Read the addresses that no service reports: where PostgreSQL listens, and where Patroni looks for etcd."""
+"""Read the settings that no service reports from the files of the members."""
 
 from __future__ import annotations
 
@@ -6,13 +6,13 @@ import logging
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from functools import lru_cache
-from typing import Final
+from typing import Any, Final
 from urllib.parse import urlsplit
 
 import yaml
 
 from pghalab.cluster.data_dirs import PATRONI_CONFIG, PGDATA
-from pghalab.cluster.postgres import Listener
+from pghalab.cluster.postgres import DEFAULT_LISTENER, LOOPBACK_HOSTS, Listener
 from pghalab.lab.types import LabError, Node
 
 log = logging.getLogger(__name__)
@@ -26,19 +26,22 @@ COMMAND: Final = f"cat {PID_FILE}; echo '{_SEPARATOR}'; head -c {MAX_CONFIG_BYTE
 
 @dataclass(frozen=True, slots=True)
 class MemberConfig:
-    """The addresses in a node's files."""
+    """The settings in a node's patroni.yaml; empty if it cannot be read."""
 
-    listener: Listener | None
-    """None unless PostgreSQL has started."""
-    etcd_hosts: tuple[str, ...]
-    """Empty if patroni.yaml cannot be read."""
+    etcd_hosts: tuple[str, ...] = ()
+    """Without their ports."""
+    replication_user: str = ""
+    has_pre_promote: bool = False
 
 
-async def fetch_config(node: Node) -> MemberConfig:
-    """Return the addresses of a node; raises LabError."""
+_UNREAD: Final = MemberConfig()
+
+
+async def fetch_config(node: Node) -> tuple[MemberConfig, Listener | None]:
+    """Return the settings of a node's Patroni, and where its server listens if it is running; raises LabError."""
     output = await node.run(COMMAND, timeout=TIMEOUT_SECONDS)
     pid_file, _, config = output.stdout.partition(f"{_SEPARATOR}\n")
-    return MemberConfig(parse_listener(pid_file), parse_etcd_hosts(config))
+    return parse_config(config), parse_listener(pid_file)
 
 
 def parse_listener(pid_file: str) -> Listener | None:
@@ -51,44 +54,57 @@ def parse_listener(pid_file: str) -> Listener | None:
 
 # The same few files are read again and again.
 @lru_cache(16)
-def parse_etcd_hosts(config: str) -> tuple[str, ...]:
-    """Return the hosts of etcd in a patroni.yaml, without their ports; empty if it has none or is invalid."""
+def parse_config(text: str) -> MemberConfig:
+    """Return the settings in a patroni.yaml; none if it is invalid."""
     try:
-        section = yaml.safe_load(config)["etcd3"]
-        hosts = section.get("hosts") or section.get("host") or section["url"]
-        entries = hosts.split(",") if isinstance(hosts, str) else hosts
-        addresses = [urlsplit(f"//{entry.strip().rpartition('//')[2]}") for entry in entries]
+        config = yaml.safe_load(text)
+        server = config.get("postgresql", {})
+        return MemberConfig(
+            etcd_hosts=_parse_hosts(config["etcd3"]),
+            replication_user=str(server.get("authentication", {}).get("replication", {}).get("username", "")),
+            has_pre_promote=bool(server.get("pre_promote")),
+        )
     except (yaml.YAMLError, LookupError, TypeError, AttributeError, ValueError, RecursionError):
-        return ()
+        return _UNREAD
+
+
+def _parse_hosts(section: Mapping[str, Any]) -> tuple[str, ...]:
+    hosts = section.get("hosts") or section.get("host") or section["url"]
+    entries = hosts.split(",") if isinstance(hosts, str) else hosts
+    addresses = [urlsplit(f"//{entry.strip().rpartition('//')[2]}") for entry in entries]
     return tuple(address.hostname for address in addresses if address.hostname)
 
 
 class MemberConfigReader:
-    """Stores the last addresses of each node."""
+    """Stores the last settings of each node."""
 
     def __init__(self, nodes: Mapping[str, Node]) -> None:
         self._nodes = nodes
-        self._etcd_nodes: dict[str, set[str]] = {}
+        self._configs: dict[str, MemberConfig] = {}
         self.listeners: dict[str, Listener] = {}
 
     async def poll(self, name: str) -> bool:
         """Read the files of a node; return whether it answered."""
         try:
-            config = await fetch_config(self._nodes[name])
+            config, listener = await fetch_config(self._nodes[name])
         except LabError as error:
-            log.debug("%s: its addresses are unknown: %s", name, error.what)
+            log.debug("%s: its settings are unknown: %s", name, error.what)
             return False
-        self.listeners[name] = config.listener or Listener()
-        self._etcd_nodes[name] = {self._find_node(host, name) for host in config.etcd_hosts}
+        self.listeners[name] = listener or DEFAULT_LISTENER
+        self._configs[name] = config
         return True
+
+    def get(self, name: str) -> MemberConfig:
+        """Return the last settings of a node."""
+        return self._configs.get(name, _UNREAD)
 
     def list_etcd_nodes(self, members: Iterable[str]) -> tuple[str, ...]:
         """Return the nodes, and other hosts, on which these members of Patroni are configured to use etcd."""
-        return tuple(sorted({node for member in members for node in self._etcd_nodes.get(member, ())}))
+        return tuple(sorted({self._find_node(host, name) for name in members for host in self.get(name).etcd_hosts}))
 
     def _find_node(self, host: str, reader: str) -> str:
         """Return the node that a host means on the node `reader`, or else the host."""
-        if host in ("localhost", "127.0.0.1"):
+        if host in LOOPBACK_HOSTS:
             return reader
         for number, node in enumerate(self._nodes.values(), 1):
             if host in (node.name.lower(), node.address, f"etcd{number}"):

@@ -114,6 +114,10 @@ class NodeHealth:
     """Whether a new client reaches its PostgreSQL; None if that was not tried."""
     api_access: Access | None = None
     """Whether other members reach its Patroni at the address that it announces; None if that was not tried."""
+    replication_access: Access | None = None
+    """Whether other members could stream from this replica; None if that was not tried."""
+    has_pre_promote: bool = False
+    """A script can veto its promotion."""
     replay_hold: str = ""
     """Why this replica does not replay its WAL at once, such as `recovery_min_apply_delay = 8h`."""
 

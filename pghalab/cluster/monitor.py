@@ -16,7 +16,7 @@ from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, Data
 from pghalab.cluster.disks import DiskProbe
 from pghalab.cluster.etcd import CONFIRM_AFTER, EtcdMemberReader, PrefixWatch
 from pghalab.cluster.firewall import FirewallProbe
-from pghalab.cluster.health import assess_cluster
+from pghalab.cluster.health import assess_cluster, judge_health
 from pghalab.cluster.health.etcd import describe_lost_quorum
 from pghalab.cluster.member_config import MemberConfigReader
 from pghalab.cluster.models import (
@@ -95,7 +95,7 @@ class Monitor:
         self._firewall = FirewallProbe(self._nodes)
         self._disks = DiskProbe(self._nodes)
         self._patroni = PatroniDcsReader(self._nodes, self._services, self._roles)
-        self._access = AccessProbe(self._lab, self._data_nodes, self._roles, self._patroni)
+        self._access = AccessProbe(self._lab, self._data_nodes, self._roles, self._patroni, self._configs)
         self._changes = events.ChangeDetector(self._publish_event)
         self._writes: dict[str, bool | None] = {}
         self._cut_off: frozenset[str] = frozenset()
@@ -107,7 +107,7 @@ class Monitor:
         self._postgres_poller = NodePoller(self._names, self._poll_postgres, self._postgres_polled, POSTGRES_EVERY)
         self._data_poller = NodePoller(self._names, self._poll_machine, self._nodes_changed, DATA_EVERY)
         self._config_poller = NodePoller(self._names, self._poll_config, self._config_polled, CONFIG_EVERY)
-        self._access_poller = NodePoller(self._names, self._poll_access, self._access_polled, VALID_SECONDS)
+        self._access_poller = NodePoller(self._names, self._access.poll, self._access_polled, VALID_SECONDS)
         self._key_watch = PrefixWatch(
             self._nodes, PREFIX, self._keys_received, self._keys_lost, self._etcd.is_in_own_cluster
         )
@@ -185,21 +185,28 @@ class Monitor:
         return *self._service_pollers, self._data_poller, self._config_poller, self._access_poller
 
     async def poll_once(self) -> ClusterState:
-        """Poll everything once, within a few seconds."""
+        """Poll everything once."""
         try:
             polls = asyncio.gather(self._update_containers(), *(poller.poll_once() for poller in self._service_pollers))
             writes, _ = await asyncio.gather(fetch_writers(self._nodes, self._data_nodes), polls)
             await self._repeat_failed_polls()
             await self._read_keys()
             self._forget_stopped_nodes()
-            await self._config_poller.poll_once()
-            await self._repeat_server_polls()
-            await asyncio.gather(self._access_poller.poll_once(), self._roles.wait_for_wal())
-            await self._patroni.update_lease()
-            await self._data_poller.poll_once()
+            await self._poll_members()
+            # On a busy machine, a sign of health may only have come late.
+            if self._patroni.leader is not None and judge_health(self._read_state()) == "unknown":
+                await self._poll_members()
         finally:
             await self._stop([])
         return replace(self._read_state(), writes=writes)
+
+    async def _poll_members(self) -> None:
+        """Ask the questions that depend on Patroni's keys."""
+        await self._config_poller.poll_once()
+        await self._repeat_server_polls()
+        await asyncio.gather(self._access_poller.poll_once(), self._roles.wait_for_wal())
+        await self._patroni.update_lease()
+        await self._data_poller.poll_once()
 
     async def poll_replication(self, names: Collection[str]) -> ClusterState:
         """Ask only these servers, for their sources and whether WAL arrives."""
@@ -368,8 +375,10 @@ class Monitor:
             receivers=roles.replication.receivers(name),
             refusal=self._describe_refusal(name) if runs and self._is_primary(name) else "",
             other_scope=self._data_dirs.get_other_scope(name),
-            client_access=self._access.get_client_access(name),
-            api_access=self._access.get_api_access(name),
+            client_access=self._access.clients.get(name),
+            api_access=self._access.api.get(name),
+            replication_access=self._access.replication.get(name),
+            has_pre_promote=self._configs.get(name).has_pre_promote or self._patroni.has_pre_promote,
             replay_hold="" if role is None else role.replay_hold,
         )
 
@@ -386,7 +395,7 @@ class Monitor:
     def _describe_refusal(self, name: str) -> str:
         if disk := self._disks.full.get(name):
             return f"the disk {disk} is full"
-        access = self._access.get_client_access(name)
+        access = self._access.clients.get(name)
         if access is not None and access.state == "closed":
             return access.reason
         return self._roles.describe_refusal(name)
@@ -431,11 +440,6 @@ class Monitor:
         view = self._cluster.etcd.value
         if view is not None and view.configured != self._list_configured_etcd():
             self._etcd_poller.refresh()
-
-    async def _poll_access(self, name: str) -> bool:
-        await self._access.poll(name, self._stopped_nodes())
-        # The probe knows when a node is due again.
-        return True
 
     def _access_polled(self) -> None:
         self._nodes_changed()

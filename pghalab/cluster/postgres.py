@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 log = logging.getLogger(__name__)
 
 PORT: Final = 5432
+LOOPBACK_HOSTS: Final = ("localhost", "127.0.0.1", "::1")
 TIMEOUT: Final = 5.0
 """Seconds for connecting, and again for the statement."""
 CANCEL_TIMEOUT: Final = 1.0

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from pghalab.cluster import access, etcd, member_config, patroni, postgres
+from pghalab.cluster import access, etcd, login, member_config, patroni, postgres
 from pghalab.cluster.http import NoAnswer, NodeUnreachable, ServiceNotRunning
 from pghalab.cluster.models import Access
 
@@ -28,7 +28,7 @@ class Wired:
         monkeypatch.setattr(patroni, "fetch_status", self.status)
         monkeypatch.setattr(postgres, "fetch_role", self.role)
         monkeypatch.setattr(postgres, "probe", self.probe)
-        monkeypatch.setattr(access, "try_login", self.try_login)
+        monkeypatch.setattr(login, "attempt", self.try_login)
         monkeypatch.setattr(access, "try_api", self.try_api)
         monkeypatch.setattr(member_config, "fetch_config", self.fetch_config)
 
@@ -97,11 +97,11 @@ class Wired:
     async def probe(self, node, *, timeout=0.0, listener=None):
         self._runs(node, "postgres", "PostgreSQL")
 
-    async def try_login(self, client, server, *, has_role):
-        return access.Login("admitted")
+    async def try_login(self, client, target):
+        return login.Login("admitted")
 
     async def try_api(self, peer, member, url):
         return Access("open")
 
     async def fetch_config(self, node):
-        return member_config.MemberConfig(postgres.Listener(), tuple(self._lab.nodes))
+        return member_config.MemberConfig(tuple(self._lab.nodes), "replicator"), postgres.Listener()

@@ -3,7 +3,7 @@
 import shlex
 from dataclasses import dataclass
 
-from pghalab.commands.arguments import BROKEN, DEGRADED
+from pghalab.commands.arguments import BROKEN, DEGRADED, UNKNOWN
 from tests.live.cluster import START_ETCD
 from tests.live.mistakes import END_ETCD, ETCD_YAML, HBA, SCOPE, YAML
 
@@ -102,6 +102,14 @@ TROUBLES = {
         sql("alter role replicator noreplication", END_SENDERS),
         DEGRADED,
         ("The last fatal error", "permission denied to start WAL sender"),
+    ),
+    "promotion-with-veto": Trouble(
+        on(REPLICAS, edit_yaml("s,^postgresql:,&\\n  pre_promote: /bin/false,")), UNKNOWN, ("pre_promote script",)
+    ),
+    "successor-without-rule": Trouble(
+        on(REPLICAS, edit_yaml("s/^postgresql:/&\\n  pg_hba: [local all all peer, host all all all scram-sha-256]/")),
+        DEGRADED,
+        ("cannot stream from pgha2", "no pg_hba.conf entry for replication connection"),
     ),
     "rules-not-loaded": Trouble(f"sed -i '/bubba/d; /^host all postgres/d' {HBA}", HEALTHY),
     "no-role-for-the-probe": Trouble(sql("alter role bubba rename to app"), HEALTHY),

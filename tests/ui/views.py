@@ -45,6 +45,7 @@ def nodes(
             writes=name == leader if index < patroni else None,
             source=None if index >= patroni else "" if name == leader else leader,
             client_access=Access("open") if index < patroni else None,
+            replication_access=Access("open") if index < patroni and name != leader else None,
             api_access=Access("open") if index < patroni else None,
         )
         for index, name in enumerate(NAMES)

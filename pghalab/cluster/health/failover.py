@@ -6,14 +6,14 @@ from collections.abc import Sequence
 
 from pghalab.cluster.health.replicas import assess_replica, list_replicas
 from pghalab.cluster.health.verdict import Verdict, combine, get_current_view, warn
-from pghalab.cluster.models import ClusterState, NodeHealth, PatroniMember
+from pghalab.cluster.models import Access, ClusterState, NodeHealth, PatroniMember
 from pghalab.text import join_words
 
 _UNKNOWN = Verdict(unknown=("whether a replica could take over",))
 
 
 def assess_failover(cluster: ClusterState) -> Verdict:
-    """Return whether a replica would become the leader, and serve the clients, if the leader failed now."""
+    """Return whether a replica would become the leader, and do its work, if the leader failed now."""
     view = get_current_view(cluster)
     if view is None:
         return _UNKNOWN
@@ -49,7 +49,13 @@ def _assess_candidates(cluster: ClusterState, replicas: Sequence[PatroniMember],
     if not candidates:
         reasons = "; ".join(f"{member.name} {_find_obstacle(member)}" for member in following)
         return warn("no-candidate", f"no replica can take over: {reasons}", *(member.name for member in following))
-    return Verdict() if any(answers[member] == "yes" for member in candidates) else _UNKNOWN
+    names = {member.name for member in candidates if answers[member] == "yes"}
+    if not names:
+        return _UNKNOWN
+    # Such a script may fence the leader, so it must not be tried.
+    if all(row.has_pre_promote for row in cluster.nodes.value or () if row.name in names):
+        return Verdict(unknown=["whether a replica could take over: its pre_promote script decides that"])
+    return Verdict()
 
 
 def _find_obstacle(member: PatroniMember) -> str:
@@ -57,19 +63,19 @@ def _find_obstacle(member: PatroniMember) -> str:
 
 
 def _assess_api(row: NodeHealth) -> Verdict:
-    access = row.api_access
-    if access is None or access.state == "unknown":
-        return Verdict(unknown=[f"whether the other members reach Patroni on {row.name}"])
-    if access.state == "open":
-        return Verdict()
-    return warn("rest-api", f"the other members cannot reach Patroni on {row.name}: {access.reason}", row.name)
+    return _assess_access(row, row.api_access, "rest-api", "the other members", "reach Patroni on")
 
 
 def _assess_successor(row: NodeHealth) -> Verdict:
-    """Return whether the application could use a replica after its promotion."""
-    access = row.client_access
+    """Return whether a replica could do a leader's work after its promotion."""
+    clients = _assess_access(row, row.client_access, "login", "the application", "use")
+    replicas = _assess_access(row, row.replication_access, "successor", "the other members", "stream from")
+    return combine([clients, replicas])
+
+
+def _assess_access(row: NodeHealth, access: Access | None, kind: str, subject: str, action: str) -> Verdict:
     if access is None or access.state == "unknown":
-        return Verdict(unknown=[f"whether a new client reaches {row.name}"])
+        return Verdict(unknown=[f"whether {subject} can {action} {row.name}"])
     if access.state == "open":
         return Verdict()
-    return warn("login", f"the application cannot connect to {row.name}: {access.reason}", row.name)
+    return warn(kind, f"{subject} cannot {action} {row.name}: {access.reason}", row.name)

@@ -33,7 +33,7 @@ def _assess_clients(leader: NodeHealth) -> Verdict:
         if access.state == "open":
             return Verdict()
         if access.state == "limited":
-            return warn("login", f"the application cannot connect to {leader.name}: {access.reason}", leader.name)
+            return warn("login", f"the application cannot use {leader.name}: {access.reason}", leader.name)
     return Verdict(unknown=[f"whether a new client can write to {leader.name}"])
 
 

@@ -139,7 +139,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(has_wrong_address, data_nodes),
         "The other servers cannot find {nodes}: in its patroni.yaml, {detail}.",
         f"Write its own name there. Then run this as postgres: {PATRONICTL} reload {SCOPE} {{members}}",
-        explains=("rest-api", *NO_WAL),
+        explains=("rest-api", "successor", *NO_WAL),
     ),
     "watchdog-missing": MistakeType(
         on_nodes(lacks_watchdog, data_nodes),

@@ -6,7 +6,7 @@ import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 
-from pghalab.cluster import access, postgres
+from pghalab.cluster import login, postgres
 from pghalab.cluster.member_config import PID_FILE, parse_listener
 from pghalab.cluster.patroni import SCOPE
 from pghalab.course.checks.probe import ClusterProbe
@@ -26,7 +26,6 @@ from pghalab.lab.types import LabError, Node
 
 HANGS_AFTER = 10
 """Seconds after which a `restore_command` counts as hanging."""
-_LOOPBACK = ("localhost", "127.0.0.1", "::1")
 _STARTUP = re.compile(r"^postgres: (?:\S+: )?startup\b")
 _SHELL = re.compile(r"^sh -c (?:-- )?")
 """The process that runs `restore_command`, and the start of its child."""
@@ -83,9 +82,10 @@ async def clients_rejected(context: DiagnosisContext) -> Sequence[Symptom]:
         if postgres.BY_RULES not in error.what:
             raise
     # The file may differ from the loaded rules, so only a login shows what they do.
-    for client in access.list_clients(probe.lab.nodes, len(probe.data_nodes()), leader.name):
-        login = access.parse_login(*await probe.command(client, access.build_login_command(leader.name)))
-        if postgres.BY_RULES in login.message:
+    target = login.Target(leader.name)
+    for client in login.list_clients(probe.lab.nodes, len(probe.data_nodes()), leader.name):
+        status, output = await probe.command(client, login.build_command(target))
+        if postgres.BY_RULES in login.parse_result(target, status, output).message:
             return [Symptom((leader.name,))]
     return []
 
@@ -100,11 +100,11 @@ async def listens_elsewhere(probe: ClusterProbe, node: Node) -> str | None:
         return None
     if listener.port != postgres.PORT:
         return f"on port {listener.port}, but the lab's clients use {postgres.PORT}"
-    if listener.address not in _LOOPBACK:
+    if listener.address not in postgres.LOOPBACK_HOSTS:
         return None
     # The file has only the first address.
     ((addresses,),) = await probe.query(node, "show listen_addresses")
-    is_local = all(address.strip() in _LOOPBACK for address in addresses.split(","))
+    is_local = all(address.strip() in postgres.LOOPBACK_HOSTS for address in addresses.split(","))
     return f"only on {addresses}, which other nodes cannot reach" if is_local else None
 
 
@@ -162,7 +162,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "Under `postgresql` in patroni.yaml there, set `listen: 0.0.0.0:5432`, and the same port in `connect_address`. "
         f"Then run this there as postgres: sudo systemctl reload patroni; {PATRONICTL} restart {SCOPE} {{members}}",
         scope=nodes_with_patroni,
-        explains=("refusal", "login"),
+        explains=("refusal", "login", "successor"),
     ),
     "connections-used": MistakeType(
         on_nodes(connections_used, data_nodes),

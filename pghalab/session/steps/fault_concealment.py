@@ -22,6 +22,7 @@ def hide_causes(cluster: ClusterState) -> ClusterState:
                 refusal=row.refusal and "they get errors",
                 client_access=_hide_reason(row.client_access),
                 api_access=_hide_reason(row.api_access),
+                replication_access=_hide_reason(row.replication_access),
                 archive_problem="",
                 replay_hold="",
             )

@@ -7,9 +7,10 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from pghalab.cluster import access, http, postgres
+from pghalab.cluster import access, http, login, patroni, postgres
 from pghalab.cluster.access import AccessProbe
 from pghalab.cluster.hba import HbaRule
+from pghalab.cluster.member_config import MemberConfigReader
 from pghalab.cluster.patroni import PREFIX, PatroniDcsReader
 from pghalab.cluster.polling import ServiceTracker
 from pghalab.lab.types import CommandOutput
@@ -38,19 +39,33 @@ class Logins:
         self._fetch_role = AsyncMock()
         monkeypatch.setattr(postgres, "probe", self.local_probe)
         monkeypatch.setattr(postgres, "fetch_role", self._fetch_role)
+        monkeypatch.setattr(patroni, "fetch_status", AsyncMock(return_value={}))
         services = ServiceTracker(self.lab.nodes)
         self._roles = postgres.WriteRoleTracker(self.lab, services, {})
         members = PatroniDcsReader(self.lab.nodes, services, self._roles)
         members.update_keys({PREFIX + "initialize": "7", PREFIX + "members/pgha1": "{}"})
-        self._probe = AccessProbe(self.lab, 3, self._roles, members)
+        self._members = members
+        self._configs = MemberConfigReader(self.lab.nodes)
+        self._probe = AccessProbe(self.lab, 3, self._roles, members, self._configs)
 
     async def poll(self, role, from_application, from_server=ADMITTED):
         self._fetch_role.return_value = role
         self.lab.nodes["pgha4"].answers["psql"] = from_application
         self.lab.nodes["pgha2"].answers["psql"] = from_server
         await self._roles.poll("pgha1")
-        await self._probe.poll("pgha1", ())
-        return self._probe.get_client_access("pgha1").state
+        await self._probe.poll("pgha1")
+        return self._probe.clients.get("pgha1").state
+
+    async def poll_replication(self, host, answer):
+        """Make pgha1 a replica that announces this host."""
+        keys = {"initialize": "7", "members/pgha1": f'{{"conn_url": "postgres://{host}/"}}', "members/pgha2": "{}"}
+        self._members.update_keys({PREFIX + key: value for key, value in keys.items()})
+        config = "{etcd3: {host: a}, postgresql: {authentication: {replication: {username: copier}}}}"
+        self.lab.nodes["pgha1"].answers["postmaster.pid"] = f"--- patroni.yaml\n{config}"
+        await self._configs.poll("pgha1")
+        await self._members.poll("pgha2")
+        await self.poll(replace(LEADER, writes=False), ADMITTED, answer)
+        return self._probe.replication.get("pgha1").state
 
 
 @pytest.fixture
@@ -65,6 +80,7 @@ def logins(monkeypatch):
         (ONLY_LOCAL, [ADMITTED], "open"),
         (ONLY_LOCAL, [NO_RULE], "closed"),
         (LEADER, [NO_RULE], "limited"),
+        (replace(LEADER, writes=False, read_only_default=True), [ADMITTED], "closed"),
         (WITHOUT_ROLE, [NO_RULE], "open"),
         (WITHOUT_ROLE, [failure("fe_sendauth: no password supplied")], "open"),
         (LEADER, [REFUSED, REFUSED], "closed"),
@@ -76,6 +92,20 @@ def logins(monkeypatch):
 )
 async def test_login_decides(logins, role, answers, state):
     assert await logins.poll(role, *answers) == state
+
+
+@pytest.mark.parametrize(
+    ("host", "answer", "state"),
+    [
+        ("pgha1", failure("fe_sendauth: no password supplied"), "open"),
+        ("pgha1", NO_RULE, "closed"),
+        ("pgha1", REFUSED, "closed"),
+        ("pgha1", "", "unknown"),
+        ("127.0.0.1", ADMITTED, "closed"),
+    ],
+)
+async def test_others_must_be_able_to_follow_a_replica(logins, host, answer, state):
+    assert await logins.poll_replication(host, answer) == state
 
 
 async def test_server_that_is_slow_on_its_own_node_does_not_keep_clients_out(logins):
@@ -96,7 +126,7 @@ async def test_rejected_login_is_repeated_rarely_but_at_once_after_a_reload(logi
     ("data_nodes", "clients"), [(1, ["pgha2"]), (2, ["pgha3", "pgha2"]), (3, ["pgha4", "pgha2"]), (5, ["pgha2"])]
 )
 def test_clients_follow_the_course(data_nodes, clients):
-    assert [node.name for node in access.list_clients(FakeLab().nodes, data_nodes, "pgha1")] == clients
+    assert [node.name for node in login.list_clients(FakeLab().nodes, data_nodes, "pgha1")] == clients
 
 
 def reply_of(name):

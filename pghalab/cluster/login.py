@@ -1,0 +1,86 @@
+"""Log in to a server with psql on another node. A tunnel would not do, because libpq uses no TLS on its socket."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Final, Literal
+
+from pghalab.cluster import postgres
+from pghalab.lab.types import LabError, Node
+
+CONNECT_TIMEOUT_SECONDS: Final = 4
+COMMAND_TIMEOUT_SECONDS: Final = 10.0
+_NO_CONNECTION: Final = 2
+"""An exit status of psql."""
+_PREAMBLE: Final = re.compile(r"^psql: error: (?:connection to server at .*? failed: )?")
+
+
+@dataclass(frozen=True, slots=True)
+class Target:
+    """Where and as whom to log in; by default as the lab's application."""
+
+    host: str
+    port: int = postgres.PORT
+    user: str = postgres.APPLICATION_ROLE
+    replicates: bool = False
+    sends_password: bool = True
+    """Otherwise the client leaves once pg_hba.conf has admitted it, which the server does not log."""
+
+
+@dataclass(frozen=True, slots=True)
+class Login:
+    """The result of one attempt to log in."""
+
+    result: Literal["admitted", "rejected", "unreachable", "unknown"]
+    """`rejected` is the server's own decision."""
+    message: str = ""
+
+
+def list_clients(nodes: Mapping[str, Node], data_nodes: int, server: str) -> list[Node]:
+    """Return the nodes from which to try a server: the application's, and then another server for comparison."""
+    ordered = list(nodes.values())
+    clients = []
+    for group in (ordered[data_nodes:], ordered[:data_nodes]):
+        clients += [node for node in group if node.name != server and node.link == "up"][:1]
+    return clients if len(ordered) > 1 else ordered
+
+
+def build_command(target: Target) -> str:
+    """Return the command for `parse_result`. It runs no statement."""
+    options = ["application_name=pghalab", "target_session_attrs=any", f"connect_timeout={CONNECT_TIMEOUT_SECONDS}"]
+    options.append("replication=true" if target.replicates else "dbname=postgres")
+    if not target.sends_password:
+        options.append("passfile=/nonexistent")
+    words = ["psql", "-Xw", "-h", target.host, "-p", str(target.port), "-U", target.user, "-d", " ".join(options)]
+    return f"runuser -u postgres -- {shlex.join(words)} -c '\\echo admitted' 2>&1"
+
+
+def parse_result(target: Target, exit_status: int, output: str) -> Login:
+    """Return the result of `build_command`."""
+    lines = output.splitlines()
+    if exit_status == 0 and "admitted" in lines:
+        return Login("admitted")
+    errors = [_PREAMBLE.sub("", line) for line in lines if _PREAMBLE.match(line)]
+    if exit_status != _NO_CONNECTION or not errors:
+        return Login("unknown")
+    message = errors[0]
+    # The server's own state has these two, and shows at once when they end.
+    if postgres.NOT_READY in message or postgres.is_out_of_connections(message):
+        return Login("unknown")
+    if "no password supplied" in message:
+        return Login("rejected", "the client has no password") if target.sends_password else Login("admitted")
+    if message.startswith("FATAL:"):
+        return Login("rejected", message.removeprefix("FATAL:").strip())
+    return Login("unreachable", message)
+
+
+async def attempt(client: Node, target: Target) -> Login:
+    """Log in from a node."""
+    try:
+        output = await client.run(build_command(target), timeout=COMMAND_TIMEOUT_SECONDS)
+    except LabError as error:
+        return Login("unknown", error.what)
+    return parse_result(target, output.exit_status, output.stdout)
