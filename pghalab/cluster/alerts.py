@@ -14,15 +14,15 @@ RANK: Final[dict[Severity, int]] = {"critical": 0, "warning": 1, "notice": 2}
 """Sort order: the most severe first."""
 
 _OF_MACHINE: Final = ("node", "address", "firewall")
-_OF_LEADER: Final = ("leader", "leader-silent", "leader-read-only")
+OF_LEADER: Final = ("leader", "leader-silent", "leader-read-only")
 _WITHOUT_KEYS: Final = ("quorum", "etcd-waits", "etcd-unheard", "etcd-alarm")
 """Kinds of alerts that explain why Patroni cannot use its keys in etcd, and has no leader."""
 _CAUSES_BY_KIND: Final[dict[str, tuple[str, ...]]] = {
-    **dict.fromkeys((*_OF_LEADER, "member", "nofailover", "paused"), _WITHOUT_KEYS),
-    "no-writer": ("quorum", "etcd-alarm", *_OF_LEADER, "read-only", "refusal", "sync-wait", "connections"),
-    "replica": (*_WITHOUT_KEYS, *_OF_LEADER, "refusal"),
-    "no-candidate": (*_WITHOUT_KEYS, *_OF_LEADER),
-    "no-replica": (*_WITHOUT_KEYS, *_OF_LEADER, *_OF_MACHINE, "member", "replica", "writers"),
+    **dict.fromkeys((*OF_LEADER, "member", "nofailover", "paused"), _WITHOUT_KEYS),
+    "no-writer": ("quorum", "etcd-alarm", *OF_LEADER, "read-only", "refusal", "sync-wait", "connections"),
+    "replica": (*_WITHOUT_KEYS, *OF_LEADER, "refusal"),
+    "no-candidate": (*_WITHOUT_KEYS, *OF_LEADER),
+    "no-replica": (*_WITHOUT_KEYS, *OF_LEADER, *_OF_MACHINE, "member", "replica", "writers"),
     "rest-api": ("address", "firewall"),
     "login": ("address", "firewall", "refusal", "read-only"),
     "successor": ("address", "firewall", "refusal", "replica"),

@@ -9,6 +9,7 @@ from functools import lru_cache
 from itertools import groupby
 from typing import Any, Final
 
+from pghalab.cluster.alerts import OF_LEADER
 from pghalab.cluster.health import assess_cluster
 from pghalab.cluster.health.etcd import describe_wait, has_stopped
 from pghalab.cluster.health.nodes import are_all_silent
@@ -170,6 +171,9 @@ def _alert_cells(alerts: Sequence[ClusterAlert], rows: Sequence[NodeHealth]) -> 
     # A server that is still copying or starting is no news.
     idle = {row.name for row in rows if row.writes is None}
     shown = [alert for alert in alerts if alert.kind != "replica" or idle.isdisjoint(alert.nodes)]
+    # While the leader changes, its replicas have nothing to receive.
+    if any(alert.kind in OF_LEADER for alert in alerts):
+        shown = [alert for alert in shown if alert.kind != "replica"]
     cells = []
     for kind, cell in _CELLS_BY_ALERT.items():
         if group := [alert for alert in shown if alert.kind == kind]:

@@ -8,7 +8,6 @@ from collections.abc import Mapping, Sequence
 
 from pghalab.cluster import login, postgres
 from pghalab.cluster.member_config import PID_FILE, parse_listener
-from pghalab.cluster.patroni import SCOPE
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics.base import (
     NO_WAL,
@@ -20,7 +19,7 @@ from pghalab.course.diagnostics.base import (
     nodes_with_patroni,
     on_nodes,
 )
-from pghalab.course.diagnostics.patroni_yaml import PATRONICTL
+from pghalab.course.diagnostics.patroni_yaml import RESTART_PATRONI
 from pghalab.course.diagnostics.postgres import EDIT_CONFIG
 from pghalab.lab.types import LabError, Node
 
@@ -160,7 +159,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(listens_elsewhere, data_nodes),
         "PostgreSQL on {nodes} listens {detail}.",
         "Under `postgresql` in patroni.yaml there, set `listen: 0.0.0.0:5432`, and the same port in `connect_address`. "
-        f"Then run this there as postgres: sudo systemctl reload patroni; {PATRONICTL} restart {SCOPE} {{members}}",
+        f"Then restart Patroni there, which can change the leader: {RESTART_PATRONI}",
         scope=nodes_with_patroni,
         explains=("refusal", "login", "successor"),
     ),
