@@ -26,6 +26,8 @@ _FAILED: Final = frozenset({"stopped", "crashed", "initdb failed", "custom boots
 """States of a member whose PostgreSQL is down and not starting (Patroni: `PostgresqlState`)."""
 _SERVING: Final = frozenset({"running", "streaming", "in archive recovery"})
 """States of a member whose PostgreSQL accepts connections."""
+_WRITING: Final = frozenset({"writes", "waits"})
+"""Values for a server that accepts writes."""
 
 
 def node_facts(nodes: Iterable[NodeHealth]) -> dict[tuple[str, str], str]:
@@ -126,13 +128,20 @@ def confirm_changes(confirmed: Facts, previous: Facts, current: Facts) -> dict[t
     """Return the confirmed facts, updated with the current poll.
 
     An answer counts at once, a missing answer only if the previous poll got none either. Facts that the current poll
-    does not know stay as they were.
+    does not know stay as they were, except that an old answer must not make a second writer beside a new one.
     """
     updated = dict(confirmed)
     for key, value in current.items():
         if value not in _SILENT or previous.get(key) == value:
             updated[key] = value
+    if _find_writing(current) - _find_writing(confirmed):
+        for node in _find_writing(updated) - _find_writing(current):
+            updated["writes", node] = "unconfirmed"
     return updated
+
+
+def _find_writing(facts: Facts) -> set[str]:
+    return {node for (subject, node), value in facts.items() if subject == "writes" and value in _WRITING}
 
 
 class ChangeDetector:
@@ -155,7 +164,9 @@ class ChangeDetector:
 def detect_changes(old: Facts, new: Facts, at: float) -> tuple[ClusterEvent, ...]:
     """Return the events between two sets of facts; a fact that was unknown before makes none."""
     events = []
-    for key, value in new.items():
+    # The other order would read as if both servers had accepted writes for a moment.
+    ended = {("writes", node) for node in _find_writing(old) - _find_writing(new)}
+    for key, value in sorted(new.items(), key=lambda fact: fact[0] not in ended):
         before = old.get(key)
         if before is None or before == value:
             continue
@@ -211,7 +222,7 @@ def _describe(
         if now:
             return "writes", describe_writers(now.split(" and ")), False
         names = before.split(" and ")
-        if sum(new.get(("writes", name)) in ("writes", "waits") for name in names) > 1:
+        if sum(new.get(("writes", name)) in (*_WRITING, "unconfirmed") for name in names) > 1:
             return None  # a server that cannot be asked may still accept writes
         return "writes", f"{before} no longer {'both' if len(names) == 2 else 'all'} accept writes", True
     if kind == "node" and "up" in (before, now):
@@ -232,7 +243,9 @@ def _describe_member(node: str, before: str, now: str) -> tuple[EventKind, str, 
     if before == "leads" and now == "running":
         return "member", f"{node} is a replica but not streaming yet", True
     lost_stream = before == "streaming" and now == "running"
-    return "member", f"{node}: {_shown_state(before)} -> {_shown_state(now)}", now not in _FAILED and not lost_stream
+    lost_leader = before == "leads" and now not in _SERVING
+    is_good = not (now in _FAILED or lost_stream or lost_leader)
+    return "member", f"{node}: {_shown_state(before)} -> {_shown_state(now)}", is_good
 
 
 def _shown_state(state: str) -> str:
@@ -264,7 +277,9 @@ def _describe_writes(node: str, before: str, now: str) -> tuple[EventKind, str, 
             f"writes on {node} are no longer waiting" if before == "waits" else f"{node} accepts writes",
             True,
         )
-    if before not in ("writes", "waits"):
+    if now == "unconfirmed":
+        return "writes", f"{node} no longer reports that it accepts writes", False
+    if before not in _WRITING:
         return None  # it did not accept writes before; the member has its own event
     reason = {
         "read-only": "it is read-only",

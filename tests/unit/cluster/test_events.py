@@ -209,3 +209,23 @@ def test_majority_without_a_leader_did_not_lose_its_quorum():
     assert changes(etcd("123"), alone, alone) == [
         "! etcd lost its leader: 3 of 3 members alive, but none is the leader"
     ]
+
+
+@pytest.mark.parametrize("postgres", ["running", "unknown"])
+def test_late_answer_of_the_old_leader_makes_no_second_writer(postgres):
+    late = servers(server("pgha2", True), server("pgha3", None, postgres))
+    takeover = ["! pgha3 no longer reports that it accepts writes", "pgha2 accepts writes"]
+    assert changes(writing("3"), late, late, writing("2")) == takeover
+    assert changes(writing("3"), late, writing("23"))[-1] == "! two servers accept writes: pgha2 and pgha3"
+
+
+def test_old_writer_ends_before_the_new_one_begins():
+    assert changes(writing("3"), writing("2")) == [
+        "! pgha3 no longer accepts writes: it is read-only",
+        "pgha2 accepts writes",
+    ]
+
+
+@pytest.mark.parametrize("state", ["stopping", "restarting", "starting"])
+def test_leader_that_stops_is_no_good_news(state):
+    assert changes(patroni("running"), patroni(state)) == [f"! pgha1: running -> {state}"]
