@@ -1,4 +1,4 @@
-"""Find firewall rules that cut a node off from the others. An interrupted test leaves them behind."""
+"""Find firewall rules that cut a node off from the others. A user or an interrupted test leaves them behind."""
 
 from __future__ import annotations
 
@@ -6,16 +6,22 @@ import re
 from collections.abc import Mapping
 from typing import Final
 
+from pghalab.lab.firewall import build_command
 from pghalab.lab.types import LabError, Node
 
-COMMAND: Final = "iptables -S OUTPUT"
 COMMAND_TIMEOUT: Final = 3.0
 """Seconds for the command on a node."""
-_BLOCKING: Final = re.compile(r"^-A (OUTPUT .*-j (?:DROP|REJECT)\b.*)$", re.MULTILINE)
+_BLOCKING: Final = re.compile(r"^(?:.*-j (?:DROP|REJECT)|.*-P \w+ DROP|nft .* (?:drop|reject))\b.*$", re.MULTILINE)
+
+
+def find_blocking_rule(listing: str) -> str:
+    """Return the first rule or policy in the output of `firewall-rules list` that blocks packets, if any."""
+    rule = _BLOCKING.search(listing)
+    return rule[0] if rule else ""
 
 
 class FirewallProbe:
-    """Stores the first rule of each node that blocks outgoing packets."""
+    """Stores the first rule of each node that blocks packets, apart from the lab's own filter."""
 
     def __init__(self, nodes: Mapping[str, Node]) -> None:
         self._nodes = nodes
@@ -24,12 +30,11 @@ class FirewallProbe:
     async def poll(self, name: str) -> bool:
         """Check a node; return False if it must be checked again soon, because a rule blocks packets."""
         try:
-            output = await self._nodes[name].run(COMMAND, timeout=COMMAND_TIMEOUT)
+            output = await self._nodes[name].run(build_command("list"), timeout=COMMAND_TIMEOUT)
         except LabError:
             return True
-        rule = _BLOCKING.search(output.stdout)
-        self._rules[name] = rule[1] if rule else ""
-        return rule is None
+        self._rules[name] = find_blocking_rule(output.stdout)
+        return not self._rules[name]
 
     def rule(self, name: str) -> str:
         """Return the rule that blocks packets; empty if there is none, or if the node was not checked."""

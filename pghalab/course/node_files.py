@@ -18,8 +18,14 @@ from pghalab.lab.types import Container, Lab, LabError, LinkChanged, Node
 FOLDER: Final = "files"
 LARGEST: Final = 5_000_000
 """The most bytes of all files."""
-_PROGRAMS: Final = ("usr/local/bin/", PACKAGE, "usr/local/lib/pghalab/common.sh", "usr/share/pghalab/")
-"""The programs of the lab, such as `writer`, with the files that they read."""
+_PROGRAMS: Final = (
+    "usr/local/bin/",
+    PACKAGE,
+    "usr/local/lib/pghalab/common.sh",
+    "usr/share/pghalab/",
+    "etc/sudoers.d/pghalab",
+)
+"""The programs of the lab, such as `writer`, with the files that they need."""
 _EXTRACT: Final = "base64 -d | tar -xzf - -C / --no-same-owner --keep-directory-symlink"
 _log = logging.getLogger(__name__)
 

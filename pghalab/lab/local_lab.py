@@ -10,6 +10,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Literal
 
+from pghalab.lab import firewall
 from pghalab.lab.container_events import Change, ContainerWatcher, follow_engine_events
 from pghalab.lab.deploy import create, lifecycle, planning, recorded_settings
 from pghalab.lab.deploy.node_access import NodeAccess
@@ -215,6 +216,14 @@ class LocalLab:
         work = self._with_settings(partial(lifecycle.start, can_log_in=self._nodes.can_log_in))
         await self._run("is starting nodes", work, report)
 
+    async def remove_firewall_rules(self, report: Report) -> None:
+        """Remove the firewall rules that were added to the running nodes; raises LabError with those that are left."""
+        self._require_control()
+        engine = await self.engine()
+        nodes = await lifecycle.fetch_nodes(engine, self._settings)
+        if await firewall.remove_rules(engine, nodes, report) and self._nodes.linked:
+            await self._nodes.wait_for_connections()
+
     async def stop(self, report: Report = report_nothing) -> None:
         """Stop the nodes."""
         await self._run("is stopping nodes", self._with_settings(lifecycle.stop), report, finish_restore=False)
@@ -324,11 +333,14 @@ class LocalLab:
 
         return work
 
+    def _require_control(self) -> None:
+        if self._read_only:
+            raise LabError("This console is read-only.", todo="Press `T` to take control.", kind="controlled")
+
     @contextlib.asynccontextmanager
     async def changing(self, doing: str, report: Report = report_nothing) -> AsyncGenerator[None, None]:
         """Lock the lab for changes, including its own commands; waits for another change; raises LabError."""
-        if self._read_only:
-            raise LabError("This console is read-only.", todo="Press `T` to take control.", kind="controlled")
+        self._require_control()
         engine = None
         # Without an engine there is nothing to lock. The command itself reports the missing engine.
         with contextlib.suppress(LabError):

@@ -341,3 +341,6 @@ class Lab(Protocol):
 
     async def start(self, report: Report = ...) -> None:
         """Start or resume the existing nodes; raises LabError."""
+
+    async def remove_firewall_rules(self, report: Report) -> None:
+        """Remove the firewall rules that were added to the running nodes; raises LabError with those that are left."""

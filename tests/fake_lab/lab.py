@@ -170,6 +170,12 @@ class FakeLab:
         """Start the nodes."""
         await self._told(report, "start", "running")
 
+    async def remove_firewall_rules(self, report: Report) -> None:
+        """Remove the rules that the nodes list."""
+        for node in self.nodes.values():
+            if node.answers.pop("firewall-rules", ""):
+                report(f"{node.name}: removed the firewall rules")
+
     async def stop(self, report: Report = report_nothing) -> None:
         """Stop the nodes."""
         await self._told(report, "stop", "exited")

@@ -1,6 +1,7 @@
 """Start what has data but no process: nodes, etcd and Patroni.
 
-It deletes nothing and gives no server another role. The last leader starts first, so that no row is lost.
+It removes added firewall rules, but deletes no data and gives no server another role. The last leader starts first,
+so that no row is lost.
 """
 
 from __future__ import annotations
@@ -25,10 +26,7 @@ _SETTLE_SECONDS: Final = 3.0
 _REACHABLE: Final = ("up", "connecting")
 # A step's end stops the processes that carry its mark, but these have to keep running.
 _DETACHED: Final = "env -u PGHALAB_RUN setsid nohup"
-_START_ETCD: Final = f"""if sudo iptables -S OUTPUT 2> /dev/null | grep -q ^-A; then
-  sudo iptables -F OUTPUT && echo "removed the firewall rules of an interrupted test"
-fi
-if [ -d {ETCD_MEMBER_DIR} ] && ! pgrep -x etcd > /dev/null; then
+_START_ETCD: Final = f"""if [ -d {ETCD_MEMBER_DIR} ] && ! pgrep -x etcd > /dev/null; then
   {_DETACHED} etcd --config-file /pgha/config/etcd.yaml > /var/log/etcd/etcd-standalone.log 2>&1 < /dev/null &
   echo "started etcd"
 fi"""
@@ -59,6 +57,7 @@ async def start_services(
     """
     if not await _start_nodes(evaluator, report):
         return
+    await evaluator.lab.remove_firewall_rules(report)
     nodes = [node for node in evaluator.lab.nodes.values() if node.link in _REACHABLE]
     await _run_on_all(nodes, _START_ETCD, report)
     waiting = await _find_stopped_servers(evaluator)

@@ -148,8 +148,8 @@ async def test_stopped_member_is_missed_after_its_key_has_expired(monitored):
 async def test_firewall_is_checked_only_while_something_is_wrong(monitored):
     rule = "OUTPUT -p tcp -m tcp --dport 2379 -j DROP"
     for node in monitored.lab.nodes.values():
-        node.answers["iptables"] = "-P OUTPUT ACCEPT\n-A OUTPUT -o lo -j ACCEPT\n"
-    monitored.lab.nodes["pgha2"].answers["iptables"] = f"-P OUTPUT ACCEPT\n-A {rule}\n"
+        node.answers["iptables"] = "OUTPUT -o lo -j ACCEPT\n"
+    monitored.lab.nodes["pgha2"].answers["iptables"] = f"{rule}\n"
 
     async def find_rules():
         cluster = await monitor.Monitor(monitored.lab, cluster=ClusterState(data_nodes=1)).poll_once()

@@ -12,7 +12,7 @@ PROGRAM = IMAGE_FOLDER / "rootfs/usr/local/bin/heal"
 
 def run_heal(folder, **programs):
     """Run it for three nodes, with these shell scripts instead of the programs that it calls."""
-    for name in ("curl", "jq", "ssh"):
+    for name in ("curl", "jq", "ssh", "sudo"):
         (folder / name).write_text(f"#!/bin/sh\n{programs.get(name, HEALTHY)}\n")
         (folder / name).chmod(0o755)
     nodes = folder / "node.env"
@@ -51,3 +51,10 @@ def test_replicas_that_stream_are_not_enough_without_etcd(tmp_path):
     done = run_heal(tmp_path, ssh="exit 0", curl=curl)
     assert done.returncode == 1 and "replicas stream" not in done.stdout
     assert ": etcd has no majority; 1 of 3 etcd members are healthy" in done.stderr
+
+
+def test_firewall_rules_are_removed_here_first_and_then_everywhere(tmp_path):
+    ssh = 'case "$*" in *db3*"firewall-rules remove"*) echo removed there ;; esac'
+    first, second, *_ = run_heal(tmp_path, ssh=ssh, sudo="echo removed here").stdout.splitlines()
+    assert first.endswith(": removed here")
+    assert second == "heal: db3: removed there"

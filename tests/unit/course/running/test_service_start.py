@@ -123,3 +123,11 @@ async def test_late_answer_does_not_end_the_wait_for_the_leader(runner, order, m
     monkeypatch.setattr(service_start, "time", SimpleNamespace(monotonic=lambda: now))
     monkeypatch.setattr(runner._start_order, "decide_nodes", decide)
     assert await runner.start_services(print) and len(order) == 3
+
+
+async def test_firewall_rule_that_blocks_ssh_is_removed(runner, lab):
+    lab.nodes["pgha5"].answers["firewall-rules"] = "-P INPUT DROP\n"
+    lab.nodes["pgha5"].link = "down"
+    lines = []
+    assert await runner.start_services(lines.append)
+    assert lines == ["pgha5: removed the firewall rules"]

@@ -1,0 +1,53 @@
+"""List and remove the firewall rules that a lesson or a user has added to the nodes."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping
+from functools import cache
+from typing import TYPE_CHECKING, Final, Literal
+
+from pghalab.lab.image.sources import IMAGE_FOLDER, ROOT
+from pghalab.lab.types import LabError, Report
+
+if TYPE_CHECKING:
+    from pghalab.lab.docker.client import Engine
+    from pghalab.lab.docker.resources import FoundContainer
+
+_PROGRAM: Final = IMAGE_FOLDER / ROOT / "usr/local/bin/firewall-rules"
+_REMOVED: Final = "removed the firewall rules"
+
+
+@cache
+def build_command(action: Literal["list", "remove"]) -> str:
+    """Return a command for root's bash. It contains the whole program, which nodes of earlier releases lack."""
+    return f"(set -- {action}\n{_PROGRAM.read_text(encoding='utf-8')})"
+
+
+async def remove_rules(engine: Engine, nodes: Mapping[str, FoundContainer], report: Report) -> bool:
+    """Remove the added rules of the running nodes, and return whether there were any.
+
+    This goes through the engine, because a rule can block SSH. Raises LabError with the rules that are left.
+    """
+    changed: list[str] = []
+    problems: list[str] = []
+
+    async def remove(name: str, container: FoundContainer) -> None:
+        try:
+            # The last line has the result, also after a failure.
+            output = await engine.run_in(container.id, ["/bin/bash", "-c", f"{build_command('remove')} || true"])
+        except LabError as error:
+            report(f"{name}: its firewall rules could not be checked. {error.what}")
+            return
+        result = output.strip().rpartition("\n")[2]
+        if result == _REMOVED:
+            changed.append(name)
+            report(f"{name}: {result}")
+        elif result:
+            problems.append(f"{name}: {result}.")
+
+    running = {name: container for name, container in nodes.items() if container.state == "running"}
+    await asyncio.gather(*(remove(name, container) for name, container in running.items()))
+    if problems:
+        raise LabError(" ".join(sorted(problems)), todo="A restart of the nodes removes all rules: pghalab restart")
+    return bool(changed)

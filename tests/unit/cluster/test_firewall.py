@@ -1,0 +1,24 @@
+"""The rules that the monitor reports."""
+
+import pytest
+
+from pghalab.cluster.firewall import FirewallProbe
+
+
+@pytest.mark.parametrize(
+    "rule",
+    [
+        "INPUT -s 192.168.50.10/32 -j DROP",
+        "fence -j REJECT --reject-with icmp-port-unreachable",
+        "-P INPUT DROP",
+        "-t raw -A PREROUTING -p udp -j DROP",
+        "nft inet own input tcp dport 5432 drop",
+        "nft inet own input policy drop",
+        "",
+    ],
+)
+async def test_first_blocking_rule_is_stored(lab, rule):
+    lab.nodes["pgha1"].answers["iptables"] = f"-N fence\nINPUT -i lo -j ACCEPT\n{rule}\n"
+    probe = FirewallProbe(lab.nodes)
+    assert await probe.poll("pgha1") == (not rule)
+    assert probe.rule("pgha1") == rule
