@@ -25,6 +25,7 @@ from pghalab.lab.settings import LabSettings, save_settings
 from pghalab.lab.snapshots.clone import clone_snapshot
 from pghalab.lab.snapshots.manager import OnStart, SnapshotManager
 from pghalab.lab.snapshots.store import NOWHERE, CoursePosition, SnapshotInfo
+from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.ssh.node import SshNode
 from pghalab.lab.types import Container, LabError, Report, report_nothing
 
@@ -52,6 +53,9 @@ class LocalLab:
         self._lock = LabLock(settings.name)
         self._force = force
         self._containers = ContainerWatcher(lambda: self._settings, self.engine)
+        self._nodes = NodePool(
+            lambda: self._settings, self.engine, self._access, self._containers, in_control=not read_only and not force
+        )
         self._snapshots = SnapshotManager(
             lambda: self._settings,
             self.engine,
@@ -59,9 +63,7 @@ class LocalLab:
             self.image_versions,
             partial(self._up, False),
             self._containers.ignore_pauses,
-        )
-        self._nodes = NodePool(
-            lambda: self._settings, self.engine, self._access, self._containers, in_control=not read_only and not force
+            self.speed,
         )
 
     @property
@@ -115,6 +117,11 @@ class LocalLab:
     def nodes(self) -> Mapping[str, SshNode]:
         """Every node by name, in order, including nodes without a container."""
         return self._nodes.by_name
+
+    @property
+    def speed(self) -> SpeedMeter:
+        """Measures whether the machine is slow."""
+        return self._nodes.speed
 
     async def open(self, *, link: bool = True) -> None:
         """Connect to the engine, and with `link` also follow its events and keep SSH connections to the nodes.

@@ -15,6 +15,7 @@ from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.resources import FoundContainer
 from pghalab.lab.lab_lock import fetch_controller
 from pghalab.lab.settings import LabSettings
+from pghalab.lab.speed import MAX_SAMPLE_SECONDS, SpeedMeter
 from pghalab.lab.ssh.connection import Cause
 from pghalab.lab.ssh.node import SshNode
 from pghalab.lab.ssh.remote_process import controller_run_prefix
@@ -22,8 +23,10 @@ from pghalab.lab.types import ErrorKind, LabError, LinkChanged
 
 log = logging.getLogger(__name__)
 LINK_SECONDS = 10.0
-LOGIN_SECONDS = 3.0
+LOGIN_SECONDS = 10.0
 """How long one check of a node may wait for the SSH login."""
+MAX_SAMPLED_NODES = 2
+"""One node may be frozen, and more would slow each other down."""
 _NEEDS_USER: frozenset[ErrorKind] = frozenset({"not-running", "paused", "no-network", "refused"})
 """Errors that only the user can fix, so that waiting for the node is pointless."""
 
@@ -54,6 +57,7 @@ class NodePool:
         """Messages about orphaned commands that were stopped."""
         self.linked = False
         """Whether the connections are kept open."""
+        self.speed = SpeedMeter(self._sample_slowdown)
         self._nodes = self._create_nodes()
         containers.subscribe(self._on_change)
 
@@ -87,6 +91,7 @@ class NodePool:
     async def close(self) -> None:
         """Close the connections after the running background work."""
         await asyncio.gather(*(node.close() for node in self._nodes.values()))
+        await self.speed.close()
         await self.wait_for_hooks()
 
     async def connect(self, name: str, limit: float) -> None:
@@ -173,9 +178,30 @@ class NodePool:
                 changed=self._containers.notify,
                 repair_login=partial(self._repair_login, name),
                 run_prefix=self._run_prefix,
+                speed=self.speed,
             )
             for name, address in self._settings().addresses.items()
         }
+
+    async def _sample_slowdown(self) -> float | None:
+        """Return the first measurement that a node delivers; None if none does in time."""
+        nodes = [node for node in self._nodes.values() if node.link == "up"]
+        tasks = [asyncio.create_task(node.sample_slowdown()) for node in nodes[:MAX_SAMPLED_NODES]]
+        try:
+            async with asyncio.timeout(MAX_SAMPLE_SECONDS):
+                pending = set(tasks)
+                while pending:
+                    done, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
+                    for task in done:
+                        if (slowdown := task.result()) is not None:
+                            return slowdown
+        except TimeoutError:
+            log.info("no node has measured its speed within %g s", MAX_SAMPLE_SECONDS)
+        finally:
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+        return None
 
     async def _container(self, engine: Engine, name: str) -> FoundContainer | None:
         return (await lifecycle.fetch_nodes(engine, self._settings())).get(name)

@@ -5,9 +5,12 @@ from __future__ import annotations
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Literal, Protocol
+from typing import TYPE_CHECKING, Literal, Protocol
 
 from pghalab.advice import complete_commands
+
+if TYPE_CHECKING:
+    from pghalab.lab.speed import SpeedMeter
 
 User = Literal["root", "postgres"]
 LinkState = Literal["up", "connecting", "down", "refused"]
@@ -273,7 +276,7 @@ class Node(Protocol):
         """Run a shell command and yield its output, then one `CommandResult`.
 
         Closing the generator, or cancelling its consumer, stops the command and every process that it started, on this
-        node and, over SSH, on others.
+        node and, over SSH, on others. On a slow machine, `timeout` is extended like a `Deadline`.
         """
 
     async def shell(self, user: User, size: tuple[int, int], term: str = "xterm-256color") -> Terminal:
@@ -320,6 +323,10 @@ class Lab(Protocol):
     @property
     def nodes(self) -> Mapping[str, Node]:
         """Every node by name, in order, including nodes without a container."""
+
+    @property
+    def speed(self) -> SpeedMeter:
+        """Measures whether the machine is slow."""
 
     async def containers(self) -> Sequence[Container]:
         """Return the lab's containers in node order, including absent ones; raises LabError without an engine."""

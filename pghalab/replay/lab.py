@@ -11,6 +11,7 @@ from typing import Any, Literal
 from pghalab.cluster.models import Publish
 from pghalab.course.recording import CourseRecording
 from pghalab.lab.settings import LabSettings, default_settings
+from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.types import (
     CommandOutput,
     CommandStream,
@@ -159,6 +160,11 @@ class RecordedLab:
     def password(self) -> str:
         """Empty: recordings contain no passwords."""
         return ""
+
+    @property
+    def speed(self) -> SpeedMeter:
+        """A meter that measures nothing."""
+        return SpeedMeter()
 
     async def containers(self) -> Sequence[Container]:
         """Return no containers."""

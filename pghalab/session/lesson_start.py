@@ -25,6 +25,7 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.snapshots import scripts
 from pghalab.lab.snapshots.restore import wait_on_nodes
 from pghalab.lab.snapshots.store import SnapshotInfo
+from pghalab.lab.speed import Deadline
 from pghalab.lab.types import CauseText, LabError, ProgressText, Report, report_nothing
 from pghalab.session.lab_tasks import run_prerequisites
 from pghalab.session.snapshots import read_position, restore_without_console
@@ -194,7 +195,7 @@ async def wait_for_replicas(lab: LocalLab, snapshot: SnapshotInfo, report: Repor
     engine = await lab.engine()
     nodes = await lifecycle.fetch_nodes(engine, lab.settings)
     members = {name: nodes[name] for name in snapshot.patroni if name in nodes}
-    if late := await wait_on_nodes(engine, members, scripts.HEALTHY, REPLICA_SECONDS):
+    if late := await wait_on_nodes(engine, members, scripts.HEALTHY, Deadline(REPLICA_SECONDS, lab.speed)):
         report(f"PostgreSQL is not running yet on {lifecycle.join_names(late)}\n")
 
 

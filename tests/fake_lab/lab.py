@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from pghalab.lab.settings import AuthMethod, LabSettings, default_settings
 from pghalab.lab.snapshots.store import NOWHERE, CoursePosition, SnapshotInfo
+from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.types import (
     Container,
     ContainerState,
@@ -56,6 +57,12 @@ class FakeLab:
         self.closed = False
         self.subscribers: list[Callable[[Change], None]] = []
         self.nodes = self._made()
+        self.slowdown = 1.0
+        """How many times longer the nodes need for a computation."""
+        self.speed = SpeedMeter(self._sample_slowdown)
+
+    async def _sample_slowdown(self) -> float:
+        return self.slowdown
 
     def _made(self) -> dict[str, FakeNode]:
         return {name: FakeNode(name, address) for name, address in self.settings.addresses.items()}

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import asyncssh
 
+from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.ssh.connection import Cause, ConnectionTimeouts
 from pghalab.lab.ssh.keys import KEY_NAME, ensure_console_key
 from pghalab.lab.ssh.node import SshNode
@@ -294,6 +295,7 @@ class World:
         repair_login: Callable[[Cause], Awaitable[bool]] | None = None,
         pin: Callable[[], str] | None = None,
         run_prefix: str = "l",
+        speed: SpeedMeter | None = None,
     ) -> SshNode:
         async def endpoint() -> int | None:
             return machine.port
@@ -307,6 +309,7 @@ class World:
             pin=pin or (lambda: pinned),
             repair_login=repair_login,
             run_prefix=run_prefix,
+            speed=speed,
             all_nodes=lambda: self.nodes,
             changed=(lambda change: None) if seen is None else seen,
             timeouts=timeouts,

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.ssh.node import CAPTURE, PROBES
 from pghalab.lab.ssh.remote_process import (
     HIGH_WATER,
@@ -389,3 +390,24 @@ async def test_console_environment_is_not_sent(node, machine, monkeypatch):
     monkeypatch.setenv("LC_ALL", "de_DE.UTF-8")
     await node.run("true")
     assert machine.environments == [{}]
+
+
+async def test_command_outlasts_its_timeout_on_a_slow_machine(world, machine, tmp_path):
+    gate = tmp_path / "gate"
+
+    async def sample():
+        gate.touch()
+        return 10.0
+
+    speed = SpeedMeter(sample, lambda: 0.0)
+    node = world.node(machine, speed=speed)
+    await node.run("true")
+    events = node.stream(f"echo begun; until [ -e {gate} ]; do sleep 0.05; done", timeout=1.0)
+    await anext(events)
+    speed.clock = lambda: 2.0
+    assert [event.how async for event in events] == ["exited"]
+
+
+async def test_node_measures_its_speed(node):
+    await node.run("true")
+    assert await node.sample_slowdown() > 0

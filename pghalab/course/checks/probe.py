@@ -23,6 +23,7 @@ from pghalab.cluster.models import (
 )
 from pghalab.cluster.patroni import PREFIX
 from pghalab.course.checks.sources import ProbeSources
+from pghalab.lab.speed import MAX_LIMIT_FACTOR, Deadline, SpeedMeter
 from pghalab.lab.types import Container, ErrorKind, Lab, LabError, Node, User
 
 INCONCLUSIVE: frozenset[ErrorKind] = frozenset(
@@ -204,11 +205,11 @@ class ClusterProbe:
 
     async def containers(self) -> Sequence[Container]:
         """Return the lab's containers; raises LabError without an engine."""
-        return await self._cached(("containers",), lambda: _ask_engine(self.lab.containers()))
+        return await self._cached(("containers",), lambda: _ask_engine(self.lab.containers(), self.lab.speed))
 
     async def image(self) -> Mapping[str, str] | None:
         """Return the versions in the lab's image, or None if it is not built."""
-        return await self._cached(("image",), lambda: _ask_engine(self.lab.image_versions()))
+        return await self._cached(("image",), lambda: _ask_engine(self.lab.image_versions(), self.lab.speed))
 
     async def processes(self, node: Node) -> Sequence[Process]:
         """Return the processes on a node; every other request to the node waits for this answer."""
@@ -229,9 +230,10 @@ class ClusterProbe:
             command, limit = _PROCESSES, FIRST_TIMEOUT
             if files or paths:
                 command, limit = f"{_PROCESSES}\n{build_files_command(files, paths, separator)}", FIRST_FILES_TIMEOUT
-            began, patience = time.monotonic(), self._extend_timeout(node, limit)
+            began = time.monotonic()
+            deadline = self._create_deadline(self._extend_timeout(node, limit))
             try:
-                answer = await _wait_for(node.run(command, timeout=patience + TIMEOUT), patience)
+                answer = await _wait_for(node.run(command, timeout=MAX_LIMIT_FACTOR * deadline.seconds), deadline)
                 if answer.exit_status:
                     # An empty list would mean that nothing runs.
                     raise LabError("its processes cannot be listed", kind="no-answer")
@@ -242,8 +244,11 @@ class ClusterProbe:
                     raise await self._describe_unreachable(
                         node, "the console is connecting to it", "connecting"
                     ) from error
-                raise await self._describe_unreachable(node, f"no answer within {patience:g} s", "no-answer") from error
+                raise await self._describe_container(node) or _describe_late(node, deadline) from error
             except LabError as error:
+                if error.kind in ("busy", "timeout", "no-answer"):
+                    late = LabError(f"{node.name}: {error.what}", kind=error.kind)
+                    raise await self._describe_container(node) or late from error
                 raise await self._describe_unreachable(node, error.what, error.kind) from error
             if time.monotonic() - began < limit:
                 self._slow_nodes.discard(node.name)
@@ -258,6 +263,9 @@ class ClusterProbe:
 
         return await self._cached(("processes", node.name), ask)
 
+    def _create_deadline(self, seconds: float) -> Deadline:
+        return Deadline(seconds, self.lab.speed)
+
     def _extend_timeout(self, node: Node, seconds: float) -> float:
         """Return the time limit for a command, which is longer on a slow node."""
         return max(seconds, SLOW_TIMEOUT) if node.name in self._slow_nodes else seconds
@@ -267,14 +275,20 @@ class ClusterProbe:
 
         Only the first sentence of `why` is used, because the check of the containers shows how to fix it.
         """
+        reason = why.split(". ")[0].rstrip(".")
+        return await self._describe_container(node) or LabError(f"{node.name} is unreachable: {reason}", kind=kind)
+
+    async def _describe_container(self, node: Node) -> LabError | None:
+        """Return an error if the node's container is known not to be running."""
         try:
             states = {container.name: container.state for container in await self.containers()}
         except LabError:
             states = {}
-        problem, kind = _CONTAINERS.get(states.get(node.name, "running"), ("", kind))
-        if problem:
-            return LabError(f"{node.name} {problem}", kind=kind)
-        return LabError(f"{node.name} is unreachable: {why.split('. ')[0].rstrip('.')}", kind=kind)
+        state = states.get(node.name, "running")
+        if state not in _CONTAINERS:
+            return None
+        problem, kind = _CONTAINERS[state]
+        return LabError(f"{node.name} {problem}", kind=kind)
 
     async def command(
         self, node: Node, command: str, *, user: User = "root", timeout: float = TIMEOUT
@@ -285,9 +299,10 @@ class ClusterProbe:
             await self.processes(node)
             # Waiting for a free session does not count toward the timeout.
             async with self._sessions[node.name]:
-                patience = self._extend_timeout(node, timeout)
+                deadline = self._create_deadline(self._extend_timeout(node, timeout))
                 with self._record_failure(node, "shell"):
-                    result = await _ask_node(node, node.run(command, user=user, timeout=patience), patience)
+                    answer = node.run(command, user=user, timeout=MAX_LIMIT_FACTOR * deadline.seconds)
+                    result = await _ask_node(node, answer, deadline)
             return result.exit_status, result.stdout
 
         return await self._cached(("command", node.name, command, user), ask)
@@ -336,7 +351,7 @@ class ClusterProbe:
                 await self.processes(via)
             await self._require_service(node, service)
             with self._record_failure(node, service):
-                return await _ask_node(node, request(), TIMEOUT)
+                return await _ask_node(node, request(), self._create_deadline(TIMEOUT))
 
         return await self._cached((service, node.name, *key), ask)
 
@@ -369,7 +384,7 @@ class ClusterProbe:
                 node = await answer
                 if node is not None:
                     try:
-                        return await _ask_node(node, ask(node), FIRST_TIMEOUT)
+                        return await _ask_node(node, ask(node), self._create_deadline(FIRST_TIMEOUT))
                     except LabError as error:
                         silent.append(error.what)
         finally:
@@ -473,18 +488,21 @@ class ClusterProbe:
 _abandoned: set[asyncio.Future[Any]] = set()
 
 
-async def _wait_for(answer: Awaitable[T], seconds: float) -> T:
+async def _wait_for(answer: Awaitable[T], deadline: Deadline) -> T:
     """Like `asyncio.wait_for`, but does not wait for a cancelled call to clean up; raises TimeoutError.
 
     Cancelling a command on a paused node takes seconds.
     """
     task = asyncio.ensure_future(answer)
+    limit = asyncio.create_task(deadline.wait())
     try:
-        await asyncio.wait({task}, timeout=seconds)
+        await asyncio.wait({task, limit}, return_when=asyncio.FIRST_COMPLETED)
         if task.done():
             return task.result()
+        limit.result()
         raise TimeoutError
     finally:
+        limit.cancel()
         if not task.done():
             _abandoned.add(task)
             task.add_done_callback(_forget)
@@ -497,24 +515,30 @@ def _forget(task: asyncio.Future[Any]) -> None:
         _log.debug("a request failed after its timeout: %s", task.exception())
 
 
-async def _ask_engine(answer: Awaitable[T]) -> T:
+async def _ask_engine(answer: Awaitable[T], speed: SpeedMeter) -> T:
     """Return an answer of the container engine; raises LabError after a timeout."""
+    deadline = Deadline(ENGINE_TIMEOUT, speed)
     try:
-        return await _wait_for(answer, ENGINE_TIMEOUT)
+        return await _wait_for(answer, deadline)
     except TimeoutError as error:
         raise LabError(
-            f"the container engine did not answer within {ENGINE_TIMEOUT:g} s",
+            f"the container engine did not answer within {deadline.seconds:g} s",
             todo="To find the cause: pghalab doctor",
             kind="engine-timeout",
         ) from error
 
 
-async def _ask_node(node: Node, answer: Awaitable[T], seconds: float) -> T:
+async def _ask_node(node: Node, answer: Awaitable[T], deadline: Deadline) -> T:
     """Return an answer of a node; raises LabError after a timeout."""
     try:
-        return await _wait_for(answer, seconds)
+        return await _wait_for(answer, deadline)
     except TimeoutError as error:
-        raise LabError(f"{node.name} did not answer within {seconds:g} s", kind="no-answer") from error
+        raise _describe_late(node, deadline) from error
+
+
+def _describe_late(node: Node, deadline: Deadline) -> LabError:
+    text = f"{node.name} did not answer within {deadline.seconds:g} s"
+    return LabError(f"{text} on this slow machine" if deadline.is_extended else text, kind="no-answer")
 
 
 def parse_processes(listing: str) -> list[Process]:

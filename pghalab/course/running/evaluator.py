@@ -21,6 +21,7 @@ from pghalab.course.progress.progress import Progress
 from pghalab.course.running.hand_work import HandWork, Results
 from pghalab.course.templating import LabNames, find_placeholders
 from pghalab.lab.polling import rest_after
+from pghalab.lab.speed import Deadline
 from pghalab.lab.types import Lab, LabError, LinkState
 
 CONNECT_TIMEOUT = 15.0
@@ -44,6 +45,11 @@ def is_node_slow(results: Iterable[CheckResult], links: Mapping[str, LinkState])
     return any(not result.known and may_answer(result.node) for result in results)
 
 
+def list_failures(results: Iterable[CheckResult], links: Mapping[str, LinkState]) -> list[CheckResult]:
+    """Return the results that did not pass, late answers last, because they are not a cause."""
+    return sorted((result for result in results if not result.ok), key=lambda result: is_node_slow([result], links))
+
+
 class StepEvaluator:
     """Runs checks on a lab."""
 
@@ -56,6 +62,8 @@ class StepEvaluator:
         self._sources = sources
         self._slow_nodes: set[str] = set()
         """The nodes that did not answer the last probe in time. They have more time for the next one."""
+        self._findings_by_step: dict[str, dict[tuple[int, str | None], str]] = {}
+        """The last known failure of each check, by its number and node."""
         self.course = course
         self._data_nodes = course.definition.data_nodes
 
@@ -111,9 +119,25 @@ class StepEvaluator:
             return replace(result, saw=self.names.adapt_prose(spec.otherwise, self.values), wanted="")
 
         return tuple(
-            tuple(replace(reword(spec, result), number=number) for result in group)
+            tuple(self._keep_finding(step, replace(reword(spec, result), number=number)) for result in group)
             for number, (spec, group) in enumerate(zip(step.checks, groups, strict=True), 1)
         )
+
+    def _keep_finding(self, step: Step, result: CheckResult) -> CheckResult:
+        """Return a result, with the last known failure of its check if the answer is late. Its verdict stays."""
+        findings = self._findings_by_step.setdefault(step.id, {})
+        key = (result.number, result.node)
+        if result.verdict == "fails":
+            findings[key] = result.saw
+        elif key in findings and is_node_slow([result], self.links()):
+            return replace(result, saw=f"last seen: {findings[key].removesuffix('.')}; now: {result.saw}")
+        else:
+            findings.pop(key, None)
+        return result
+
+    def forget_findings(self, step: Step) -> None:
+        """Forget why the checks of a step have failed, because its command has run since."""
+        self._findings_by_step.pop(step.id, None)
 
     async def check_steps(self, steps: Sequence[Step]) -> list[Results]:
         """Run the checks of some steps at the same time, with their saved outputs."""
@@ -129,15 +153,15 @@ class StepEvaluator:
     ) -> T:
         """Repeat a check until no result is inconclusive because of a slow node, for at most `CONNECT_TIMEOUT` seconds.
 
-        Services that are starting are waited for without this limit.
+        Services that are starting are waited for without this limit, and it is longer on a slow machine.
         """
-        until = time.monotonic() + CONNECT_TIMEOUT
+        deadline = Deadline(CONNECT_TIMEOUT, self.lab.speed)
         while True:
             began, links = time.monotonic(), self.links()
             value = await check()
             current = tuple(results(value))
             starting = any(result.begins for result in current)
-            if not starting and (not is_node_slow(current, links) or time.monotonic() > until):
+            if not starting and (not is_node_slow(current, links) or await deadline.is_over()):
                 return value
             await rest_after(began, RETRY_EVERY)
 

@@ -10,9 +10,11 @@ from pghalab.course.diagnostics.base import Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab
 from pghalab.course.models import Step
 from pghalab.course.progress.lesson_progress import has_begun
+from pghalab.course.run import Run
 from pghalab.course.running.preparation import find_condition, is_effect_gone
 from pghalab.course.running.runner import Runner
-from pghalab.course.running.waiting import without_restart
+from pghalab.course.running.slow_machine import SLOW_ADVICE, SLOW_PROBLEM
+from pghalab.course.running.waiting import is_lasting, without_restart
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.types import Lab, LabError
@@ -33,9 +35,14 @@ async def find_causes(runner: Runner, step_id: str) -> tuple[Diagnosis, ...]:
     return (Diagnosis(UNPREPARED, f"The lesson cannot begin yet. {missing}.", todo, (), "warning"),)
 
 
-async def find_causes_while_preparing(runner: Runner, step_id: str) -> tuple[Diagnosis, ...]:
+async def find_causes_while_preparing(runner: Runner, run: Run) -> tuple[Diagnosis, ...]:
     """Return the common mistakes of a step that failed in a preparation, without the advice to prepare the lab."""
-    return tuple(map(without_restart, await runner.diagnose(step_id)))
+    mistakes = tuple(map(without_restart, await runner.diagnose(run.step)))
+    is_late = run.how == "timeout" or (run.code == "checks" and not run.status)
+    if not (is_late and await runner.lab.speed.is_slow()):
+        return mistakes
+    # The other mistakes only describe the work that the step has not finished.
+    return tuple(filter(is_lasting, mistakes)) or (Diagnosis("slow-machine", SLOW_PROBLEM, SLOW_ADVICE, (), "warning"),)
 
 
 async def _find_left_out_step(runner: Runner, step: Step) -> tuple[Diagnosis, ...]:

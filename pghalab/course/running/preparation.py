@@ -12,6 +12,7 @@ from pghalab.course.models import ClusterCondition, Course, Lesson, Step
 from pghalab.course.progress.lesson_progress import can_continue, list_needed_steps
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.service_start import ServiceError, remove_incomplete_cluster
+from pghalab.course.running.slow_machine import watch_speed
 from pghalab.course.running.waiting import (
     REBUILT,
     Lack,
@@ -144,6 +145,10 @@ class Preparation:
 
     async def prepare(self) -> bool:
         """Return whether the lab is ready. If not, the reason was reported."""
+        async with watch_speed(self._runner.lab.speed, self._report):
+            return await self._prepare()
+
+    async def _prepare(self) -> bool:
         runner, earlier = self._runner, self._list_earlier_steps()
         try:
             if needs_lab(self._lesson):

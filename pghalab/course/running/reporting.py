@@ -199,8 +199,10 @@ async def run_step(
             reporter.on_event(event)
     run.output = clean(output.text())
     report = StepReport(step, run, runner.names.adapt_text(step.title), comparison=comparison)
-    if not report.ok:
-        report.diagnoses = await (find_causes_while_preparing if concurrent else find_causes)(runner, step.id)
+    if not report.ok and concurrent:
+        report.diagnoses = await find_causes_while_preparing(runner, run)
+    elif not report.ok:
+        report.diagnoses = await find_causes(runner, step.id)
     reporter.on_step_end(report)
     return report
 

@@ -41,7 +41,7 @@ from pghalab.course.reading.loader import load_course
 from pghalab.course.run import Run
 from pghalab.course.running.cluster_identity import ClusterIdentity
 from pghalab.course.running.conditions import CONDITIONS
-from pghalab.course.running.evaluator import StepEvaluator
+from pghalab.course.running.evaluator import StepEvaluator, list_failures
 from pghalab.course.running.service_start import list_stopped, start_services
 from pghalab.course.running.start_order_guard import StartOrderGuard
 from pghalab.course.running.step_execution import Confirm, StepExecution, fetch_target, fill_target
@@ -152,7 +152,8 @@ class Runner:
     async def find_missing(self, condition: ClusterCondition) -> str:
         """Return the first cause for which a lesson that begins with this condition cannot begin; empty if it can."""
         groups = await self.evaluator.run_checks(CONDITIONS[condition])
-        return next((explain(result) for result in chain.from_iterable(groups) if not result.ok), "")
+        failures = list_failures(chain.from_iterable(groups), self.evaluator.links())
+        return explain(failures[0]) if failures else ""
 
     async def list_stopped(self) -> list[str]:
         """Return the nodes or services that `start_services` would start; raises LabError."""
@@ -276,7 +277,7 @@ class Runner:
         """
         step = self.course.step(step_id)
         execution = self._create_execution(
-            step, command=command, confirm=confirm, free_subnet=free_subnet, without=without
+            step, command=command, confirm=confirm, free_subnet=free_subnet, without=without, prepares=concurrent
         )
         if self._running and not concurrent:
             yield execution.end("refused", f"step {self._running[0]} is still running", code="busy")

@@ -17,6 +17,7 @@ from pghalab.cluster.patroni import SCOPE
 from pghalab.course.checks.patroni_start_order import read_situation
 from pghalab.course.running.evaluator import CONNECT_TIMEOUT, StepEvaluator
 from pghalab.course.running.start_order_guard import ANSWER_TIMEOUT, LEADER_TIMEOUT, RETRY_EVERY, StartOrderGuard
+from pghalab.lab.speed import Deadline
 from pghalab.lab.types import LabError, Node, Report, report_nothing
 from pghalab.text import join_words
 
@@ -63,7 +64,10 @@ async def start_services(
     waiting = await _find_stopped_servers(evaluator)
     if waiting:
         await _refuse_second_leader(evaluator)
-    began = answered = time.monotonic()
+    speed = evaluator.lab.speed
+    began = time.monotonic()
+    leader_deadline = Deadline(LEADER_TIMEOUT, speed)
+    answer_deadline = Deadline(ANSWER_TIMEOUT, speed)
     reported = False
     while waiting:
         decisions = await start_order.decide_nodes([node.name for node in waiting], without)
@@ -71,16 +75,18 @@ async def start_services(
         await _run_on_all(startable, _START_PATRONI, report)
         waiting = [node for node in waiting if node not in startable]
         if startable:
-            began = answered = time.monotonic()
+            began = time.monotonic()
+            leader_deadline = Deadline(LEADER_TIMEOUT, speed)
+            answer_deadline = Deadline(ANSWER_TIMEOUT, speed)
         else:
             decision = decisions[waiting[0].name]
             # Nodes that have just started are busy, and may answer late.
             can_answer = any(evaluator.links().get(name) in _REACHABLE for name in decision.unreachable)
             if decision.verdict != "refuse":
-                answered = time.monotonic()
-                is_over = answered - began >= LEADER_TIMEOUT
+                answer_deadline = Deadline(ANSWER_TIMEOUT, speed)
+                is_over = await leader_deadline.is_over()
             else:
-                is_over = not can_answer or time.monotonic() - answered >= ANSWER_TIMEOUT
+                is_over = not can_answer or await answer_deadline.is_over()
             if is_over:
                 raise ServiceError(decision.reason)
             if time.monotonic() - began >= _SETTLE_SECONDS:

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import Collection, Sequence
 from contextlib import aclosing
 from typing import TYPE_CHECKING
 
 from pghalab.advice import complete_commands
 from pghalab.course.checks.patroni_start_order import START, Decision, decide_start_order, read_situation
+from pghalab.lab.speed import Deadline
 
 if TYPE_CHECKING:
     from pghalab.course.events import Code
@@ -51,17 +51,21 @@ class StartOrderGuard:
 
         Nodes in `without` are ignored only if they are still unreachable after that.
         """
-        started = answered = time.monotonic()
+        speed = self._evaluator.lab.speed
+        leader_deadline = Deadline(LEADER_TIMEOUT, speed)
+        answer_deadline = Deadline(ANSWER_TIMEOUT, speed)
         ignored: Collection[str] = ()
         while True:
             links = self._evaluator.links()
             decision = await self.decide(step, ignored)
             can_answer = any(links.get(name) in ("connecting", "up") for name in decision.unreachable)
-            limit = LEADER_TIMEOUT if decision.verdict == "wait" else ANSWER_TIMEOUT if can_answer else 0.0
             if decision.verdict == "wait":
-                answered = time.monotonic()
-            # A late answer must not end the wait for a leader, so its limit counts from the last answer.
-            if time.monotonic() - (started if decision.verdict == "wait" else answered) >= limit:
+                # A late answer must not end the wait for a leader, so its limit counts from the last answer.
+                answer_deadline = Deadline(ANSWER_TIMEOUT, speed)
+                is_over = await leader_deadline.is_over()
+            else:
+                is_over = not can_answer or await answer_deadline.is_over()
+            if is_over:
                 if ignored or not decision.unreachable or not set(decision.unreachable) <= set(without):
                     return decision
                 ignored = without

@@ -35,13 +35,20 @@ from pghalab.course.places import is_measuring_step
 from pghalab.course.progress.lesson_progress import describe_unfinished_lesson, find_unfinished_lesson
 from pghalab.course.progress.progress import Record
 from pghalab.course.run import Run
-from pghalab.course.running.evaluator import CONNECT_TIMEOUT, RETRY_EVERY, StepEvaluator, is_node_slow
+from pghalab.course.running.evaluator import CONNECT_TIMEOUT, RETRY_EVERY, StepEvaluator, is_node_slow, list_failures
+from pghalab.course.running.hand_work import Results
 from pghalab.course.running.needed_commands import keep_needed_commands
+from pghalab.course.running.slow_machine import describe_time_limit
 from pghalab.course.running.start_order_guard import StartOrderGuard
 from pghalab.course.steps import EVERY_NODE, ActionStep, CommandStep, CommandTarget, EditStep
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, LabNames, fill_placeholders, find_placeholders
 from pghalab.lab.parallel import run_on_all
 from pghalab.lab.polling import rest_after
+from pghalab.lab.speed import (
+    SLOW_LIMIT_FACTOR,
+    Deadline,
+    SpeedMeter,
+)
 from pghalab.lab.types import CommandResult, CommandStream, Lab, LabError, Node, Output, Report
 from pghalab.text import HeadTailBuffer
 
@@ -124,13 +131,15 @@ class StepExecution:
         confirm: Confirm | None = None,
         free_subnet: bool = False,
         without: Collection[str] = (),
+        prepares: bool = False,
     ) -> None:
-        """`Runner.run` explains the options."""
+        """`Runner.run` explains the options. With `prepares`, the step is a part of a preparation."""
         self.step = step
         self.run = Run(step.id)
         """All that is known about the run so far."""
         self._course, self._evaluator, self._start_order, self._journal = course, evaluator, start_order, journal
         self._command, self._confirm, self._free_subnet, self._without = command, confirm, free_subnet, without
+        self._prepares = prepares
         self._output = HeadTailBuffer()
         self._started = time.monotonic()
 
@@ -280,14 +289,15 @@ class StepExecution:
     async def _fetch_target(self) -> CommandTarget:
         """Query the cluster and return the command and its node; raises LabError if that is unknown.
 
-        Waits while the console is still connecting to a node.
+        Waits while the console is still connecting to a node, and for late answers on a slow machine.
         """
-        until = time.monotonic() + CONNECT_TIMEOUT
+        deadline = Deadline(CONNECT_TIMEOUT, self.lab.speed)
         while True:
             try:
                 return await fetch_target(self.step, self._evaluator, self._command)
             except LabError as error:
-                if error.kind != "connecting" or time.monotonic() > until:
+                is_late = error.kind == "no-answer" and await self.lab.speed.is_slow()
+                if not (error.kind == "connecting" or is_late) or await deadline.is_over():
                     raise
             await asyncio.sleep(RETRY_EVERY)
 
@@ -299,7 +309,10 @@ class StepExecution:
 
     async def _fetch_changes(self, target: CommandTarget) -> str:
         """Return the changes of the configuration that an edit would make; empty if there are none."""
-        printed = await self._find_node(target).run(target.command, user=target.user, timeout=self.step.kind.timeout)
+        timeout = self.step.kind.timeout
+        if self.lab.speed.was_slow:
+            timeout *= SLOW_LIMIT_FACTOR
+        printed = await self._find_node(target).run(target.command, user=target.user, timeout=timeout)
         if printed.exit_status:
             lines = [line.strip() for line in (printed.stderr or printed.stdout).splitlines() if line.strip()]
             raise LabError(lines[-1] if lines else "the command failed without an error message", node=target.node)
@@ -363,31 +376,41 @@ class StepExecution:
         This decides for every finished command whether it has completed its step, also if it was typed in a shell.
         `waited` is the number of seconds since it ended.
         """
-        failure = _describe_failure(self.run, self.step)
+        is_slow = self.run.how == "timeout" and await self.lab.speed.is_slow()
+        failure = _describe_failure(self.run, self.step, is_slow=is_slow)
         if not self.step.checks:
             yield self.end("failed", failure, code="command") if failure else self.end("done")
             return
         results: tuple[CheckResult, ...] = ()
         output_decides = not self._evaluator.hand_work.is_possible(self.step)
-        start = time.monotonic() - waited
+        self._evaluator.forget_findings(self.step)
+        # More time does not help after a command that has failed.
+        speed = SpeedMeter(clock=self.lab.speed.clock) if failure else self.lab.speed
+        deadlines = [Deadline(spec.max_wait(failed=bool(failure)), speed, waited=waited) for spec in self.step.checks]
+        answer_deadline = Deadline(CONNECT_TIMEOUT, self.lab.speed, waited=waited)
+        most_passed = 0
         attempt = 0
         while True:
             began, links = time.monotonic(), self._evaluator.links()
             (groups,) = await self._evaluator.check_steps([self.step])
             current = tuple(result for group in groups for result in group)
-            spent = time.monotonic() - start
-            settled = all(
-                all(result.ok for result in group) or spent >= spec.max_wait(failed=bool(failure))
-                for spec, group in zip(self.step.checks, groups, strict=True)
-            )
+            if (passed := sum(result.ok for result in current)) > most_passed:
+                most_passed = passed
+                for deadline in deadlines:
+                    deadline.note_progress()
+            pairs = zip(deadlines, groups, strict=True)
+            pending = [deadline for deadline, group in pairs if not all(result.ok for result in group)]
+            is_over = all([await deadline.is_over() for deadline in pending])
+            is_overdue = all(deadline.is_extended or deadline.remaining <= 0 for deadline in pending)
             # A busy node proves nothing yet.
-            waits_for_answers = spent < CONNECT_TIMEOUT and is_node_slow(current, links)
+            waits_for_answers = is_node_slow(current, links) and not await answer_deadline.is_over()
             # Do not wait for nodes that refuse the connection or are stopped: they do not recover by themselves.
             settled = (
-                (settled and not waits_for_answers)
+                (is_over and not waits_for_answers)
                 or (output_decides and _has_wrong_output(self.step, groups))
                 or any(self._get_link(result) == "refused" for result in current)
                 or await self._is_node_stopped(current)
+                or (is_overdue and await self._has_service_ended(groups))
             )
             if settled or current != results:
                 results = current
@@ -396,16 +419,37 @@ class StepExecution:
                 break
             await rest_after(began, INTERVALS[min(attempt, len(INTERVALS) - 1)])
             attempt += 1
-        failed = [result for result in results if not result.ok]
-        if failed:
-            first = explain(failed[0])
-            if failure or len(failed) > 1:
-                # The lesson's own words are a sentence.
-                first = first.removesuffix(".")
-            message = first + (f", and {len(failed) - 1} more" if len(failed) > 1 else "")
-            yield self.end("failed", f"{message}; {failure}" if failure else message, code="checks")
+        if failed := list_failures(results, links):
+            limit = max(pending, key=lambda deadline: deadline.seconds) if is_over else None
+            yield self.end("failed", self._describe_failed_checks(failed, failure, limit), code="checks")
             return
         yield self.end("done", f"{failure}, but all checks pass" if failure else self._describe_expected_failure())
+
+    async def _has_service_ended(self, groups: Results) -> bool:
+        """Return whether a service for which the step waits has no process, so that it cannot make progress."""
+        specs = [
+            replace(spec, name="process", params={"on": spec.params.get("on"), "name": spec.params["name"]})
+            for spec, group in zip(self.step.checks, groups, strict=True)
+            if spec.name == "service" and any(result.verdict == "fails" for result in group)
+        ]
+        results = chain.from_iterable(await self._evaluator.run_checks(specs))
+        return any(result.verdict == "fails" for result in results)
+
+    def _describe_failed_checks(self, failed: Sequence[CheckResult], failure: str, limit: Deadline | None) -> str:
+        """Return why the step has failed. A time limit comes first, because the failed checks follow from it."""
+        message = explain(failed[0])
+        if failure or len(failed) > 1:
+            # The lesson's own words are a sentence.
+            message = message.removesuffix(".")
+        if len(failed) > 1:
+            message += f", and {len(failed) - 1} more"
+        if self.run.how == "timeout":
+            return f"{failure}; {message}"
+        if failure:
+            return f"{message}; {failure}"
+        if limit is not None and limit.seconds > 0 and (limit.is_extended or self._prepares):
+            return f"{describe_time_limit(limit)}; {message}"
+        return message
 
     def _describe_expected_failure(self) -> str:
         return f"failed, as expected (status {self.run.status})" if self.step.kind.fails and self.run.how else ""
@@ -417,11 +461,13 @@ def _has_wrong_output(step: Step, groups: Sequence[Sequence[CheckResult]]) -> bo
     return any(spec.name == "output" and not all(result.ok for result in group) for spec, group in pairs)
 
 
-def _describe_failure(run: Run, step: Step) -> str:
+def _describe_failure(run: Run, step: Step, *, is_slow: bool) -> str:
     """Return why the command of a run counts as failed; empty if it succeeded, or if its result is unknown."""
     match run.how:
         case None:
             return ""
+        case "timeout" if is_slow:
+            return f"the command timed out after {run.seconds:.0f} s on this slow machine"
         case "timeout":
             return f"the command timed out after {step.kind.timeout:g} s"
         case "lost":

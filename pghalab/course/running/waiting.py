@@ -13,6 +13,8 @@ from pghalab.course.diagnostics.base import Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
 from pghalab.course.models import ClusterCondition
 from pghalab.course.running.runner import Runner
+from pghalab.course.running.slow_machine import SLOW_ADVICE, describe_time_limit
+from pghalab.lab.speed import Deadline
 
 RETRY_EVERY: Final = 1.0
 DIAGNOSE_EVERY: Final = 3.0
@@ -47,11 +49,15 @@ class Lack:
     text: str
     causes: tuple[Diagnosis, ...] = ()
     """The mistakes that no waiting ends."""
+    slow_limit: str = ""
+    """The time limit that ran out, if the machine was slow."""
 
     def describe(self) -> str:
         """Return the message for a cluster that no step brings back."""
         if self.causes:
             return f"The cluster is not ready. {describe_causes(self.causes)}"
+        if self.slow_limit:
+            return f"The cluster is not ready: {self.slow_limit}; {self.text}. {SLOW_ADVICE}"
         todo = complete_commands("Go back to the newest snapshot with `pghalab restore`, or run `pghalab doctor`.")
         return f"The cluster is not ready: {self.text}. {todo}"
 
@@ -71,6 +77,11 @@ def without_restart(diagnosis: Diagnosis) -> Diagnosis:
 def explains_stop(diagnosis: Diagnosis) -> bool:
     """Return whether a diagnosis names the reason why etcd or Patroni is not running."""
     return diagnosis.name not in _STOPPED and not set(_STOPPED).isdisjoint(diagnosis.explains)
+
+
+def is_lasting(diagnosis: Diagnosis) -> bool:
+    """Return whether a mistake would have stopped a start on any machine, however long it had waited."""
+    return diagnosis.name in (*_OF_ETCD, *_OF_PATRONI, "node-stopped") or explains_stop(diagnosis)
 
 
 def select_obstacle(lab: LabDiagnosis, effects: frozenset[str] = STOPS_CLUSTER) -> Diagnosis | None:
@@ -97,16 +108,25 @@ def select_lasting(lab: LabDiagnosis, condition: ClusterCondition, servers: Sequ
 async def wait_for_condition(
     runner: Runner, condition: ClusterCondition, patience: float, report: Callable[[str], object]
 ) -> Lack | None:
-    """Return what the cluster lacks after at most `patience` seconds, or as soon as its cause is known."""
-    diagnosed = began = time.monotonic()
+    """Return what the cluster lacks after at most `patience` seconds, or as soon as its cause is known.
+
+    The limit is longer on a slow machine.
+    """
+    deadline = Deadline(patience, runner.lab.speed)
+    stages: set[str] = set()
+    diagnosed = time.monotonic()
     servers = list(runner.lab.nodes)[: runner.course.definition.data_nodes]
     earlier: tuple[Diagnosis, ...] = ()
     reported = ""
     while missing := await runner.find_missing(condition):
-        if time.monotonic() - began >= patience:
-            return Lack(missing)
+        summary = missing.split(" (expected")[0].split("; ")[0]
+        if summary not in stages:
+            stages.add(summary)
+            deadline.note_progress()
+        if await deadline.is_over():
+            return Lack(missing, slow_limit=describe_time_limit(deadline) if deadline.is_extended else "")
         if time.monotonic() - diagnosed >= DIAGNOSE_EVERY:
-            if (summary := missing.split(" (expected")[0].split("; ")[0]) != reported:
+            if summary != reported:
                 report(f"Waiting for the cluster: {summary}")
                 reported = summary
             causes = select_lasting(await runner.diagnose_lab(), condition, servers)

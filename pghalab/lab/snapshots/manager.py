@@ -12,6 +12,7 @@ from pghalab.lab.docker.client import Engine
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.snapshots import create, restore, store
 from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
+from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.types import LabError, Report
 
 log = logging.getLogger(__name__)
@@ -33,6 +34,7 @@ class SnapshotManager:
         versions: Callable[[], Awaitable[Mapping[str, str] | None]],
         up: Callable[[Report], Awaitable[None]],
         ignore_pauses: Callable[[], AbstractContextManager[None]],
+        speed: SpeedMeter,
     ) -> None:
         self._settings = settings
         self._engine = engine
@@ -40,6 +42,7 @@ class SnapshotManager:
         self._versions = versions
         self._up = up
         self._ignore_pauses = ignore_pauses
+        self._speed = speed
         self.notices: list[str] = []
         """Messages about repairs when the lab was opened."""
 
@@ -60,7 +63,14 @@ class SnapshotManager:
         """Restore a snapshot, by default the newest; raises LabError."""
         versions = await self._versions()
         await restore.restore(
-            await self._engine(), self._settings(), name, report, versions=versions, up=self._up, on_start=on_start
+            await self._engine(),
+            self._settings(),
+            name,
+            report,
+            versions=versions,
+            up=self._up,
+            on_start=on_start,
+            speed=self._speed,
         )
 
     async def remove(self, name: str, report: Report) -> None:

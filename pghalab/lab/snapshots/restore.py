@@ -20,6 +20,7 @@ from pghalab.lab.settings import LabSettings
 from pghalab.lab.snapshots import scripts, store
 from pghalab.lab.snapshots.create import RESERVE, disk_space_error
 from pghalab.lab.snapshots.store import FORMAT, RESTORE_LABEL, SnapshotInfo, megabytes, restore_volume
+from pghalab.lab.speed import Deadline, SpeedMeter
 from pghalab.lab.types import LabError, ProgressReporter, Report
 
 ETCD_SECONDS = 20.0
@@ -41,6 +42,7 @@ async def restore(
     versions: Mapping[str, str] | None,
     up: Callable[[Report], Awaitable[None]],
     on_start: Callable[[SnapshotInfo], object],
+    speed: SpeedMeter,
 ) -> SnapshotInfo:
     """Restore a snapshot, by default the newest; raises LabError.
 
@@ -93,7 +95,7 @@ async def restore(
         report(f"{join_names(running)} recreated and started\n")
     await _run_on(engine, running, scripts.FILES)
     try:
-        await _start_services(engine, settings, snapshot, running, report, parts)
+        await _start_services(engine, settings, snapshot, running, report, parts, speed)
         await _run_on(engine, nodes, scripts.FORGET)
         await lifecycle.run_in_turn(
             engine.call(f"Stopping {node}", engine.api.stop, container.id, timeout=lifecycle.STOP_SECONDS)
@@ -152,6 +154,7 @@ async def _start_services(
     running: Mapping[str, FoundContainer],
     report: Report,
     parts: ProgressReporter,
+    speed: SpeedMeter,
 ) -> None:
     """Start the services that were running: etcd, then Patroni on the leader, then Patroni on the other nodes."""
 
@@ -163,7 +166,7 @@ async def _start_services(
     await _run_on(engine, etcd, scripts.START, "etcd")
     # Without a majority, etcd did not answer before the snapshot either.
     if 2 * len(etcd) > settings.nodes:
-        silent = await wait_on_nodes(engine, etcd, scripts.ETCD_ANSWERS, ETCD_SECONDS)
+        silent = await wait_on_nodes(engine, etcd, scripts.ETCD_ANSWERS, Deadline(ETCD_SECONDS, speed))
         if answer := [name for name in etcd if name not in silent]:
             report(f"etcd answers on {join_names(answer)}\n")
         if silent:
@@ -171,9 +174,10 @@ async def _start_services(
     parts.next("starting Patroni" if patroni else "Patroni was not running")
     leader = {name: container for name, container in patroni.items() if name == snapshot.leader}
     await _run_on(engine, leader, scripts.START, "patroni")
-    if await wait_on_nodes(engine, leader, scripts.LEADS, LEADS_SECONDS):
+    deadline = Deadline(LEADS_SECONDS, speed)
+    if await wait_on_nodes(engine, leader, scripts.LEADS, deadline):
         raise LabError(
-            f"Patroni did not become the leader within {LEADS_SECONDS:g} s, as it was in the snapshot. "
+            f"Patroni did not become the leader within {deadline.seconds:g} s, as it was in the snapshot. "
             "Patroni was not started on the other nodes.",
             node=snapshot.leader,
             todo="Check its log on the node: /var/log/patroni/patroni.log",
@@ -197,9 +201,10 @@ async def _run_on(engine: Engine, nodes: Mapping[str, FoundContainer], script: s
     )
 
 
-async def wait_on_nodes(engine: Engine, nodes: Mapping[str, FoundContainer], script: str, limit: float) -> list[str]:
+async def wait_on_nodes(
+    engine: Engine, nodes: Mapping[str, FoundContainer], script: str, deadline: Deadline
+) -> list[str]:
     """Wait until a script succeeds on each node; return the nodes on which it did not in time."""
-    until = time.monotonic() + limit
 
     async def succeeds_in_time(container: FoundContainer) -> bool:
         while True:
@@ -210,7 +215,7 @@ async def wait_on_nodes(engine: Engine, nodes: Mapping[str, FoundContainer], scr
             except LabError as error:
                 if error.kind != "engine-refused":
                     raise
-            if time.monotonic() > until:
+            if await deadline.is_over():
                 return False
             await rest_after(began, POLL_SECONDS)
 

@@ -5,12 +5,14 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
+import math
 import time
 import uuid
 from collections.abc import Awaitable, Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 
+from pghalab.lab.speed import SAMPLE_COMMAND, Deadline, SpeedMeter, parse_slowdown
 from pghalab.lab.ssh.connection import Cause, ConnectionTimeouts, SshConnection
 from pghalab.lab.ssh.remote_process import (
     WINDOW,
@@ -43,7 +45,7 @@ if TYPE_CHECKING:
 COMMANDS, PROBES = 3, 5
 """Parallel commands and probes on a node; sshd's default limit is 10 sessions (MaxSessions in sshd_config(5))."""
 RESERVED = 2
-"""Additional sessions, reserved for stopping commands."""
+"""Additional sessions, reserved for stopping commands and for measuring the speed."""
 SHELLS = 10
 """Parallel shells on a node; the image's sshd allows 64 sessions for a connection."""
 CAPTURE = 1024 * 1024
@@ -81,9 +83,12 @@ class SshNode:
         timeouts: ConnectionTimeouts | None = None,
         repair_login: Callable[[Cause], Awaitable[bool]] | None = None,
         run_prefix: str = "l",
+        speed: SpeedMeter | None = None,
     ) -> None:
         """`run_prefix` begins the IDs of its runs: `controller_run_prefix`, or `l` for a read-only console."""
         self._run_prefix = run_prefix
+        self._speed = speed or SpeedMeter()
+        self._sampling: asyncio.Task[float | None] | None = None
         self._name = name
         self._address = address
         self._all_nodes = all_nodes
@@ -159,6 +164,8 @@ class SshNode:
         if self._background:
             await asyncio.wait(self._background, timeout=END_LIMIT)
         await self._link.close()
+        if self._sampling is not None:
+            await asyncio.wait([self._sampling])
 
     async def run(
         self, command: str, *, user: User = "root", timeout: float = 30.0, stdin: str | None = None
@@ -206,18 +213,18 @@ class SshNode:
         if the generator is closed or its consumer cancelled. A `probe` first gets `PATIENCE` seconds to finish, in the
         background.
         If the connection is lost, the command is stopped after the reconnect. Background processes of a command that
-        has exited keep running.
+        has exited keep running. On a slow machine, the timeout is extended like a `Deadline`, except for a probe.
         """
         began = time.monotonic()
-        clock = asyncio.get_running_loop().time
-        deadline = None if timeout is None else clock() + timeout
+        # The caller of a probe decides itself whether a late answer is still of use.
+        speed = SpeedMeter() if probe else self._speed
+        deadline = Deadline(math.inf if timeout is None else timeout, speed)
         connection = await self._link.connection(min(self._timeouts.connect, timeout or self._timeouts.connect))
         # Later than usual: without a connection it is not needed, and its import fails on a full disk.
         import asyncssh
 
         try:
-            async with asyncio.timeout_at(deadline):
-                await self._sessions[probe].acquire()
+            await deadline.wait_for(self._sessions[probe].acquire)
         except TimeoutError as error:
             raise LabError(
                 f"{PROBES if probe else COMMANDS} commands are already running on this node.",
@@ -233,13 +240,13 @@ class SshNode:
         )
         how: HowEnded = "stopped"
         try:
-            async with asyncio.timeout_at(deadline):
-                await asyncio.shield(opening)
+            await deadline.wait_for(lambda: asyncio.shield(opening))
             session.feed(stdin)
-            while await _readable(session, deadline):
+            while await deadline.wait_for(session.readable):
+                deadline.note_progress()
                 for piece in session.read():
                     yield piece
-                if deadline is not None and clock() > deadline:
+                if await deadline.is_over():
                     raise TimeoutError
             for piece in session.read_rest():
                 yield piece
@@ -309,6 +316,18 @@ class SshNode:
 
     async def _open_channel(self, host: str, port: int) -> Connection:
         return await open_channel(await self._link.connection(0), host, port)
+
+    async def sample_slowdown(self) -> float | None:
+        """Return how many times longer a computation takes than on an idle machine; None without a connection."""
+
+        async def sample() -> float | None:
+            done = await self._run_line(SAMPLE_COMMAND)
+            return parse_slowdown(cast(bytes, done.stderr).decode(errors="replace")) if done else None
+
+        # It outlives its caller, because a session that is cancelled while it opens is never closed.
+        if self._sampling is None or self._sampling.done():
+            self._sampling = asyncio.create_task(sample(), name=f"measuring the speed of {self._name}")
+        return await asyncio.shield(self._sampling)
 
     async def end_run(self, run: str) -> bool:
         """Stop every process of a run on this node; return whether that succeeded."""
@@ -431,8 +450,3 @@ async def _ended(session: CommandSession, seconds: float) -> bool:
             await session.closed.wait()
             return True
     return False
-
-
-async def _readable(session: CommandSession, deadline: float | None) -> bool:
-    async with asyncio.timeout_at(deadline):
-        return await session.readable()

@@ -141,7 +141,7 @@ async def test_frozen_node_times_out_once(lab, sources, monkeypatch):
     context = CheckContext(facts)
     for name, params in (("process", {"name": "etcd"}), ("path", {"path": "/x"}), ("etcd", {"members": 5})):
         results = await evaluate(CheckSpec(name, params, 1.0, 1), context)
-        assert "pgha5 is unreachable: no answer within 0.3 s" in failed(results)
+        assert "pgha5 did not answer within 0.3 s" in failed(results)
     await facts.aclose()
     assert len(lab.nodes["pgha5"].ran) == 1
 
@@ -157,7 +157,7 @@ async def test_slow_node_has_more_time_for_the_next_probe(lab, sources, monkeypa
 
     monkeypatch.setattr(node, "run", run_slowly)
     async with aclosing(ClusterProbe(lab, sources, slow_nodes=slow_nodes)) as probe:
-        with pytest.raises(LabError, match=r"pgha1 is unreachable: no answer within 0\.1 s"):
+        with pytest.raises(LabError, match=r"pgha1 did not answer within 0\.1 s"):
             await probe.processes(node)
     for _ in range(2):
         async with aclosing(ClusterProbe(lab, sources, slow_nodes=slow_nodes)) as probe:

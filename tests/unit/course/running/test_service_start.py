@@ -1,6 +1,5 @@
 """Starting what has data but no process."""
 
-from types import SimpleNamespace
 from unittest.mock import AsyncMock
 
 import pytest
@@ -120,7 +119,7 @@ async def test_late_answer_does_not_end_the_wait_for_the_leader(runner, order, m
         now, decision = next(verdicts)
         return dict.fromkeys(names, decision)
 
-    monkeypatch.setattr(service_start, "time", SimpleNamespace(monotonic=lambda: now))
+    runner.lab.speed.clock = lambda: now
     monkeypatch.setattr(runner._start_order, "decide_nodes", decide)
     assert await runner.start_services(print) and len(order) == 3
 

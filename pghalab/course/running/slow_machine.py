@@ -1,0 +1,43 @@
+"""Report that the machine is slow, and what the user can do about it."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from typing import Final
+
+from pghalab.lab.speed import Deadline, SpeedMeter
+from pghalab.lab.types import Report
+
+MEASURE_EVERY_SECONDS: Final = 10.0
+SLOW_PROBLEM: Final = "This machine is slow: the nodes have to wait for the processor."
+SLOW_ADVICE: Final = "Close other programs, or give the container engine more processors. Then try again."
+
+
+def describe_time_limit(deadline: Deadline) -> str:
+    """Return that a limit has run out, as a part of a sentence."""
+    text = f"the time limit of {deadline.seconds:.0f} s ran out"
+    return f"{text} on this slow machine" if deadline.is_extended else text
+
+
+@asynccontextmanager
+async def watch_speed(speed: SpeedMeter, report: Report) -> AsyncIterator[None]:
+    """Measure the speed at intervals, and report once if the machine is slow."""
+
+    async def watch() -> None:
+        is_reported = False
+        while True:
+            await asyncio.sleep(MEASURE_EVERY_SECONDS)
+            if await speed.is_slow() and not is_reported:
+                report(f"{SLOW_PROBLEM} pghalab waits longer for each step.")
+                is_reported = True
+
+    task = asyncio.create_task(watch(), name="watching the speed")
+    try:
+        yield
+    finally:
+        task.cancel()
+        await asyncio.wait([task])
+        if not task.cancelled():
+            task.result()

@@ -1,0 +1,133 @@
+"""Measure whether the machine is slow, and extend time limits while it is.
+
+A late answer does not prove that: a service that hangs is late too. So a node computes for a moment, and compares the
+time on the clock with the processor time that it got. This shows other programs as well as a limit of the container.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import re
+import time
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from typing import Final, TypeVar
+
+SAMPLE_COMMAND: Final = "LC_ALL=C; TIMEFORMAT='%3R %3U %3S'; time for ((i = 0; i < 10000; i++)); do :; done"
+MIN_SLOWDOWN: Final = 4.0
+"""From this factor on, the machine is slow. Five nodes that start together on two cores stay below it."""
+MAX_SAMPLE_SECONDS: Final = 20.0
+MIN_SAMPLE_INTERVAL_SECONDS: Final = 5.0
+MAX_VERDICT_AGE_SECONDS: Final = 60.0
+"""The machine counts as slow for this long, because the nodes still have to catch up when the load ends."""
+SLOW_LIMIT_FACTOR: Final = 5
+"""On a slow machine, a wait may take this many times its limit without any progress,"""
+MAX_LIMIT_FACTOR: Final = 10
+"""and this many times in all."""
+
+T = TypeVar("T")
+Sample = Callable[[], Awaitable[float | None]]
+"""Returns how many times longer a computation takes than on an idle machine; None if no node answers."""
+
+
+def parse_slowdown(output: str) -> float | None:
+    """Return the factor in the output of `SAMPLE_COMMAND`; None if it has none."""
+    times = re.search(r"^(\d+\.\d+) (\d+\.\d+) (\d+\.\d+)$", output, re.MULTILINE)
+    if times is None:
+        return None
+    elapsed, user, system = map(float, times.groups())
+    return elapsed / (user + system) if user + system else None
+
+
+class SpeedMeter:
+    """Measures on request, so that an idle lab costs nothing. Without `sample`, the machine is never slow."""
+
+    def __init__(self, sample: Sample | None = None, clock: Callable[[], float] = time.monotonic) -> None:
+        self.clock = clock
+        self._sample = sample
+        self._sampled_at = -math.inf
+        self._slow_at = -math.inf
+        self._measuring: asyncio.Task[None] | None = None
+
+    @property
+    def was_slow(self) -> bool:
+        """Whether a recent measurement has found the machine slow."""
+        return self.clock() - self._slow_at < MAX_VERDICT_AGE_SECONDS
+
+    async def is_slow(self) -> bool:
+        """Return whether the machine is slow, and measure that unless it is known."""
+        now = self.clock()
+        is_due = now - self._sampled_at >= MIN_SAMPLE_INTERVAL_SECONDS
+        # Renewed before it ends, so that the verdict has no gaps.
+        is_ageing = now - self._slow_at >= MAX_VERDICT_AGE_SECONDS / 2
+        if self._sample is not None and is_due and is_ageing:
+            if self._measuring is None or self._measuring.done():
+                self._measuring = asyncio.create_task(self._measure(self._sample), name="measuring the speed")
+            await asyncio.shield(self._measuring)
+        return self.was_slow
+
+    async def close(self) -> None:
+        """Wait for a running measurement, which ends with the connections."""
+        if self._measuring is not None:
+            await asyncio.wait([self._measuring])
+
+    async def _measure(self, sample: Sample) -> None:
+        slowdown = await sample()
+        if slowdown is not None and slowdown >= MIN_SLOWDOWN:
+            # One sample can fall into a short peak.
+            slowdown = await sample()
+        self._sampled_at = self.clock()
+        if slowdown is not None and slowdown >= MIN_SLOWDOWN:
+            self._slow_at = self._sampled_at
+
+
+class Deadline:
+    """A time limit that is longer on a slow machine, and then counts from the last progress."""
+
+    def __init__(self, seconds: float, speed: SpeedMeter, *, waited: float = 0.0) -> None:
+        """`waited` is the number of seconds that have passed already."""
+        self._seconds = seconds
+        self._speed = speed
+        self._began = speed.clock() - waited
+        self._progress_after = 0.0
+        self.is_extended = False
+        """The machine was slow when the normal limit ran out."""
+
+    @property
+    def seconds(self) -> float:
+        """The present limit, from the beginning."""
+        if not self.is_extended:
+            return self._seconds
+        return min(self._progress_after + SLOW_LIMIT_FACTOR * self._seconds, MAX_LIMIT_FACTOR * self._seconds)
+
+    @property
+    def remaining(self) -> float:
+        """The seconds until the present limit."""
+        return self._began + self.seconds - self._speed.clock()
+
+    def note_progress(self) -> None:
+        """Note that the awaited work has advanced."""
+        self._progress_after = self._speed.clock() - self._began
+
+    async def is_over(self) -> bool:
+        """Return whether the time has run out."""
+        if self.remaining <= 0 and self._seconds > 0 and not self.is_extended:
+            self.is_extended = await self._speed.is_slow()
+        return self.remaining <= 0
+
+    async def wait(self) -> None:
+        """Return when the time has run out."""
+        with suppress(TimeoutError):
+            await self.wait_for(asyncio.Event().wait)
+
+    async def wait_for(self, begin: Callable[[], Awaitable[T]]) -> T:
+        """Return the result of a wait that can be cancelled and begun again; raises TimeoutError."""
+        while True:
+            limit = asyncio.timeout(self.remaining if math.isfinite(self._seconds) else None)
+            try:
+                async with limit:
+                    return await begin()
+            except TimeoutError:
+                if not limit.expired() or await self.is_over():
+                    raise
