@@ -331,7 +331,7 @@ class LessonScreen(PaneScreen):
         if message.event.done:
             self.query_one("#areas").set_timer(SETTLE_SECONDS, self._show_head)
 
-    @on_session_event(ObstacleChanged, TaskStarted)
+    @on_session_event(ObstacleChanged, TaskStarted, LabCommandFinished)
     def _obstacle_changed(self) -> None:
         self._show_head()
 

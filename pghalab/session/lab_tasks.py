@@ -63,7 +63,8 @@ class StepLines:
                 if isinstance(event, StepEnded):
                     ended = event
         if ended.outcome not in SUCCESSFUL:
-            self.failure = f"A step failed: {ended.reason.split(' (expected')[0].rstrip('.')}."
+            reason = ended.reason.split(" (expected")[0].rstrip(".")
+            self.failure = f"The step “{title}” failed: {reason}."
             self._write(f"    {title}: {ended.outcome}: {ended.reason}\n")
         return ended.outcome in SUCCESSFUL
 
@@ -107,7 +108,7 @@ async def prepare_lab(
     )  # fmt: skip
     if not await preparation.prepare():
         # Steps run at the same time, so the last line can be the title of one that succeeded.
-        raise LabError("\n".join(problems) or lines.failure, kind="reported")
+        raise LabError("\n".join([lines.failure, *problems]).strip(), kind="reported")
 
 
 async def restart_lesson(runner: Runner, lesson: Lesson, report: Report = report_nothing) -> None:

@@ -88,8 +88,11 @@ def find_obstacle(state: SessionState) -> str:
     """Return why the open lesson cannot begin yet; empty if it can, or if it has nothing left to run."""
     if not (state.shown and state.obstacle) or state.course is None:
         return ""
-    steps = state.course.lesson_of(state.shown).steps
-    return state.obstacle if any(step.kind.acts and not state.is_done(step.id) for step in steps) else ""
+    lesson = state.course.lesson_of(state.shown)
+    if not any(step.kind.acts and not state.is_done(step.id) for step in lesson.steps):
+        return ""
+    # After a failed preparation, the obstacle is only the work of the steps that it has not reached.
+    return state.preparation_failures.get(lesson.id) or state.obstacle
 
 
 def find_step_to_continue(state: SessionState) -> Step | None:

@@ -20,7 +20,7 @@ from pghalab.course.reading.loader import load_course, read_titles
 from pghalab.course.steps import CommandTarget
 from pghalab.lab.host.files import disk_full_error
 from pghalab.lab.settings import load_settings
-from pghalab.lab.types import Finding, LabError, User
+from pghalab.lab.types import Finding, LabError, Report, User
 from pghalab.session.backend import Backend, Connect
 from pghalab.session.backend import connect as connect_lab
 from pghalab.session.cluster_watcher import ClusterWatcher
@@ -291,11 +291,19 @@ class Session:
             self.bus.notice("No step is open. Open the step for which to prepare the lab.", "warning")
             return False
         assert self.state.course is not None
+        goal = find_goal(self.state.course, place)
+        lesson = self.state.course.lesson_of(goal.id)
+
+        async def prepare(backend: Backend, report: Report) -> None:
+            try:
+                await prepare_lab(backend.runner, place, report, ends_lesson=ends_lesson)
+            except LabError as error:
+                self.state.preparation_failures[lesson.id] = error.what.partition("\n")[0]
+                raise
+
         # The user may read on meanwhile, so the place moves now and not when the lab is ready.
-        self.progress_actions.work_on(find_goal(self.state.course, place).id)
-        return self.task_runner.run_lab_command(
-            title, lambda backend, report: prepare_lab(backend.runner, place, report, ends_lesson=ends_lesson)
-        )
+        self.progress_actions.work_on(goal.id)
+        return self.task_runner.run_lab_command(title, prepare)
 
     def prepare_lesson(self, lesson: Lesson, *, ends_lesson: bool = False) -> bool:
         """Prepare the lab for a lesson, as `run_prerequisites` does."""

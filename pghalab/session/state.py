@@ -40,6 +40,8 @@ class SessionState:
         """The latest status of each step; the runner's, once the lab is open."""
         self.obstacle = ""
         """Why the open lesson cannot begin yet; empty if it can, or if it has begun."""
+        self.preparation_failures: dict[str, str] = {}
+        """Why the preparation of a lesson has failed, by its id, until the lesson can begin or another task starts."""
         self.lacks_image = False
         """The engine works, but has no image yet. It is checked only in the lessons before the build."""
         self.cluster = ClusterState()

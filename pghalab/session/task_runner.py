@@ -250,6 +250,8 @@ class TaskRunner:
             return ""
         if self.stopping:
             return f"■ {name} · stopping…"
+        if self._state.backend is not None and self._state.backend.lab.speed.was_slow:
+            name = f"{name} · slow machine"
         if self.active is None:
             return f"◐ {name} · {self.lab_seconds:.0f} s{format_progress(self.lab_progress)}"
         preparation = f"{self.active.preparation} · " if self.active.preparation else ""

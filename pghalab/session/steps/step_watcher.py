@@ -11,7 +11,14 @@ from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import has_begun
 from pghalab.course.steps import WaitStep
 from pghalab.lab.polling import rest_after
-from pghalab.session.events import ClusterSeen, LabCommandFinished, ObstacleChanged, RunFinished, SessionEvent
+from pghalab.session.events import (
+    ClusterSeen,
+    LabCommandFinished,
+    ObstacleChanged,
+    RunFinished,
+    SessionEvent,
+    TaskStarted,
+)
 from pghalab.session.repair import find_later_build
 from pghalab.session.state import SessionState
 from pghalab.session.steps.stage_work import list_stage_work
@@ -44,6 +51,8 @@ class StepWatcher:
         match event:
             case RunFinished() | LabCommandFinished():
                 self.check_soon()
+            case TaskStarted():
+                self._state.preparation_failures.clear()
             case ClusterSeen(cluster, _):
                 previous, self._last_cluster = self._last_cluster, _summarise_cluster(cluster)
                 # Commands in other terminals show up here first.
@@ -106,6 +115,8 @@ class StepWatcher:
         if lesson.id != self._checked_lesson:
             self._checked_lesson = lesson.id
             obstacle = await self._find_obstacle(lesson)
+            if not obstacle:
+                state.preparation_failures.pop(lesson.id, None)
             lacks_image = await self._lacks_image(lesson)
             if (obstacle, lacks_image) != (state.obstacle, state.lacks_image):
                 state.obstacle = obstacle

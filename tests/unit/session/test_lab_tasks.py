@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+from unittest.mock import AsyncMock
+
 import pytest
 
+from pghalab.lab.types import CommandResult
 from pghalab.screens.menu_entries import find_entry, start_entry
+from pghalab.session.repair import find_repair
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.lab import FakeLab
 from tests.fake_lab.sources import FakeSources
 from tests.unit.course.running.test_preparation import starts, starts_etcd
 from tests.unit.session.test_session import READ, opened
+from tests.waiting import until
 
 STEPS = (READ, starts("pgha1"), starts("pgha2"), starts("pgha3"))
 
@@ -72,3 +77,22 @@ async def test_jump_needs_an_open_step(bench):
     async with opened(bench, *STEPS) as (session, published):
         assert not start_entry(session, find_entry("Run prerequisites"))
         assert published.notices() == ["No step is open. Open the step for which to prepare the lab."]
+
+
+async def test_banner_names_the_failed_step_instead_of_what_is_missing(bench):
+    bench.lab.nodes["pgha1"].script = lambda node, command: [CommandResult("timeout", None, 60.0)]
+    async with opened(bench, *STEPS) as (session, _):
+        session.step_watcher._find_obstacle = AsyncMock(return_value="no pg_hba.conf entry")
+        session.progress_actions.open_step("pgha3")
+        await until(lambda: session.state.obstacle)
+        await jumped(session)
+        assert find_repair(session.state).problem.startswith("The step “Step 2” failed: the command timed out after")
+
+
+async def test_activity_shows_a_slow_machine(bench):
+    bench.lab.slowdown = 10
+    bench.lab.speed.clock = lambda: 0.0
+    async with opened(bench, *STEPS) as (session, _):
+        await bench.lab.speed.is_slow()
+        assert session.run_prerequisites("pgha3")
+        assert " · slow machine · " in session.task_runner.activity()

@@ -189,7 +189,8 @@ async def test_failed_build_names_the_reason_and_the_next_command(folder, lab, m
     with pytest.raises(LabError) as raised, lesson_start.explain_failed_start("this night", "Start it again."):
         await go(lab, load_start(folder))
     problem, todo = str(raised.value).splitlines()
-    assert problem.startswith("The lab for this night could not be prepared. A step failed: the command exited")
+    assert problem.startswith("The lab for this night could not be prepared. The step “")
+    assert "” failed: the command exited" in problem
     assert problem.endswith(cause)
     assert todo.startswith("Start it again.") and todo.endswith("pghalab doctor")
 
