@@ -24,7 +24,7 @@ from pghalab.lab.node_pool import NodePool
 from pghalab.lab.settings import LabSettings, save_settings
 from pghalab.lab.snapshots.clone import clone_snapshot
 from pghalab.lab.snapshots.manager import OnStart, SnapshotManager
-from pghalab.lab.snapshots.store import NOWHERE, CoursePosition, SnapshotInfo
+from pghalab.lab.snapshots.store import NOWHERE, CoursePosition, SnapshotInfo, find_pausable_containers
 from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.ssh.node import SshNode
 from pghalab.lab.types import Container, LabError, Report, report_nothing
@@ -54,7 +54,12 @@ class LocalLab:
         self._force = force
         self._containers = ContainerWatcher(lambda: self._settings, self.engine)
         self._nodes = NodePool(
-            lambda: self._settings, self.engine, self._access, self._containers, in_control=not read_only and not force
+            lambda: self._settings,
+            self.engine,
+            self._access,
+            self._containers,
+            in_control=not read_only and not force,
+            fetch_pausable=self._fetch_pausable,
         )
         self._snapshots = SnapshotManager(
             lambda: self._settings,
@@ -303,6 +308,10 @@ class LocalLab:
     async def snapshots(self) -> Sequence[SnapshotInfo]:
         """Return the lab's snapshots, oldest first; raises LabError."""
         return await self._snapshots.list_all()
+
+    async def _fetch_pausable(self) -> set[str]:
+        engine = await self.engine()
+        return find_pausable_containers(await engine.volumes(), self.name)
 
     async def _up(self, auto: bool, report: Report) -> None:
         engine = await self.engine()

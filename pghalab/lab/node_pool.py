@@ -25,6 +25,9 @@ log = logging.getLogger(__name__)
 LINK_SECONDS = 10.0
 LOGIN_SECONDS = 10.0
 """How long one check of a node may wait for the SSH login."""
+MAX_SNAPSHOT_SILENCE_SECONDS = 600.0
+MAX_SLOW_SILENCE_SECONDS = 60.0
+"""How long the connection to a silent node stays open: during a snapshot, and on a slow machine."""
 MAX_SAMPLED_NODES = 2
 """One node may be frozen, and more would slow each other down."""
 _NEEDS_USER: frozenset[ErrorKind] = frozenset({"not-running", "paused", "no-network", "refused"})
@@ -45,7 +48,10 @@ class NodePool:
         containers: ContainerWatcher,
         *,
         in_control: bool,
+        fetch_pausable: Callable[[], Awaitable[set[str]]],
     ) -> None:
+        """`fetch_pausable` returns the IDs of the containers of which a snapshot is being taken."""
+        self._fetch_pausable = fetch_pausable
         self._settings = settings
         self._engine = engine
         self._access = access
@@ -179,6 +185,7 @@ class NodePool:
                 repair_login=partial(self._repair_login, name),
                 run_prefix=self._run_prefix,
                 speed=self.speed,
+                expects_answer=partial(self._expects_answer, name),
             )
             for name, address in self._settings().addresses.items()
         }
@@ -202,6 +209,24 @@ class NodePool:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
         return None
+
+    async def _expects_answer(self, name: str, silent_seconds: float) -> bool:
+        """Return whether a snapshot, also one of another process, or a slow machine explains a node's silence."""
+        settings = self._settings()
+        try:
+            engine = await self._engine()
+            container = await self._container(engine, name)
+            if container is None or container.state not in ("running", "paused"):
+                return False
+            if container.id in await self._fetch_pausable():
+                return silent_seconds < MAX_SNAPSHOT_SILENCE_SECONDS
+            lifecycle.require_connected(settings, name, container)
+        except LabError as error:
+            log.info("%s is silent: %s", name, error.what)
+            return False
+        if container.state == "paused" or silent_seconds >= MAX_SLOW_SILENCE_SECONDS:
+            return False
+        return await self.speed.is_slow()
 
     async def _container(self, engine: Engine, name: str) -> FoundContainer | None:
         return (await lifecycle.fetch_nodes(engine, self._settings())).get(name)

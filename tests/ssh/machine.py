@@ -15,7 +15,7 @@ from pathlib import Path
 import asyncssh
 
 from pghalab.lab.speed import SpeedMeter
-from pghalab.lab.ssh.connection import Cause, ConnectionTimeouts
+from pghalab.lab.ssh.connection import Cause, ConnectionTimeouts, SilenceCheck
 from pghalab.lab.ssh.keys import KEY_NAME, ensure_console_key
 from pghalab.lab.ssh.node import SshNode
 from pghalab.lab.types import LinkChanged
@@ -296,6 +296,7 @@ class World:
         pin: Callable[[], str] | None = None,
         run_prefix: str = "l",
         speed: SpeedMeter | None = None,
+        expects_answer: SilenceCheck | None = None,
     ) -> SshNode:
         async def endpoint() -> int | None:
             return machine.port
@@ -308,6 +309,7 @@ class World:
             key=key or self.key,
             pin=pin or (lambda: pinned),
             repair_login=repair_login,
+            expects_answer=expects_answer,
             run_prefix=run_prefix,
             speed=speed,
             all_nodes=lambda: self.nodes,

@@ -283,3 +283,18 @@ async def test_sigterm_restores_the_terminal(terminal, status):
     terminal.process.terminate()
     assert await terminal.process.wait() == status
     assert terminal.restored()
+
+
+async def test_shell_survives_an_expected_silence(world, machine):
+    async def expects_answer(seconds):
+        if seconds >= 2 * QUICK.keepalive * (QUICK.unanswered + 1):
+            machine.proxy.thaw()
+        return True
+
+    node = world.node(machine, timeouts=QUICK, expects_answer=expects_answer)
+    shell = await node.shell("root", (80, 24))
+    machine.proxy.freeze()
+    shell.write(b"exit 7\n")
+    await shell.listen(lambda data: None)
+    assert await shell.wait() == 7
+    await shell.close()

@@ -128,8 +128,9 @@ async def remove_unfinished(engine: Engine, settings: LabSettings) -> list[str]:
     The caller must hold the lab's lock.
     """
     notices = []
-    incomplete = store.unfinished(await engine.volumes(), settings.name)
-    frozen = {id_ for labels in incomplete.values() for id_ in labels.get(PAUSED_LABEL, "").split()}
+    volumes = await engine.volumes()
+    incomplete = store.unfinished(volumes, settings.name)
+    frozen = store.find_pausable_containers(volumes, settings.name)
     existing = await engine.lab_containers(settings.name)
     paused = [container for container in existing if container.id in frozen and container.state == "paused"]
     await lifecycle.run_all(_resume(engine, container) for container in paused)

@@ -265,3 +265,8 @@ async def prune(engine: Engine, lab: str, *, free: int) -> list[str]:
 def _newer(labels: Mapping[str, str]) -> bool:
     snapshot = SnapshotInfo.from_json(labels.get(ABOUT_LABEL, ""))
     return snapshot is not None and snapshot.format > FORMAT
+
+
+def find_pausable_containers(volumes: Iterable[FoundVolume], lab: str) -> set[str]:
+    """Return the IDs of the containers that an unfinished snapshot may have paused."""
+    return {id_ for labels in unfinished(volumes, lab).values() for id_ in labels.get(PAUSED_LABEL, "").split()}

@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import importlib
 import logging
+import sys
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -22,6 +23,10 @@ CIPHERS = ("aes128-gcm@openssh.com", "aes256-gcm@openssh.com", "chacha20-poly130
 """The accepted ciphers, the fastest first."""
 Cause = Literal["", "key", "key-file", "host-key"]
 """The cause of a refused login, if it can be repaired: the console's key, its key file or the node's host key."""
+SilenceCheck = Callable[[float], Awaitable[bool]]
+"""Returns whether a node that has been silent for so many seconds can be expected to answer again."""
+MAX_CONNECT_FACTOR = 4
+"""After an attempt without an answer, the next one has twice the time, up to this many times the first limit."""
 RECREATE = (
     "As a last resort, recreate the nodes: `pghalab rm`, then `pghalab up`. This stops everything that runs on them, "
     "but keeps their data."
@@ -37,7 +42,7 @@ class ConnectionTimeouts:
     keepalive: float = 1.5
     """Time without data after which a keepalive message is sent."""
     unanswered: int = 2
-    """Number of unanswered keepalive messages after which the connection counts as lost."""
+    """Number of unanswered keepalive messages after which the connection counts as lost, unless that is expected."""
     connect: float = 5.0
     """Time to connect and log in."""
     backoff_first: float = 0.3
@@ -107,6 +112,7 @@ class SshConnection:
         changed: Callable[[LinkState, str], None],
         timeouts: ConnectionTimeouts,
         repair_login: Callable[[Cause], Awaitable[bool]] | None = None,
+        expects_answer: SilenceCheck | None = None,
     ) -> None:
         self._name = name
         self._endpoint = endpoint
@@ -115,6 +121,8 @@ class SshConnection:
         self._changed = changed
         self._timeouts = timeouts
         self._repair_login = repair_login
+        self._expects_answer = expects_answer
+        self._connect_factor = 1
         self._repaired: set[Cause] = set()
         """The causes that were repaired since the last connection; each is repaired only once."""
         self._failure: ConnectionFailure | None = NOT_STARTED
@@ -198,7 +206,7 @@ class SshConnection:
         failure = self._failure or otherwise
         return LabError(failure.what, node=self._name, todo=failure.todo, kind=failure.kind)
 
-    async def _open(self, owner: Callable[[], asyncssh.SSHClient]) -> asyncssh.SSHClientConnection:
+    async def _open(self) -> asyncssh.SSHClientConnection:
         """Open a connection and log in; raises ConnectionAttemptFailed with the cause, or LabError."""
         # The import takes 0.3 s, which would block the event loop.
         ssh = await asyncio.to_thread(importlib.import_module, "asyncssh")
@@ -209,12 +217,11 @@ class SshConnection:
         pinned = self._pinned()
         key = self._private_key()
         try:
-            async with asyncio.timeout(self._timeouts.connect):
+            async with asyncio.timeout(self._connect_factor * self._timeouts.connect):
                 return await ssh.connect(  # type: ignore[no-any-return]
                     "127.0.0.1",
                     port,
                     username="root",
-                    client_factory=owner,
                     config=None,
                     agent_path=None,
                     client_keys=[key],
@@ -222,7 +229,8 @@ class SshConnection:
                     encryption_algs=CIPHERS,
                     known_hosts=([pinned], [], []),
                     keepalive_interval=self._timeouts.keepalive,
-                    keepalive_count_max=self._timeouts.unanswered,
+                    # `_wait_until_frozen` decides when the connection is lost.
+                    keepalive_count_max=sys.maxsize,
                 )
         except ssh.HostKeyNotVerifiable as error:
             raise ConnectionAttemptFailed(OTHER_HOST_KEY) from error
@@ -233,6 +241,7 @@ class SshConnection:
         except ssh.PermissionDenied as error:
             raise ConnectionAttemptFailed(NO_AUTH) from error
         except TimeoutError as error:
+            self._connect_factor = min(2 * self._connect_factor, MAX_CONNECT_FACTOR)
             raise ConnectionAttemptFailed(NO_ANSWER) from error
         except (OSError, ssh.Error) as error:
             raise ConnectionAttemptFailed(NO_SSHD) from error
@@ -313,17 +322,10 @@ class SshConnection:
 
     async def _connect_until_lost(self) -> ConnectionFailure:
         """Connect, wait until the connection is lost, and return the reason."""
-        import asyncssh
-
-        lost_by: list[Exception | None] = []
-
-        class Owner(asyncssh.SSHClient):
-            """Store the reason for the end of the connection."""
-
-            def connection_lost(self, exc: Exception | None) -> None:
-                lost_by.append(exc)
-
-        connection = await self._open(Owner)
+        connection = await self._open()
+        self._connect_factor = 1
+        closed = asyncio.create_task(connection.wait_closed())
+        frozen = asyncio.create_task(self._wait_until_frozen(connection), name=f"silence of {self._name}")
         try:
             self._connection, self.port = connection, connection.get_extra_info("peername")[1]
             self._repaired.clear()
@@ -331,12 +333,40 @@ class SshConnection:
             # Callers of `attempt` that came during this attempt are satisfied as well.
             self._notify_all_waiters()
             self.on_connected()
-            await connection.wait_closed()
+            ended, _ = await asyncio.wait({closed, frozen}, return_when=asyncio.FIRST_COMPLETED)
         finally:
+            closed.cancel()
+            frozen.cancel()
             self._connection, self.port = None, None
             connection.close()
             connection.abort()
-        return FROZEN if lost_by and "keepalive" in str(lost_by[0]) else LOST
+        if closed in ended:
+            return LOST
+        frozen.result()
+        return FROZEN
+
+    async def _wait_until_frozen(self, connection: asyncssh.SSHClientConnection) -> None:
+        """Return when the node has stopped answering, and is not expected to answer again.
+
+        Giving up the connection ends the user's shells. Intervals are counted instead of the time, because a busy
+        machine can hold up this process too.
+        """
+        received = _watch_input(connection)
+        intervals = 0
+        while True:
+            received.clear()
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(self._timeouts.keepalive):
+                    await received.wait()
+            intervals = 0 if received.is_set() else intervals + 1
+            if intervals <= self._timeouts.unanswered:
+                continue
+            seconds = intervals * self._timeouts.keepalive
+            is_expected = self._expects_answer is not None and await self._expects_answer(seconds)
+            if received.is_set():
+                intervals = 0
+            elif not is_expected:
+                return
 
     def _set_failure(self, failure: ConnectionFailure | None) -> None:
         if failure == self._failure:
@@ -350,6 +380,19 @@ class SshConnection:
             self._changed(self.state, self.reason)
         except Exception:
             _log.exception("%s: a listener failed on link state %s", self._name, self.state)
+
+
+def _watch_input(connection: asyncssh.SSHClientConnection) -> asyncio.Event:
+    """Return an event that is set whenever data arrives. asyncssh has no callback for the answer to a keepalive."""
+    received = asyncio.Event()
+    process = connection.data_received
+
+    def data_received(data: bytes, datatype: int | None = None) -> None:
+        received.set()
+        process(data, datatype)
+
+    connection.data_received = data_received  # type: ignore[method-assign]
+    return received
 
 
 class ConnectionAttemptFailed(Exception):

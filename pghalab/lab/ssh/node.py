@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 
 from pghalab.lab.speed import SAMPLE_COMMAND, Deadline, SpeedMeter, parse_slowdown
-from pghalab.lab.ssh.connection import Cause, ConnectionTimeouts, SshConnection
+from pghalab.lab.ssh.connection import Cause, ConnectionTimeouts, SilenceCheck, SshConnection
 from pghalab.lab.ssh.remote_process import (
     WINDOW,
     CommandSession,
@@ -84,6 +84,7 @@ class SshNode:
         repair_login: Callable[[Cause], Awaitable[bool]] | None = None,
         run_prefix: str = "l",
         speed: SpeedMeter | None = None,
+        expects_answer: SilenceCheck | None = None,
     ) -> None:
         """`run_prefix` begins the IDs of its runs: `controller_run_prefix`, or `l` for a read-only console."""
         self._run_prefix = run_prefix
@@ -101,6 +102,7 @@ class SshNode:
             changed=lambda state, reason: changed(LinkChanged(name, state, reason)),
             timeouts=self._timeouts,
             repair_login=repair_login,
+            expects_answer=expects_answer,
         )
         self._link.on_connected = self._end_lost_runs
         self._sessions = {False: asyncio.Semaphore(COMMANDS), True: asyncio.Semaphore(PROBES)}
