@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
+from dataclasses import dataclass
 
 from pghalab.cluster.models import ClusterState
 from pghalab.course.models import Lesson, Step
@@ -28,8 +29,17 @@ OPEN_STEP_INTERVAL = 2.0
 """Seconds between two checks of the open step while it is not done. Some commands change it without an event."""
 LONGEST_REST = 20.0
 """Longest pause in seconds after a check."""
+MAX_LATE_EFFECT_SECONDS = 600.0
+"""How long a step is checked after its command while answers are late, even if the user has moved on."""
 _WITH_SIDE_EFFECTS = ("login", "marker")
 """Checks with side effects: they write to the database, or to its log when they fail."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Attempt:
+    ended_at: float
+    resets: int
+    """The number of resets of the progress before it. A later one voids the attempt."""
 
 
 class StepWatcher:
@@ -44,11 +54,18 @@ class StepWatcher:
         """The lesson whose condition was checked since the last change of the cluster."""
         self._awaited_step, self._awaited_until = "", 0.0
         """The step whose command has ended, and until when its effect may still appear."""
+        self._undecided_steps: dict[str, _Attempt] = {}
+        """The steps whose command has ended, until a check with timely answers shows whether it had its effect."""
         self._last_cluster: object = None
         state.bus.listen(self._on_event)
 
     def _on_event(self, event: SessionEvent) -> None:
         match event:
+            case RunFinished(step=step_id, outcome="failed"):
+                run = self._task_runner.runs.get(step_id)
+                if run is not None and run.code == "checks":
+                    self._note_attempt(step_id)
+                self.check_soon()
             case RunFinished() | LabCommandFinished():
                 self.check_soon()
             case TaskStarted():
@@ -86,7 +103,48 @@ class StepWatcher:
     def command_ended(self, step: Step) -> None:
         """Expect that a typed command completes this step soon: until then, its checks may have side effects."""
         self._awaited_step, self._awaited_until = step.id, time.monotonic() + step.max_wait()
+        self._note_attempt(step.id)
         self.check_soon()
+
+    def _note_attempt(self, step_id: str) -> None:
+        if self._state.backend is not None:
+            self._undecided_steps[step_id] = _Attempt(time.monotonic(), self._state.backend.runner.progress.resets)
+
+    async def check_undecided_steps(self) -> None:
+        """Check the steps again whose result a late answer or a slow machine has left open."""
+        for step_id in list(self._undecided_steps):
+            if self._state.paused or self._task_runner.busy or step_id in self._state.judged_steps:
+                continue
+            if not self._is_undecided(step_id):
+                del self._undecided_steps[step_id]
+            elif not self._is_checked_anyway(step_id):
+                await self.check_now(step_id)
+
+    def _is_checked_anyway(self, step_id: str) -> bool:
+        assert self._state.course is not None
+        return step_id == self._state.shown and _can_recheck(self._state.course.step(step_id))
+
+    def _is_undecided(self, step_id: str) -> bool:
+        # Imported here because the first screen does not need it.
+        from pghalab.course.running.evaluator import is_node_slow
+
+        state = self._state
+        assert state.backend is not None
+        runner = state.backend.runner
+        attempt = self._undecided_steps[step_id]
+        # An author may have removed the step meanwhile.
+        step = next((step for step in runner.course.steps if step.id == step_id), None)
+        if step is None or state.is_done(step_id) or attempt.resets != runner.progress.resets:
+            return False
+        if time.monotonic() - attempt.ended_at >= MAX_LATE_EFFECT_SECONDS:
+            return False
+        lesson = runner.course.lesson_of(step_id)
+        if list_stage_work(state, lesson, step) or self._find_other_lesson(lesson) is not None:
+            return False
+        if self._is_checked_anyway(step_id):
+            return True
+        is_late = is_node_slow(state.statuses[step_id].results, runner.evaluator.links())
+        return is_late or (runner.lab.speed.was_slow and _can_recheck(step))
 
     async def run(self) -> None:
         """Check the open step when something may have completed it, and at intervals, until cancelled."""
@@ -99,6 +157,7 @@ class StepWatcher:
             self._changed.clear()
             began = time.monotonic()
             await self.check_open_step()
+            await self.check_undecided_steps()
             # A learner waits for the next check, so the pause is short.
             await rest_after(began, 0, LONGEST_REST, factor=1)
 
