@@ -16,7 +16,7 @@ from typing import Final, TypeVar
 
 SAMPLE_COMMAND: Final = "LC_ALL=C; TIMEFORMAT='%3R %3U %3S'; time for ((i = 0; i < 10000; i++)); do :; done"
 MIN_SLOWDOWN: Final = 4.0
-"""From this factor on, the machine is slow. Five nodes that start together on two cores stay below it."""
+"""From this factor on, the machine is slow. Five nodes that share two cores explain a factor of 2.5."""
 MAX_SAMPLE_SECONDS: Final = 20.0
 MIN_SAMPLE_INTERVAL_SECONDS: Final = 5.0
 MAX_VERDICT_AGE_SECONDS: Final = 60.0
@@ -83,23 +83,18 @@ class SpeedMeter:
 
 
 class Deadline:
-    """A time limit that is longer on a slow machine, and then counts from the last progress."""
+    """A time limit that is granted again whenever it runs out on a slow machine, within the two factors."""
 
     def __init__(self, seconds: float, speed: SpeedMeter, *, waited: float = 0.0) -> None:
         """`waited` is the number of seconds that have passed already."""
-        self._seconds = seconds
+        self._normal_seconds = seconds
         self._speed = speed
         self._began = speed.clock() - waited
         self._progress_after = 0.0
-        self.is_extended = False
-        """The machine was slow when the normal limit ran out."""
-
-    @property
-    def seconds(self) -> float:
+        self.seconds = seconds
         """The present limit, from the beginning."""
-        if not self.is_extended:
-            return self._seconds
-        return min(self._progress_after + SLOW_LIMIT_FACTOR * self._seconds, MAX_LIMIT_FACTOR * self._seconds)
+        self.is_slow = False
+        """The machine was slow when the limit last ran out."""
 
     @property
     def remaining(self) -> float:
@@ -112,8 +107,15 @@ class Deadline:
 
     async def is_over(self) -> bool:
         """Return whether the time has run out."""
-        if self.remaining <= 0 and self._seconds > 0 and not self.is_extended:
-            self.is_extended = await self._speed.is_slow()
+        if self.remaining > 0:
+            return False
+        self.is_slow = self._normal_seconds > 0 and await self._speed.is_slow()
+        if self.is_slow:
+            self.seconds = min(
+                self._speed.clock() - self._began + self._normal_seconds,
+                self._progress_after + SLOW_LIMIT_FACTOR * self._normal_seconds,
+                MAX_LIMIT_FACTOR * self._normal_seconds,
+            )
         return self.remaining <= 0
 
     async def wait(self) -> None:
@@ -124,7 +126,7 @@ class Deadline:
     async def wait_for(self, begin: Callable[[], Awaitable[T]]) -> T:
         """Return the result of a wait that can be cancelled and begun again; raises TimeoutError."""
         while True:
-            limit = asyncio.timeout(self.remaining if math.isfinite(self._seconds) else None)
+            limit = asyncio.timeout(self.remaining if math.isfinite(self._normal_seconds) else None)
             try:
                 async with limit:
                     return await begin()

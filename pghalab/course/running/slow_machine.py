@@ -18,7 +18,7 @@ SLOW_ADVICE: Final = "Close other programs, or give the container engine more pr
 def describe_time_limit(deadline: Deadline) -> str:
     """Return that a limit has run out, as a part of a sentence."""
     text = f"the time limit of {deadline.seconds:.0f} s ran out"
-    return f"{text} on this slow machine" if deadline.is_extended else text
+    return f"{text} on this slow machine" if deadline.is_slow else text
 
 
 @asynccontextmanager

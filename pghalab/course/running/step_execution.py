@@ -401,7 +401,7 @@ class StepExecution:
             pairs = zip(deadlines, groups, strict=True)
             pending = [deadline for deadline, group in pairs if not all(result.ok for result in group)]
             is_over = all([await deadline.is_over() for deadline in pending])
-            is_overdue = all(deadline.is_extended or deadline.remaining <= 0 for deadline in pending)
+            is_overdue = all(deadline.is_slow or deadline.remaining <= 0 for deadline in pending)
             # A busy node proves nothing yet.
             waits_for_answers = is_node_slow(current, links) and not await answer_deadline.is_over()
             # Do not wait for nodes that refuse the connection or are stopped: they do not recover by themselves.
@@ -447,7 +447,7 @@ class StepExecution:
             return f"{failure}; {message}"
         if failure:
             return f"{message}; {failure}"
-        if limit is not None and limit.seconds > 0 and (limit.is_extended or self._prepares):
+        if limit is not None and limit.seconds > 0 and (limit.is_slow or self._prepares):
             return f"{describe_time_limit(limit)}; {message}"
         return message
 

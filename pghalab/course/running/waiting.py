@@ -124,7 +124,7 @@ async def wait_for_condition(
             stages.add(summary)
             deadline.note_progress()
         if await deadline.is_over():
-            return Lack(missing, slow_limit=describe_time_limit(deadline) if deadline.is_extended else "")
+            return Lack(missing, slow_limit=describe_time_limit(deadline) if deadline.is_slow else "")
         if time.monotonic() - diagnosed >= DIAGNOSE_EVERY:
             if summary != reported:
                 report(f"Waiting for the cluster: {summary}")

@@ -177,7 +177,7 @@ async def _start_services(
     deadline = Deadline(LEADS_SECONDS, speed)
     if await wait_on_nodes(engine, leader, scripts.LEADS, deadline):
         raise LabError(
-            f"Patroni did not become the leader within {deadline.seconds:g} s, as it was in the snapshot. "
+            f"Patroni did not become the leader within {deadline.seconds:.0f} s, as it was in the snapshot. "
             "Patroni was not started on the other nodes.",
             node=snapshot.leader,
             todo="Check its log on the node: /var/log/patroni/patroni.log",

@@ -43,3 +43,12 @@ async def test_limit_grows_only_on_a_slow_machine_and_is_bounded(slowdown, last_
         if machine.now <= last_progress:
             deadline.note_progress()
     assert machine.now == deadline.seconds == end
+
+
+async def test_limit_stops_growing_when_the_load_has_ended():
+    machine = Machine(9, 9, 1)
+    deadline = Deadline(90, machine.speed)
+    while not await deadline.is_over():
+        machine.now += 1
+    assert machine.now == 180
+    assert not deadline.is_slow
