@@ -10,7 +10,7 @@ HEALTHY = """case "$*" in *2379*) echo '{"health":"true","reason":""}' ;; esac""
 PROGRAM = IMAGE_FOLDER / "rootfs/usr/local/bin/heal"
 
 
-def run_heal(folder, **programs):
+def run_heal(folder, min_slowdown=1_000_000, **programs):
     """Run it for three nodes, with these shell scripts instead of the programs that it calls."""
     for name in ("curl", "jq", "ssh", "sudo"):
         (folder / name).write_text(f"#!/bin/sh\n{programs.get(name, HEALTHY)}\n")
@@ -19,7 +19,12 @@ def run_heal(folder, **programs):
     nodes.write_text('NODELIST="db1:10.0.0.1 db2:10.0.0.2 db3:10.0.0.3"\n')
     text = substitute(
         PROGRAM.read_text(),
-        {"/etc/pghalab/node.env": str(nodes), "LIMIT=120": "LIMIT=1", "timeout -k 1 30": "timeout 1"},
+        {
+            "/etc/pghalab/node.env": str(nodes),
+            "LIMIT=120": "LIMIT=1",
+            "MIN_SLOWDOWN=4": f"MIN_SLOWDOWN={min_slowdown}",
+            "timeout -k 1 30": "timeout 1",
+        },
     )
     environment = {"PATH": f"{folder}:{os.environ['PATH']}"}
     return subprocess.run(["bash", "-c", text, "heal"], env=environment, capture_output=True, text=True, timeout=120)
@@ -58,3 +63,9 @@ def test_firewall_rules_are_removed_here_first_and_then_everywhere(tmp_path):
     first, second, *_ = run_heal(tmp_path, ssh=ssh, sudo="echo removed here").stdout.splitlines()
     assert first.endswith(": removed here")
     assert second == "heal: db3: removed there"
+
+
+def test_slow_machine_gets_five_times_the_limit(tmp_path):
+    done = run_heal(tmp_path, min_slowdown=0, curl="exit 7")
+    assert done.returncode == 1
+    assert done.stdout.count("this machine is slow, and etcd has no majority") == 4
