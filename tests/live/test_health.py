@@ -12,21 +12,26 @@ from pghalab.cluster.monitor import Monitor
 from pghalab.commands.status import examine_lab, exit_status
 from pghalab.course.diagnostics.lab_diagnosis import to_findings
 from pghalab.course.diagnostics.server_log import SERVER_LOGS
+from pghalab.course.templating import replace_node_names
 from pghalab.lab.polling import rest_after
 from tests.live.troubles import HEALTHY, RELOAD_SERVER, TROUBLES, sql, wait_for_sql
 
 pytestmark = pytest.mark.soak
 
 
+def adapt(lab, text):
+    return replace_node_names(text, "pgha", lab.prefix)
+
+
 async def run_on_leader(lab, command):
-    done = await lab.nodes["pgha1"].run(command, user="postgres", timeout=180)
+    done = await lab.nodes[adapt(lab, "pgha1")].run(adapt(lab, command), user="postgres", timeout=180)
     assert done.exit_status == 0, f"{command}: {done.stdout}{done.stderr}"
     return done.stdout
 
 
 async def wait_for_report(lab, status, words=()):
     """Wait until `status` ends with this status, and the doctor prints these words."""
-    pattern = ".*".join(map(re.escape, words))
+    pattern = ".*".join(re.escape(adapt(lab, part)) for part in words)
     async with asyncio.timeout(150):
         while True:
             began = time.monotonic()
