@@ -9,6 +9,7 @@ from functools import partial
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, PGDATA
 from pghalab.cluster.disks import SERVER_PATHS, build_space_command, find_full_disk
+from pghalab.cluster.firewall import find_blocking_rule
 from pghalab.course.checks.probe import LABELS, ClusterProbe
 from pghalab.course.checks.services import describe_oom_kills
 from pghalab.course.diagnostics.base import (
@@ -24,6 +25,7 @@ from pghalab.course.diagnostics.base import (
     on_nodes,
     once_etcd_started,
 )
+from pghalab.lab import firewall
 from pghalab.lab.types import Node
 from pghalab.text import join_words
 
@@ -93,9 +95,8 @@ async def filter_broken(probe: ClusterProbe, node: Node) -> str | None:
 
 
 async def packets_blocked(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect a rule of the packet filter that a test has left; the detail is the rule."""
-    _, out = await probe.command(node, "iptables -S OUTPUT 2> /dev/null; true")
-    return next((line for line in out.splitlines() if line.startswith("-A ")), None)
+    """Detect a firewall rule that a test or the user has left; the detail is the rule."""
+    return find_blocking_rule(await probe.read(node, firewall.build_command("list"))) or None
 
 
 MISTAKES: Mapping[str, MistakeType] = {
@@ -125,10 +126,10 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "packets-blocked": MistakeType(
         on_nodes(packets_blocked, all_nodes),
-        "A firewall rule of a test blocks packets on {nodes}: {detail}",
-        "Press `B` in the console, or run this as root on {nodes}: iptables -F OUTPUT",
+        "A firewall rule blocks packets on {nodes}: {detail}",
+        "Press `B` in the console, or run this as root on {nodes}: firewall-rules remove",
         scope=nodes_with_patroni,
-        explains=("firewall", *NO_ETCD[1:], *NO_PATRONI[2:]),
+        explains=("firewall", "refusal", *NO_ETCD[1:], *NO_PATRONI[2:]),
         lessons=("lost-rows", "etcd-loss", "clients"),
     ),
     "filter-broken": MistakeType(

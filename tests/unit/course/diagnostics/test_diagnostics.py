@@ -612,9 +612,9 @@ async def test_full_disk_and_broken_packet_filter(lab, sources):
 
 async def test_firewall_rule_of_a_test(lab, sources):
     rule = "-A OUTPUT -d 192.168.50.10/32 -j DROP"
-    lab.nodes["pgha3"].answers["iptables -S OUTPUT 2> /dev/null"] = f"-P OUTPUT ACCEPT\n{rule}\n"
+    lab.nodes["pgha3"].answers["set -- list"] = f"INPUT -i lo -j ACCEPT\n{rule}\n"
     (words,) = await problems(lab, sources, "packets-blocked")
-    assert words.startswith(f"A firewall rule of a test blocks packets on pgha3: {rule} Press `B`")
+    assert words.startswith(f"A firewall rule blocks packets on pgha3: {rule} Press `B`")
 
 
 FAILED = """2026-12-22 02:16:33.5 UTC [] [413]: [16-1] user= LOG:  archive command failed with exit code 1
