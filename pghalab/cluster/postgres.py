@@ -408,7 +408,7 @@ async def _connect(
 
 
 async def _open_connection(
-    socket: Path, user: str, database: str, password: str, timeout: float, options: str
+    socket: Path, user: str, database: str, password: str, timeout: float, options: str = ""
 ) -> psycopg.AsyncConnection[tuple[Any, ...]]:
     return await _connection_class().connect(
         host=str(socket.parent),

@@ -89,7 +89,8 @@ class Wired:
         self._runs(node, "postgres", "PostgreSQL")
         truth = await self._sources.patroni(node)
         is_streaming = truth.get("replication_state") == "streaming"
-        leader = (await self._sources.keys(node, patroni.PREFIX)).get(f"{patroni.PREFIX}leader", "")
+        primaries = (name for name, status in self._sources.patronis.items() if status["role"] == "primary")
+        leader = self._sources.dcs.get("leader") or next(primaries, "")
         return postgres.ServerRole(
             truth["role"] == "primary", str(truth["database_system_identifier"]), source=leader if is_streaming else ""
         )

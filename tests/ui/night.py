@@ -20,6 +20,7 @@ from tests import waiting
 from tests.fake_lab.lab import FakeLab
 from tests.fake_lab.shell import EchoTerminal
 from tests.fake_lab.sources import FakeSources, cluster_of_three
+from tests.fake_lab.wired import Wired
 
 MINUTES = 7
 STEP = """## {1}
@@ -69,6 +70,7 @@ class Player:
         self.lab = FakeLab()
         sources = FakeSources()
         monkeypatch.setattr(probe, "ProbeSources", lambda: sources)
+        Wired(self.lab, sources, monkeypatch)
         save_results({})
         self.node = self.lab.nodes["pgha4"]
         self.node.script, self.node.opens = self._run, EchoTerminal
