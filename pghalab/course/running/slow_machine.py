@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Final
 
+from pghalab.lab.background import run_beside
 from pghalab.lab.speed import Deadline, SpeedMeter
 from pghalab.lab.types import Report
 
@@ -33,11 +34,5 @@ async def watch_speed(speed: SpeedMeter, report: Report) -> AsyncIterator[None]:
                 report(f"{SLOW_PROBLEM} pghalab waits longer for each step.")
                 is_reported = True
 
-    task = asyncio.create_task(watch(), name="watching the speed")
-    try:
+    async with run_beside(watch()):
         yield
-    finally:
-        task.cancel()
-        await asyncio.wait([task])
-        if not task.cancelled():
-            task.result()
