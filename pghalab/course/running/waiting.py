@@ -32,7 +32,7 @@ REBUILT: Final = (
 """The causes that the building steps remove when they run again."""
 _STAGES: Final = (
     *REBUILT, "node-stopped", "folders-owner", "etcd-yaml-owner", "patroni-yaml-owner", "etcd-ended", "etcd-waits",
-    "patroni-ended", "patroni-no-majority", "nobody-writes",
+    "patroni-ended", "patroni-no-majority", "nobody-writes", "server-error",
 )  # fmt: skip
 """The mistakes that a normal start or build passes through."""
 STOPS_LEADER: Final = frozenset(
