@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import re
 from collections.abc import Mapping
 from typing import Final
@@ -9,8 +10,14 @@ from typing import Final
 from pghalab.lab.firewall import build_command
 from pghalab.lab.types import LabError, Node
 
+log = logging.getLogger(__name__)
+
 COMMAND_TIMEOUT: Final = 3.0
 """Seconds for the command on a node."""
+_PRINT_RULESET: Final = (
+    "read -r < /proc/net/ip_tables_names || read -r < /proc/net/ip6_tables_names || nft -as list ruleset"
+)
+"""Prints all rules, or nothing if the legacy filter is in use, whose rules nft does not show."""
 _BLOCKING: Final = re.compile(r"^(?:.*-j (?:DROP|REJECT)|.*-P \w+ DROP|nft .* (?:drop|reject))\b.*$", re.MULTILINE)
 
 
@@ -26,15 +33,21 @@ class FirewallProbe:
     def __init__(self, nodes: Mapping[str, Node]) -> None:
         self._nodes = nodes
         self._rules: dict[str, str] = {}
+        self._rulesets: dict[str, str] = {}
 
     async def poll(self, name: str) -> bool:
         """Check a node; return False if it must be checked again soon, because a rule blocks packets."""
+        node = self._nodes[name]
         try:
-            output = await self._nodes[name].run(build_command("list"), timeout=COMMAND_TIMEOUT)
-        except LabError:
-            return True
-        self._rules[name] = find_blocking_rule(output.stdout)
-        return not self._rules[name]
+            ruleset = (await node.run(_PRINT_RULESET, timeout=COMMAND_TIMEOUT)).stdout
+            # The listing starts a dozen programs, and every node is checked at each stage of a failover.
+            if not ruleset or ruleset != self._rulesets.get(name):
+                listing = await node.run(build_command("list"), timeout=COMMAND_TIMEOUT)
+                self._rules[name] = find_blocking_rule(listing.stdout)
+                self._rulesets[name] = ruleset
+        except LabError as error:
+            log.debug("%s: its firewall is unknown: %s", name, error.what)
+        return not self.rule(name)
 
     def rule(self, name: str) -> str:
         """Return the rule that blocks packets; empty if there is none, or if the node was not checked."""
@@ -43,3 +56,4 @@ class FirewallProbe:
     def forget(self, name: str) -> None:
         """Drop the rule of a node that has stopped, because its firewall is empty after the next start."""
         self._rules.pop(name, None)
+        self._rulesets.pop(name, None)

@@ -543,16 +543,18 @@ class Monitor:
         return f"cannot read Patroni's keys in etcd: {error.what}"
 
     def _keys_received(self, keys: Mapping[str, str]) -> None:
+        known = set(filter(self._patroni.get_member, self._names))
         old, new = self._patroni.update_keys(keys)
         if old is not None:
             for event in events.detect_config_changes(old.config, new.config, time.time()):
                 self._publish_event(event)
         self._changes.update("leader", events.leader_facts(new.leader))
         self._publish_reading("patroni", self._patroni_reading())
+        if joined := [name for name in self._names if self._patroni.get_member(name) and name not in known]:
+            self._config_poller.refresh(*joined)
         if old is None or old.leader_and_states != new.leader_and_states:
             self._patroni_poller.refresh()
             self._postgres_poller.refresh()
-            self._config_poller.refresh()
             # The key of a stopped member expires. Its data shows that it still belongs to the cluster.
             self._data_poller.refresh()
 

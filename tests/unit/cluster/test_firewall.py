@@ -3,6 +3,7 @@
 import pytest
 
 from pghalab.cluster.firewall import FirewallProbe
+from tests.fake_lab.node import FakeNode
 
 
 @pytest.mark.parametrize(
@@ -22,3 +23,13 @@ async def test_first_blocking_rule_is_stored(lab, rule):
     probe = FirewallProbe(lab.nodes)
     assert await probe.poll("pgha1") == (not rule)
     assert probe.rule("pgha1") == rule
+
+
+async def test_rules_are_listed_again_only_after_a_change():
+    node = FakeNode("pgha1", answers={"set -- list": "", "nft -as": "one ruleset"})
+    probe = FirewallProbe({"pgha1": node})
+    assert await probe.poll("pgha1")
+    node.answers["set -- list"] = "INPUT -j DROP"
+    assert await probe.poll("pgha1")
+    node.answers["nft -as"] = "another ruleset"
+    assert not await probe.poll("pgha1")
