@@ -9,8 +9,6 @@ from functools import lru_cache
 from typing import Any, Final
 from urllib.parse import urlsplit
 
-import yaml
-
 from pghalab.cluster.data_dirs import PATRONI_CONFIG, PGDATA
 from pghalab.cluster.postgres import DEFAULT_LISTENER, LOOPBACK_HOSTS, Listener
 from pghalab.lab.types import LabError, Node
@@ -56,6 +54,9 @@ def parse_listener(pid_file: str) -> Listener | None:
 @lru_cache(16)
 def parse_config(text: str) -> MemberConfig:
     """Return the settings in a patroni.yaml; none if it is invalid."""
+    # Imported here because most commands do not need it.
+    import yaml
+
     try:
         config = yaml.safe_load(text)
         server = config.get("postgresql", {})
