@@ -19,7 +19,7 @@ from pghalab.lab.docker.client import Engine
 from pghalab.lab.host import disk_space, engine_address, install, paths
 from pghalab.lab.host.access import suggest_access, suggest_state_folder
 from pghalab.lab.image.build import image_versions
-from pghalab.lab.lab_lock import fetch_controller
+from pghalab.lab.lab_lock import UNLOCK_ADVICE, fetch_controller, format_unlock_command, may_be_stale
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings, settings_file
 from pghalab.lab.ssh import keys
@@ -75,8 +75,11 @@ def explain_missing_engine(error: LabError) -> Finding:
 
 
 async def check_controller(engine: Engine, lab: str) -> Finding:
-    """Report which console controls the lab; this check always passes."""
+    """Report which console controls the lab; this check fails if that console may have ended."""
     holder = await fetch_controller(engine, lab)
+    if holder is not None and may_be_stale(lab, holder):
+        found = f"locked by {holder}, which cannot be checked from here"
+        return Finding("driver", False, found, UNLOCK_ADVICE, format_unlock_command(lab))
     return Finding(
         "driver", True, f"controlled by {holder}, which {holder.doing}" if holder else "no console controls the lab"
     )

@@ -10,6 +10,7 @@ Control consists of two locks, because neither covers every program:
   ends. Other users, machines, containers and WSL distributions have their own state folder and do not see it.
 - An empty volume on the engine is visible to every program that can reach the lab, before it has an image or a node.
   It remains when a process is killed. Its labels name the process, so that others can ignore and remove it then.
+  For a process in another PID namespace, a `LockMarker` decides. Without one, the process counts as running.
 """
 
 from __future__ import annotations
@@ -30,7 +31,8 @@ from typing import IO, Any, Literal, get_args
 
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host import paths
-from pghalab.lab.host.files import UnusableFile, require_regular, unusable_file
+from pghalab.lab.host.files import UnusableFile, require_regular, try_lock, unusable_file
+from pghalab.lab.host.lock_marker import LockMarker
 from pghalab.lab.host.process import ProcessIdentity, this_process
 from pghalab.lab.types import LabError, Report, report_nothing
 
@@ -43,6 +45,7 @@ NIGHT = "plays a night"
 WAIT = 90.0
 """Seconds to wait for another program's change."""
 POLL = 0.5
+UNLOCK_ADVICE = "If that process is no longer running, remove its lock:"
 
 Right = Literal["driver", "change"]
 """`driver`: control the lab; `change`: create, start, stop or remove parts of it."""
@@ -104,7 +107,7 @@ class LabLock:
         """Take control of the lab; raises LabError that names the process that controls it."""
         other = self.acquire()
         if other is not None:
-            raise _lab_controlled_error(other, self._todo)
+            raise _lab_controlled_error(self._lab, other, self._todo)
         return self
 
     def __exit__(
@@ -128,7 +131,7 @@ class LabLock:
             return
         controller = await fetch_controller(engine, self._lab)
         if controller is not None and not controller.is_this_process and not force:
-            raise _lab_controlled_error(controller, self._todo)
+            raise _lab_controlled_error(self._lab, controller, self._todo)
         volume = _VolumeLock(self._lab, "change")
         try:
             await self._wait_for(volume, engine, doing, report)
@@ -180,18 +183,31 @@ def remove_released_locks(api: Any) -> None:
         _released.discard(name)
 
 
-def _lab_controlled_error(holder: ProcessIdentity, todo: str) -> LabError:
+def may_be_stale(lab: str, controller: ProcessIdentity) -> bool:
+    """Whether neither its process ID nor the file lock shows that a lab's controller is running; raises LabError."""
+    return controller.is_elsewhere and _FileLock(lab).holder() is None
+
+
+def format_unlock_command(lab: str, right: Right = "driver") -> str:
+    """Return the command that removes a lock, for a holder that cannot be checked from here."""
+    return f"docker volume rm $(docker volume ls -q -f label={RIGHT_LABEL}={lab}/{right})"
+
+
+def _lab_controlled_error(lab: str, holder: ProcessIdentity, todo: str) -> LabError:
+    what = f"Another console controls the lab: {holder}."
     if holder.doing == NIGHT:
         what = f"A night is being played in this lab: {holder}."
-        return LabError(what, todo="Finish or leave that night first.", kind="controlled")
-    return LabError(f"Another console controls the lab: {holder}.", todo=todo, kind="controlled")
+        todo = "Finish or leave that night first."
+    if may_be_stale(lab, holder):
+        todo += f" {UNLOCK_ADVICE} {format_unlock_command(lab)}"
+    return LabError(what, todo=todo, kind="controlled")
 
 
 def _lab_busy_error(lab: str, other: ProcessIdentity) -> LabError:
     what = f"Another process is changing the lab: {other}, which {other.doing}."
     if other.is_elsewhere:
-        command = f"docker volume rm $(docker volume ls -q -f label={RIGHT_LABEL}={lab}/change)"
-        return LabError(what, todo=f"Wait until it has finished. If it no longer exists: {command}", kind="controlled")
+        command = format_unlock_command(lab, "change")
+        return LabError(what, todo=f"Wait until it has finished. {UNLOCK_ADVICE} {command}", kind="controlled")
     return LabError(what, todo=f"Wait until it has finished, or stop it: kill {other.pid}", kind="controlled")
 
 
@@ -226,7 +242,7 @@ class _FileLock:
         paths.state_dir(self._path.parent.name)
         file = self._open()
         until = time.monotonic() + self.PATIENCE
-        while not _lock(file, fcntl.LOCK_EX):
+        while not try_lock(file, fcntl.LOCK_EX):
             if time.monotonic() > until:
                 with file:
                     return self._read_holder(file)
@@ -247,7 +263,7 @@ class _FileLock:
         if not self._path.exists():
             return None
         with self._open() as file:
-            if self._file is None and _lock(file, fcntl.LOCK_SH):
+            if self._file is None and try_lock(file, fcntl.LOCK_SH):
                 return None
             return self._read_holder(file)
 
@@ -277,14 +293,6 @@ class _FileLock:
         return os.fdopen(descriptor, "r+", encoding="utf-8", errors="replace")
 
 
-def _lock(file: IO[str], how: int) -> bool:
-    try:
-        fcntl.flock(file, how | fcntl.LOCK_NB)
-    except BlockingIOError:
-        return False
-    return True
-
-
 _released: set[str] = set()
 """The volumes of released locks that still exist."""
 
@@ -299,6 +307,7 @@ class _VolumeLock:
         self._label = f"{RIGHT_LABEL}={lab}/{right}"
         self._prefix = f"pghalab.{lab}.{right}."
         self._name = ""
+        self._marker: LockMarker | None = None
         self.held = False
         """Whether this object holds the lock."""
 
@@ -314,6 +323,8 @@ class _VolumeLock:
             for _ in range(self.ATTEMPTS):
                 if other := self._other(api):
                     return other
+                self._marker = LockMarker(self._name)
+                self._marker.create()
                 # Create the volume first, then check again: of two simultaneous processes, at least one sees the other.
                 api.create_volume(self._name, labels=labels)
                 other = self._other(api)
@@ -321,12 +332,12 @@ class _VolumeLock:
                     self.held = True
                     self.remove_dead(api)
                     return None
+                self._marker.unlock()
                 _remove_volume(api, self._name)
                 time.sleep(random.uniform(0.02, 0.2))
         except Exception:
             # The volume may exist. It would lock the lab as long as this process runs.
-            self.held = False
-            _released.add(self._name)
+            self._mark_released()
             raise
         return other
 
@@ -337,8 +348,7 @@ class _VolumeLock:
     def release(self) -> None:
         """Release the lock for this process; `remove_released_locks` releases it for others."""
         if self.held:
-            self.held = False
-            _released.add(self._name)
+            self._mark_released()
 
     def remove_dead(self, api: Any) -> list[str]:
         """Remove the volumes of ended processes and return their names."""
@@ -346,6 +356,12 @@ class _VolumeLock:
         for name in dead:
             _remove_volume(api, name)
         return dead
+
+    def _mark_released(self) -> None:
+        self.held = False
+        _released.add(self._name)
+        if self._marker is not None:
+            self._marker.unlock()
 
     def _other(self, api: Any) -> ProcessIdentity | None:
         others = ((name, process) for name, process in self._list(api) if name != self._name)
@@ -357,6 +373,8 @@ class _VolumeLock:
 
 
 def _is_valid(name: str, process: ProcessIdentity) -> bool:
+    if process.is_elsewhere and LockMarker(name).is_abandoned():
+        return False
     return name not in _released and process.is_alive
 
 
@@ -367,6 +385,7 @@ def _remove_volume(api: Any, name: str) -> None:
         api.remove_volume(name)
     except docker.errors.NotFound:
         log.info("the lock %s was already removed", name)
+    LockMarker(name).remove()
 
 
 def _read_holder(labels: dict[str, str]) -> ProcessIdentity:
@@ -379,6 +398,6 @@ def refuse_during_night(lab: str) -> None:
     """Raise LabError if a night is being played in this lab, because the caller would show its cause."""
     holder = LabLock(lab).holder()
     if holder is not None and holder.doing == NIGHT:
-        raise LabError(
-            "A night is being played in this lab. Until it ends, only its shell shows it.", kind="controlled"
-        )
+        what = "A night is being played in this lab. Until it ends, only its shell shows it."
+        todo = f"{UNLOCK_ADVICE} {format_unlock_command(lab)}" if may_be_stale(lab, holder) else ""
+        raise LabError(what, todo=todo, kind="controlled")

@@ -136,13 +136,15 @@ async def connect(lab_name: str, course: Course, *, read_only_reason: str = "") 
     from pghalab.cluster.monitor import Monitor
     from pghalab.course.reading.lab_settings import fit_settings
     from pghalab.course.running.runner import Runner
-    from pghalab.lab.lab_lock import LabLock
+    from pghalab.lab.lab_lock import LabLock, may_be_stale
     from pghalab.lab.local_lab import LocalLab
 
     lock = LabLock(lab_name)
     stays_read_only = bool(read_only_reason)
     if not stays_read_only and (other := await asyncio.to_thread(lock.acquire)):
         read_only_reason = f"Another console controls the lab: {other}."
+        if may_be_stale(lab_name, other):
+            read_only_reason = f"Press D if no other console is open. The lab is locked by {other}."
     try:
         settings = fit_settings(load_settings(lab_name, read_only=bool(read_only_reason)), course.definition)
         lab = LocalLab(settings, read_only=bool(read_only_reason))

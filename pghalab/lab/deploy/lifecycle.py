@@ -13,7 +13,7 @@ from pghalab.lab.deploy import node_files
 from pghalab.lab.deploy.planning import NodeSpec, by_number
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.resources import SNAPSHOT_LABEL, FoundContainer
-from pghalab.lab.lab_lock import remove_dead_locks
+from pghalab.lab.lab_lock import UNLOCK_ADVICE, fetch_controller, format_unlock_command, may_be_stale, remove_dead_locks
 from pghalab.lab.polling import rest_after
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.types import LabError, ProgressReporter, Report
@@ -217,6 +217,10 @@ async def down(engine: Engine, settings: LabSettings, report: Report, *, volumes
         await remove_volumes(engine, settings, report, snapshots=True)
         for name in await engine.call("Removing locks of ended consoles", remove_dead_locks, engine.api, settings.name):
             report(f"volume {name} removed\n")
+        controller = await fetch_controller(engine, settings.name)
+        if controller is not None and may_be_stale(settings.name, controller):
+            command = format_unlock_command(settings.name)
+            report(f"The lab is still locked by {controller}. {UNLOCK_ADVICE} {command}\n")
 
 
 async def start_node(

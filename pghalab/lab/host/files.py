@@ -16,7 +16,7 @@ from codecs import BOM_UTF16_BE, BOM_UTF16_LE
 from collections.abc import Iterable
 from io import BufferedReader
 from pathlib import Path
-from typing import Any, BinaryIO
+from typing import IO, Any, BinaryIO
 
 from pghalab.lab.host.access import suggest_access
 from pghalab.lab.host.paths import state_root
@@ -104,6 +104,15 @@ def require_regular(status: os.stat_result) -> None:
     """Raise UnusableFile for a pipe, a device or a folder."""
     if not stat.S_ISREG(status.st_mode):
         raise UnusableFile("it is a folder" if stat.S_ISDIR(status.st_mode) else "it is not a regular file")
+
+
+def try_lock(file: IO[Any], operation: int) -> bool:
+    """Lock a file with `flock` without waiting, and return whether it was free; raises OSError."""
+    try:
+        fcntl.flock(file, operation | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return False
+    return True
 
 
 def unusable_file(path: Path, error: OSError | UnusableFile) -> LabError:

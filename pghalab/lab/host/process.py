@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import platform
+import re
 import subprocess
 import time
 from dataclasses import asdict, dataclass, field
@@ -14,6 +15,7 @@ from pathlib import Path
 from pghalab import codec
 
 PS_TIMEOUT = 5
+_BOOT_ID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,6 +61,15 @@ class ProcessIdentity:
         return bool(self.machine) and self.machine != machine()
 
     @property
+    def is_from_earlier_boot(self) -> bool:
+        """Whether the process ran on this machine before its last restart."""
+        its_boot = _BOOT_ID.search(self.machine)
+        this_boot = _BOOT_ID.search(machine())
+        if its_boot is None or this_boot is None:
+            return False
+        return self.host == platform.node() and its_boot[0] != this_boot[0]
+
+    @property
     def is_this_process(self) -> bool:
         """Whether it is the current process."""
         return self.pid == os.getpid() and not self.is_elsewhere
@@ -67,7 +78,7 @@ class ProcessIdentity:
     def is_alive(self) -> bool:
         """Whether the process is running; assumed if it cannot be checked from here."""
         if self.is_elsewhere:
-            return True
+            return not self.is_from_earlier_boot
         try:
             os.kill(self.pid, 0)
         except ProcessLookupError:

@@ -1,15 +1,20 @@
 """The lock of a lab: the file lock in the state folder, the volume lock on the engine, and the lock for changes."""
 
 import asyncio
+import contextlib
+import json
 import os
+import re
+import shutil
 import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 
 import pytest
 
-from pghalab.lab import lab_lock
+from pghalab.lab import doctor, lab_lock
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host import process
@@ -244,6 +249,105 @@ def test_volume_that_a_silent_engine_kept_does_not_lock_the_lab(docker, fails, m
     assert len(docker.vols) == 1
     assert lab_lock._VolumeLock("pgha", "change").acquire(docker, "y") is None
     assert len(docker.vols) == 1
+
+
+# Restarts
+
+EARLIER_BOOT = "0b5d1c6e-52f4-4a7c-9d0e-3f1a2b4c5d6e"
+THIS_BOOT = "7c9e6679-7425-40de-944b-e07fc1f90ae7"
+UNLOCK = "docker volume rm $(docker volume ls -q -f label=pghalab.right=pgha/driver)"
+LOCK_IN_ANOTHER_NAMESPACE = """
+import json, sys
+from pghalab.lab import lab_lock
+from pghalab.lab.host import process
+class Api:
+    def volumes(self, filters): return {"Volumes": []}
+    def create_volume(self, name, labels): print(json.dumps([name, labels]), flush=True)
+process.machine = lambda: "pid:[1]"
+lock = lab_lock._VolumeLock("pgha", sys.argv[1])
+lock.acquire(Api(), "has it open")
+sys.stdin.read()
+"""
+
+
+@contextlib.contextmanager
+def holder_in_another_namespace(docker, right):
+    """Run a process with this state folder that holds a volume lock, and kill it at the end."""
+    command = [sys.executable, "-c", LOCK_IN_ANOTHER_NAMESPACE, right]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd=ROOT) as holder:
+        name, labels = json.loads(holder.stdout.readline())
+        docker.create_volume(name, labels=labels)
+        yield
+        holder.kill()
+
+
+async def change_lab(docker):
+    with LabLock("pgha") as lock:
+        async with lock.change(docker.engine(), "starts its nodes"):
+            pass
+
+
+@pytest.mark.parametrize("machine", ["{} pid:[4026531836]", "macbook.local {}"])
+async def test_reboot_ends_the_locks_of_every_user_and_release(docker, lock_as, monkeypatch, machine):
+    monkeypatch.setattr(process, "machine", lambda: machine.format(THIS_BOOT))
+    before = replace(this_process("has it open"), machine=machine.format(EARLIER_BOOT))
+    assert replace(before, host="far").is_alive
+    lock_as(before)
+    lock_as(before, "change")
+    await change_lab(docker)
+    assert docker.vols == {}
+
+
+def test_other_wsl_distribution_with_this_host_name_keeps_its_lock(docker, lock_as, monkeypatch):
+    monkeypatch.setattr(process, "machine", lambda: f"{THIS_BOOT} pid:[1]")
+    lock_as(replace(this_process("has it open"), machine=f"{THIS_BOOT} pid:[2]"))
+    assert LabLock("pgha").acquire().doing == "has it open"
+
+
+@pytest.mark.parametrize("right", ["driver", "change"])
+async def test_lock_from_another_namespace_ends_with_its_holder(docker, right, tmp_path):
+    with holder_in_another_namespace(docker, right), pytest.raises(LabError, match="Another"):
+        await change_lab(docker)
+    await change_lab(docker)
+    assert docker.vols == {}
+    assert list((tmp_path / "state/locks").iterdir()) == []
+
+
+def test_copy_of_the_state_folder_does_not_end_a_lock(docker, use_folder, tmp_path):
+    with holder_in_another_namespace(docker, "driver"):
+        shutil.copytree(tmp_path / "state", tmp_path / "copy")
+        use_folder("copy")
+        assert LabLock("pgha").acquire().doing == "has it open"
+
+
+def test_lock_works_without_its_marker(docker, tmp_path):
+    state_dir("pgha")
+    (tmp_path / "state/locks").touch()
+    with LabLock("pgha"):
+        assert len(docker.vols) == 1
+    assert docker.vols == {}
+
+
+async def test_lock_that_cannot_be_checked_is_reported_with_its_fix(docker, lock_as):
+    lock_as(replace(remote_process(), doing=lab_lock.NIGHT))
+    with pytest.raises(LabError, match=re.escape(UNLOCK)):
+        await change_lab(docker)
+    with pytest.raises(LabError, match=re.escape(UNLOCK)):
+        lab_lock.refuse_during_night("pgha")
+    finding = await doctor.check_controller(docker.engine(), "pgha")
+    assert not finding.ok
+    assert finding.command == UNLOCK
+    output = []
+    await lifecycle.down(docker.engine(), default_settings("pgha"), output.append, volumes=True)
+    assert UNLOCK in output[-1]
+
+
+def test_removal_is_not_suggested_for_a_running_console(docker, monkeypatch):
+    with LabLock("pgha"):
+        monkeypatch.setattr(process, "machine", lambda: "pid:[1]")
+        with pytest.raises(LabError) as caught, LabLock("pgha"):
+            pass
+    assert "volume rm" not in caught.value.todo
 
 
 # Changes
