@@ -6,9 +6,11 @@ import argparse
 import asyncio
 import sys
 import time
+from collections.abc import Mapping
 from contextlib import closing
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 from pghalab.advice import complete_commands
 from pghalab.classroom.address import (
@@ -27,6 +29,7 @@ from pghalab.classroom.handouts import name_folder, save_handouts
 from pghalab.classroom.labs.capacity import Capacity, measure_capacity
 from pghalab.classroom.labs.clones import create_instructor_lab
 from pghalab.classroom.labs.engine_labs import EngineLabs, choose_group, list_class_labs, list_other_labs
+from pghalab.classroom.labs.isolation import describe_missing_isolation
 from pghalab.classroom.labs.lesson_snapshots import prepare_lesson
 from pghalab.classroom.models import MOST_PARTICIPANTS, Classroom, create_participant
 from pghalab.classroom.server import serve_class
@@ -134,6 +137,9 @@ async def _start(arguments: argparse.Namespace) -> int:
         save_classroom(copy_course(classroom))
     await ensure_server()
     _print_addresses(classroom)
+    # Above the QR code, the warning would scroll off a small terminal.
+    if warning := describe_missing_isolation(await _fetch_engine_info()):
+        say_error(f"{warning}\n")
     status = await _follow_start(arguments.number)
     if not status:
         await _create_own_lab(classroom)
@@ -195,9 +201,12 @@ async def _add(arguments: argparse.Namespace) -> int:
 
 async def _require_capacity(count: int, *, force: bool) -> None:
     """Print how many labs fit; raises LabError if there are too few."""
+    print_capacity(measure_capacity(await _fetch_engine_info()), count, force)
+
+
+async def _fetch_engine_info() -> Mapping[str, Any]:
     with closing(await asyncio.to_thread(Engine.connect)) as engine:
-        capacity = measure_capacity(await engine.info())
-    print_capacity(capacity, count, force)
+        return await engine.info()
 
 
 def print_capacity(capacity: Capacity, count: int, force: bool) -> None:

@@ -16,6 +16,7 @@ from pghalab.drill.output_file import OutputFile
 from pghalab.drill.program_spec import ProgramSpec
 from pghalab.lab.docker import drill_containers
 from pghalab.lab.docker.client import Engine
+from pghalab.lab.docker.engine_kind import is_docker_desktop, is_rootless
 from pghalab.lab.docker.resources import LAB_LABEL, SSH_PORT
 from pghalab.lab.image.base_image import find_image
 from pghalab.lab.local_lab import LocalLab
@@ -46,9 +47,9 @@ async def check_program(spec: ProgramSpec, engine: Engine) -> None:
 
 def find_obstacle(platform: str, engine_url: str, info: Mapping[str, Any]) -> str:
     """Return why this machine cannot reach the engine's networks; empty if no reason is known."""
-    if "Docker Desktop" in info.get("OperatingSystem", "") or platform != "linux":
+    if is_docker_desktop(info) or platform != "linux":
         return "the containers run in a virtual machine"
-    if info.get("Rootless") or any("name=rootless" in option for option in info.get("SecurityOptions") or ()):
+    if is_rootless(info):
         return "the container engine is rootless"
     host = engine_url.partition("://")[2]
     if not engine_url.startswith("unix://") and not host.startswith(("localhost:", "127.", "[::1]")):

@@ -149,6 +149,7 @@ def make_network(engine: Engine, spec: NetworkSpec) -> str:
         labels=dict(spec.labels),
         check_duplicate=True,
         # Without it, other machines have no route for their answers. Ports that are published on loopback still work.
+        # Podman ignores this option, so `pghalab class start` warns there.
         options={"com.docker.network.bridge.enable_ip_masquerade": str(spec.outside).lower()},
     )
     return str(raw["Id"])

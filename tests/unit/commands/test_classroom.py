@@ -19,6 +19,7 @@ from pghalab.classroom.address import board_address, is_encrypted, join_address,
 from pghalab.classroom.board import Board, BoardRow
 from pghalab.classroom.labs import engine_labs
 from pghalab.classroom.labs.capacity import Capacity, Resource
+from pghalab.classroom.labs.isolation import describe_missing_isolation
 from pghalab.classroom.labs.lesson_snapshots import find_start
 from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.store import load_classroom, save_classroom
@@ -89,9 +90,13 @@ def test_second_class_is_refused(capsys):
     assert "There is a class already." in capsys.readouterr().err
 
 
-def test_more_labs_than_fit_are_refused_unless_forced(capsys, monkeypatch):
+@pytest.fixture
+def engine_info(monkeypatch):
+    """The information of an engine for four labs, on which a class starts without its server."""
+    fields = {}
+
     async def info():
-        return {}
+        return fields
 
     async def server():
         return BOARD
@@ -109,6 +114,29 @@ def test_more_labs_than_fit_are_refused_unless_forced(capsys, monkeypatch):
     monkeypatch.setattr(verb, "ensure_server", server)
     monkeypatch.setattr(verb, "_follow_start", follow)
     monkeypatch.setattr(verb, "_create_own_lab", follow)
+    return fields
+
+
+@pytest.mark.parametrize(
+    ("fields", "warning"),
+    [
+        ({"BuildahVersion": "1.43.2", "Rootless": False}, "On Podman, participants can reach your local network"),
+        ({"SecurityOptions": ["name=rootless"]}, "participants may reach your local network"),
+        ({"OperatingSystem": "Docker Desktop"}, "participants may reach your local network"),
+    ],
+)
+def test_start_warns_if_the_labs_are_not_cut_off(engine_info, fields, warning, capsys):
+    engine_info.update(fields)
+    assert run("start", "1", "--listen", "127.0.0.1") == 0
+    assert warning in capsys.readouterr().err
+
+
+def test_only_docker_engine_on_linux_has_no_warning():
+    assert describe_missing_isolation({"OperatingSystem": "Ubuntu 24.04"}, "linux") == ""
+    assert "may reach" in describe_missing_isolation({"OperatingSystem": "Ubuntu 24.04"}, "darwin")
+
+
+def test_more_labs_than_fit_are_refused_unless_forced(engine_info, capsys):
     assert run("start", "5", "--listen", "127.0.0.1") == 1
     printed = capsys.readouterr()
     assert "4 labs fit on this machine" in printed.out and "memory: 4.0 GiB for 4 labs" in printed.out
