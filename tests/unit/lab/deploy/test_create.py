@@ -87,7 +87,7 @@ async def test_node_container_configuration(docker, output):
         "pgha2-pgha:/pgha:rw",
     ]
     assert node.host["NetworkMode"] == "pghanet"
-    assert node.host["CapAdd"] == ["NET_ADMIN"]
+    assert node.host["CapAdd"] == ["NET_ADMIN", "NET_RAW", "SYS_CHROOT"]
     assert node.host["RestartPolicy"] == {"Name": "no"}
 
 

@@ -41,7 +41,7 @@ def test_compose_file_matches_the_deployment(password):
     assert service["ports"] == ["127.0.0.1::22"]
     assert (service["image"], service["pull_policy"]) == (node.image, "never")
     assert (service["container_name"], service["hostname"], service["restart"]) == ("pgha3", "pgha3", "no")
-    assert service["cap_add"] == ["NET_ADMIN"]
+    assert service["cap_add"] == ["NET_ADMIN", "NET_RAW", "SYS_CHROOT"]
     limits = NodeLimits()
     assert (service["pids_limit"], service["mem_limit"], service["memswap_limit"]) == (
         limits.processes, limits.memory, limits.memory,
