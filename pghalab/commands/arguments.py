@@ -88,7 +88,9 @@ def define_export(parser: CommandParser) -> None:
         "To print to standard output, use `-` as FILE. `--real` needs no lab: it writes the course's configuration for "
         "your own Debian 13 machines, with TLS, backups and alerts, and a README.md with the steps to install it. With "
         "--force, it updates such a folder and names the machines that change. The passwords, the machine for backups "
-        "and the networks stay. So do files that you changed: their new versions are written beside them.",
+        "and the networks stay. So do files that you changed: their new versions are written beside them. The "
+        "options are stored in the folder's pghalab-export.json. If they cannot be read, the command changes nothing, "
+        "and asks for --backup-host and --applications.",
         example="pghalab export --real cluster --hosts db1=10.0.0.11,db2=10.0.0.12,db3=10.0.0.13",
     )
     parser.add_argument("--compose", metavar="FILE", help="write a Compose file")

@@ -12,6 +12,7 @@ from pghalab.lab.deploy.own_machines.earlier import EarlierExport, read_earlier_
 from pghalab.lab.deploy.own_machines.files import make_files
 from pghalab.lab.deploy.own_machines.folder import write_folder
 from pghalab.lab.deploy.own_machines.machines import find_remark, parse_machines, parse_networks
+from pghalab.lab.deploy.own_machines.options import ExportOptions
 from pghalab.lab.deploy.own_machines.passwords import read_passwords
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.types import LabError
@@ -64,15 +65,15 @@ def _export_own_machines(arguments: argparse.Namespace) -> int:
         )
     folder = Path(arguments.real)
     earlier = read_earlier_export(folder) if arguments.force else EarlierExport()
-    servers, only_etcd = arguments.hosts, arguments.etcd_hosts or ""
-    backup_host = arguments.backup_host or earlier.find_backup_host(parse_machines(servers, only_etcd))
-    machines = parse_machines(servers, only_etcd, backup_host)
-    networks = earlier.applications if arguments.applications is None else arguments.applications
+    only_etcd = arguments.etcd_hosts or ""
+    hosts = parse_machines(arguments.hosts, only_etcd)
+    backup_host, networks = earlier.complete_options(hosts, arguments.backup_host or "", arguments.applications)
+    machines = parse_machines(arguments.hosts, only_etcd, backup_host)
     applications = parse_networks(networks, machines) if networks else []
     files = make_files(machines, applications, read_passwords(folder) if arguments.force else {})
     for path in write_folder(folder, files, force=arguments.force):
         say_error(f"{path} has your changes and was kept. Its new version is {path.name}.new.")
-    for change in earlier.describe_changes(machines):
+    for change in earlier.describe_changes(ExportOptions(tuple(machines), networks)):
         say_error(change)
     if remark := find_remark(machines):
         say_error(remark)

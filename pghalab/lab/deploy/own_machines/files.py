@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from ipaddress import IPv4Network
 
 from pghalab.lab.deploy.own_machines.machines import Machine, parse_networks
+from pghalab.lab.deploy.own_machines.options import OPTIONS_FILE, ExportOptions, encode_options
 from pghalab.lab.deploy.own_machines.passwords import make_passwords, quote_passwords
 from pghalab.lab.deploy.own_machines.readme import make_readme
 from pghalab.lab.deploy.own_machines.templates import fill
@@ -33,7 +34,8 @@ def make_files(
     values = _cluster_values(machines, networks) | quote_passwords(make_passwords() | dict(passwords or {}))
     patroni = _read_requirements()
     readme = make_readme(machines, networks, patroni["requirements.txt"], named=bool(applications))
-    files = {"README.md": readme}
+    options = ExportOptions(tuple(machines), ",".join(map(str, applications)))
+    files = {"README.md": readme, OPTIONS_FILE: encode_options(options)}
     for machine in machines:
         machine_values = {**values, "name": machine.name, "address": machine.address}
         names = [*_ALL, *(_ETCD if machine.etcd else ()), *(_DATABASE if machine.database else ())]

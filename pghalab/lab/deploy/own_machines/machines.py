@@ -31,6 +31,11 @@ class Machine:
     database: bool = True
     backups: bool = False
 
+    @property
+    def pair(self) -> str:
+        """The machine as the options name it: `name=address`."""
+        return f"{self.name}={self.address}"
+
 
 def parse_machines(servers: str, only_etcd: str = "", backups: str = "") -> list[Machine]:
     """Return the machines of two lists of `name=address` and the one that stores the backups; raises LabError.

@@ -25,7 +25,7 @@ def make_readme(machines: Sequence[Machine], networks: Sequence[IPv4Network], re
             "table": "\n".join(
                 f"| {machine.name} | {machine.address} | {', '.join(_programs(machine))} |" for machine in machines
             ),
-            "pairs": " ".join(f"{machine.name}={machine.address}" for machine in machines),
+            "pairs": " ".join(machine.pair for machine in machines),
             "copies": "\n".join(f"    scp -r {machine.name} root@{machine.address}:" for machine in machines),
             "all": _names(machines),
             "etcd": _names(members),
@@ -71,7 +71,7 @@ def _command(machines: Sequence[Machine], applications: Sequence[IPv4Network]) -
     """Return the command that exports the same cluster again."""
 
     def pairs(hosts: Iterable[Machine]) -> str:
-        return ",".join(f"{machine.name}={machine.address}" for machine in hosts)
+        return ",".join(machine.pair for machine in hosts)
 
     options = {
         "--hosts": pairs(machine for machine in machines if machine.database),

@@ -72,7 +72,7 @@ def test_each_machine_has_the_files_of_its_programs(files):
 
 def test_each_file_says_what_it_is_for(files):
     for path, text in files.items():
-        if not path.endswith("userlist.txt"):
+        if not path.endswith(("userlist.txt", ".json")):
             assert re.match(r"(#!.*\n)?(#|;|--) ", text), path
 
 
@@ -387,12 +387,13 @@ def test_edited_new_file_is_never_overwritten(tmp_path, capsys):
 
 
 def test_outdated_new_file_is_removed(tmp_path):
-    """The next export would read the cluster from it."""
+    """pghalab 0.4 and 0.5 would read the cluster from it."""
     assert export(tmp_path, "--hosts", HOSTS) == 0
     (tmp_path / "README.md").write_text("mine")
     assert export(tmp_path, "--hosts", HOSTS, "--backup-host", "old=10.0.0.20") == 0
     (tmp_path / "README.md").unlink()
     assert export(tmp_path, "--hosts", HOSTS, "--backup-host", "vault=10.0.0.21") == 0
+    assert not (tmp_path / "README.md.new").exists()
     assert export(tmp_path, "--hosts", HOSTS) == 0
     assert "repo1-host=10.0.0.21\n" in (tmp_path / "db1/pgbackrest.conf").read_text()
 

@@ -1,0 +1,230 @@
+"""A second `pghalab export --real` never changes the backups or `pg_hba` silently."""
+
+import json
+import re
+import shlex
+import shutil
+import textwrap
+
+import pytest
+
+from pghalab.lab.deploy.own_machines.passwords import read_passwords
+from pghalab.lab.host import files
+from tests.unit.lab.deploy.test_own_machines import HOSTS, export, read_all
+
+STORED = "pghalab-export.json"
+PLAIN = ("--hosts", HOSTS)
+NAMED = (*PLAIN, "--backup-host", "bk=10.0.0.20", "--applications", "10.9.0.0/28")
+OTHER = (*PLAIN, "--backup-host", "vault=10.0.0.21", "--applications", "10.0.0.0/8")
+
+
+def replace(old, new):
+    return lambda path: path.write_text(path.read_text().replace(old, new))
+
+
+def save_on_windows(encoding):
+    return lambda path: path.write_text(path.read_text(), encoding=encoding, newline="\r\n")
+
+
+HARMLESS_EDITS = {
+    "BOM and CRLF": save_on_windows("utf-8-sig"),
+    "UTF-16": save_on_windows("utf-16"),
+    "wrapped command": replace(" --applications ", " \\\n  --applications "),
+    "own .new file": lambda path: path.with_name("README.md.new").write_text("mine"),
+}
+HARMFUL_EDITS = {
+    "replaced": lambda path: path.write_text("mine"),
+    "deleted": lambda path: path.unlink(),
+    "wrapped": lambda path: path.write_text(textwrap.fill(path.read_text())),
+    "no backup row": replace("| bk | 10.0.0.20 | backups |\n", ""),
+    "remark in the row": replace("| backups |", "| backups, no etcd |"),
+    "other address": replace("10.0.0.20", "10.0.0.99"),
+    "no networks": replace(" --applications 10.9.0.0/28", ""),
+    "other networks": replace("10.9.0.0/28", "10.0.0.0/8"),
+}
+EDITS = HARMLESS_EDITS | HARMFUL_EDITS
+
+
+def export_as_earlier_release(folder, *options):
+    """Export like pghalab 0.3 to 0.5, which neither write nor list the options file."""
+    stored = folder / STORED
+    before = read_all(folder)
+    assert export(folder, *options) == 0
+    stored.unlink(missing_ok=True)
+    if stored in before:
+        stored.write_bytes(before[stored])
+    sums = folder / "SHA256SUMS"
+    sums.write_text(re.sub(rf".*  {STORED}\n", "", sums.read_text()))
+
+
+def read_servers(folder):
+    return {path: path.read_text() for path in folder.glob("db*/*")}
+
+
+def check_options_stay(folder):
+    before = read_servers(folder)
+    assert export(folder, *PLAIN) == 0
+    assert read_servers(folder) == before
+
+
+def follow_refusal(folder, capsys):
+    """Check that an export stops without a change, add the options of its message, and return the message."""
+    before = read_all(folder)
+    capsys.readouterr()
+    assert export(folder, *PLAIN) != 0
+    assert read_all(folder) == before
+    message = capsys.readouterr().err
+    additions = shlex.split(" ".join(re.findall(r"`(--.*?)`", message)))
+    assert export(folder, *PLAIN, *additions) == 0
+    check_options_stay(folder)
+    return message
+
+
+@pytest.mark.parametrize("edit", EDITS)
+def test_options_do_not_depend_on_the_readme(edit, tmp_path):
+    assert export(tmp_path, *NAMED) == 0
+    EDITS[edit](tmp_path / "README.md")
+    check_options_stay(tmp_path)
+
+
+@pytest.mark.parametrize("edit", HARMLESS_EDITS)
+def test_earlier_release_keeps_its_options(edit, tmp_path):
+    export_as_earlier_release(tmp_path, *NAMED)
+    EDITS[edit](tmp_path / "README.md")
+    check_options_stay(tmp_path)
+
+
+@pytest.mark.parametrize(("edit", "options"), [*((edit, NAMED) for edit in HARMFUL_EDITS), ("replaced", PLAIN)])
+def test_earlier_release_with_a_wrong_readme_asks(edit, options, tmp_path, capsys):
+    export_as_earlier_release(tmp_path, *options)
+    before = read_servers(tmp_path)
+    EDITS[edit](tmp_path / "README.md")
+    follow_refusal(tmp_path, capsys)
+    assert read_servers(tmp_path) == before
+
+
+@pytest.mark.parametrize("option", [NAMED[2:4], NAMED[4:]])
+def test_one_option_does_not_replace_both(option, tmp_path):
+    export_as_earlier_release(tmp_path, *NAMED)
+    (tmp_path / "README.md").unlink()
+    assert export(tmp_path, *PLAIN, *option) != 0
+
+
+def test_defaults_are_offered_without_configuration_files(tmp_path, capsys):
+    export_as_earlier_release(tmp_path, *PLAIN)
+    (tmp_path / "README.md").unlink()
+    for server in tmp_path.glob("db*"):
+        shutil.rmtree(server)
+    assert "If you never named" in follow_refusal(tmp_path, capsys)
+
+
+DAMAGED_TEXTS = {
+    "it is empty": "",
+    "its end is missing": '{"format": 1, ',
+    "does not have the options": "[]",
+    "missing or invalid": '{"format": 1}',
+    "larger than 1 MB": " " * 1_000_001,
+    "needs a newer pghalab": '{"format": 2}',
+    "was changed": '{"format": 1, "machines": [], "applications": "0.0.0.0/0"}',
+}
+
+
+@pytest.mark.parametrize("cause", DAMAGED_TEXTS)
+def test_unusable_options_file_asks(cause, tmp_path, capsys):
+    assert export(tmp_path, *NAMED) == 0
+    before = read_all(tmp_path)
+    (tmp_path / STORED).write_text(DAMAGED_TEXTS[cause])
+    assert cause in follow_refusal(tmp_path, capsys)
+    assert read_all(tmp_path) == before
+
+
+@pytest.mark.parametrize("names", [[STORED], ["SHA256SUMS", "README.md"], ["SHA256SUMS", STORED]])
+def test_options_survive_deleted_files(names, tmp_path):
+    assert export(tmp_path, *NAMED) == 0
+    for name in names:
+        (tmp_path / name).unlink()
+    check_options_stay(tmp_path)
+
+
+def test_options_file_can_be_reformatted(tmp_path):
+    assert export(tmp_path, *NAMED) == 0
+    stored = tmp_path / STORED
+    stored.write_text(json.dumps(json.loads(stored.read_text())), encoding="utf-16")
+    check_options_stay(tmp_path)
+
+
+def test_options_file_has_no_password(tmp_path):
+    assert export(tmp_path, *NAMED) == 0
+    text = (tmp_path / STORED).read_text()
+    assert [password in text for password in read_passwords(tmp_path).values()] == [False] * 4
+
+
+@pytest.mark.parametrize("deleted", [["README.md"], ["README.md", "SHA256SUMS"]])
+def test_outdated_options_file_is_not_used(deleted, tmp_path, capsys):
+    assert export(tmp_path, *OTHER) == 0
+    export_as_earlier_release(tmp_path, *NAMED)
+    before = read_servers(tmp_path)
+    for name in deleted:
+        (tmp_path / name).unlink()
+    follow_refusal(tmp_path, capsys)
+    assert read_servers(tmp_path) == before
+
+
+def test_backups_moved_in_the_files_ask(tmp_path, capsys):
+    assert export(tmp_path, *NAMED) == 0
+    for path in tmp_path.glob("*/pgbackrest.conf"):
+        replace("10.0.0.20", "10.0.0.30")(path)
+    assert "`--backup-host bk=10.0.0.30`" in follow_refusal(tmp_path, capsys)
+
+
+def interrupt_export(folder, options, name):
+    """Let an export fail when it writes this file."""
+    write = files.write_atomic
+
+    def write_or_fail(path, *arguments):
+        if path == folder / name:
+            raise OSError
+        write(path, *arguments)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(files, "write_atomic", write_or_fail)
+        assert export(folder, *options) != 0
+
+
+@pytest.mark.parametrize("name", ["db2/patroni.yaml", "SHA256SUMS"])
+def test_interrupted_export_can_be_undone(name, tmp_path):
+    assert export(tmp_path, *NAMED) == 0
+    before = read_servers(tmp_path)
+    interrupt_export(tmp_path, OTHER, name)
+    assert export(tmp_path, *NAMED) == 0
+    assert read_servers(tmp_path) == before
+
+
+@pytest.mark.parametrize("name", ["README.md", "db2/patroni.yaml", "SHA256SUMS"])
+def test_interrupted_export_is_finished_and_reported(name, tmp_path, capsys):
+    assert export(tmp_path, *NAMED) == 0
+    interrupt_export(tmp_path, OTHER, name)
+    assert export(tmp_path, *PLAIN) == 0
+    assert "backups to vault, and admit applications from 10.0.0.0/8" in capsys.readouterr().err
+    assert "10.9.0.0/28" not in str(read_servers(tmp_path))
+    assert not list(tmp_path.glob("*.unfinished"))
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "change"),
+    [
+        (PLAIN, [HOSTS.replace("0.13", "5.13")], "from 10.0.0.0/24, 10.0.5.0/24 instead of 10.0.0.0/24"),
+        (NAMED, [HOSTS, "--applications", ""], "from 10.0.0.0/24 instead of 10.9.0.0/28"),
+        (NAMED, [HOSTS, "--etcd-hosts", "bk=10.0.0.30"], "bk moves from 10.0.0.20 to 10.0.0.30"),
+        (NAMED, ["db1=10.0.0.11,db2=10.0.0.12", "--etcd-hosts", "db3=10.0.0.13"], "db3 is no longer a database"),
+    ],
+)
+def test_indirect_changes_are_reported(first, second, change, tmp_path, capsys):
+    assert export(tmp_path, *first) == 0
+    assert export(tmp_path, "--hosts", *second) == 0
+    assert change in capsys.readouterr().err
+
+
+def test_folder_with_only_an_own_readme_is_new(tmp_path):
+    (tmp_path / "README.md").write_text("mine")
+    assert export(tmp_path, *PLAIN) == 0
