@@ -35,23 +35,34 @@ class EarlierExport:
 
         Raises LabError if that value is unknown.
         """
-        if self.problem and (not backup_host or applications is None):
-            raise LabError(self.problem, todo=self._ask_for_options(hosts, backup_host, applications))
+        problem = self.problem or self._find_contradiction(backup_host, applications)
+        if problem and (not backup_host or applications is None):
+            raise LabError(problem, todo=self._ask_for_options(hosts, backup_host, applications))
         if self.options is None:
             return backup_host, applications or ""
         if applications is None:
             applications = self.options.applications
         store = self.options.store
         if store and not backup_host:
-            configured = self.configured_store
-            # Neither an editor nor pghalab 0.2 updates the options and their digest.
-            if configured and configured.pair != store.pair and not self.interrupted:
-                raise LabError(
-                    f"The backups were exported for {store.pair}, but pgbackrest.conf sends them to {configured.pair}.",
-                    todo=self._ask_for_options(hosts, backup_host, applications),
-                )
             backup_host = _find_backup_host(store, hosts)
         return backup_host, applications
+
+    def _find_contradiction(self, backup_host: str, applications: str | None) -> str:
+        """Return how the configuration files contradict an earlier option that is not given again, if they do.
+
+        Neither an editor nor pghalab 0.2 updates the stored options or their digest.
+        """
+        if self.options is None or self.interrupted:
+            return ""
+        store = self.options.store
+        configured = self.configured_store
+        if not backup_host and store and configured and configured.pair != store.pair:
+            return f"The earlier export has the backups on {store.pair}, but pgbackrest.conf has {configured.pair}."
+        if applications is None and self.configured_networks:
+            for network in self.options.list_networks():
+                if network not in self.configured_networks:
+                    return f"The earlier export admits applications from {network}, but patroni.yaml has no such rule."
+        return ""
 
     def _ask_for_options(self, hosts: Sequence[Machine], backup_host: str, applications: str | None) -> str:
         """Return the advice to add the missing options, with the values that the configuration files have."""

@@ -177,6 +177,21 @@ def test_backups_moved_in_the_files_ask(tmp_path, capsys):
     assert "`--backup-host bk=10.0.0.30`" in follow_refusal(tmp_path, capsys)
 
 
+def test_networks_narrowed_in_the_files_ask(tmp_path, capsys):
+    assert export(tmp_path, *PLAIN) == 0
+    for path in tmp_path.glob("*/patroni.yaml"):
+        replace("10.0.0.0/24", "10.0.0.64/28")(path)
+    assert "`--applications 10.0.0.64/28`" in follow_refusal(tmp_path, capsys)
+
+
+def test_added_rule_needs_no_options(tmp_path):
+    assert export(tmp_path, *NAMED) == 0
+    rule = "        - hostssl shop shop 10.9.0.0/28 scram-sha-256\n"
+    for path in tmp_path.glob("*/patroni.yaml"):
+        replace(rule, rule + rule.replace("10.9.", "10.8."))(path)
+    check_options_stay(tmp_path)
+
+
 def interrupt_export(folder, options, name):
     """Let an export fail when it writes this file."""
     write = files.write_atomic
