@@ -30,6 +30,7 @@ from pghalab.course.reading.selection import (
 )
 from pghalab.course.running.junit import collect_reports
 from pghalab.course.running.runner import Runner
+from pghalab.lab.host.litter import is_litter
 from pghalab.lab.host.paths import lab_folder, state_dir
 from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.types import LabError
@@ -162,9 +163,13 @@ async def _remove_last_lab() -> None:
             shutil.rmtree(folder, ignore_errors=True)
 
 
+def _looks_empty(folder: Path) -> bool:
+    return folder.is_dir() and all(path.name.startswith(".") or is_litter(path) for path in folder.iterdir())
+
+
 def _create(folder: Path) -> int:
     """Write the files of a new course into a folder that does not exist or has only hidden files, such as `.git`."""
-    if folder.exists() and (not folder.is_dir() or any(not path.name.startswith(".") for path in folder.iterdir())):
+    if folder.exists() and not _looks_empty(folder):
         raise LabError(f"{folder} exists and is not empty.", todo="Name another folder.", kind="bad-value")
     try:
         files = write_course(folder)

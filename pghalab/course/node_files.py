@@ -12,6 +12,7 @@ from typing import Final
 
 from pghalab.course.models import Course
 from pghalab.course.templating import LabNames
+from pghalab.lab.host.litter import is_litter
 from pghalab.lab.image.sources import IMAGE_FOLDER, PACKAGE, ROOT, list_sources
 from pghalab.lab.types import Container, Lab, LabError, LinkChanged, Node
 
@@ -35,9 +36,7 @@ def list_node_files(folder: Path) -> dict[str, Path]:
     root = folder / FOLDER
     if root.is_symlink() or not root.is_dir():
         return {}
-    paths = sorted(
-        path for path in root.rglob("*") if path.is_file() and not path.is_symlink() and not _is_litter(path)
-    )
+    paths = sorted(path for path in root.rglob("*") if path.is_file() and not path.is_symlink() and not is_litter(path))
     return {path.relative_to(root).as_posix(): path for path in paths if path.resolve().is_relative_to(root.resolve())}
 
 
@@ -50,13 +49,7 @@ def list_course_files(course: Course) -> dict[str, Path]:
 def list_programs() -> dict[str, Path]:
     """Return the programs that the built-in lessons run. Nodes of an earlier release lack some, or have older ones."""
     files = {name.removeprefix(ROOT): path for name, path in list_sources().items()}
-    return {name: path for name, path in files.items() if name.startswith(_PROGRAMS) and not _is_litter(path)}
-
-
-def _is_litter(path: Path) -> bool:
-    """Return whether a file belongs to the author's desktop or editor: `.DS_Store`, `report~`, `.report.swp`."""
-    name = path.name
-    return name in (".DS_Store", "Thumbs.db", "desktop.ini") or name.startswith("._") or name.endswith(("~", ".swp"))
+    return {name: path for name, path in files.items() if name.startswith(_PROGRAMS)}
 
 
 def pack_files(files: dict[str, Path], names: LabNames) -> str:

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from pghalab.course.definition import BUILTIN
+from pghalab.lab.host.litter import is_litter
 
 TEMPLATE: Final = Path(__file__).resolve().parents[2] / "template"
 
@@ -23,7 +24,7 @@ def write_course(folder: Path) -> list[Path]:
     folder.mkdir(parents=True, exist_ok=True)
     written = []
     for source in sorted(TEMPLATE.iterdir()):
-        if source.suffix in (".md", ".yaml"):
+        if source.suffix in (".md", ".yaml") and not is_litter(source):
             text = source.read_text(encoding="utf-8")
             text = text.replace("id: my-course\ntitle: My course", f"id: {course_id}\ntitle: {_to_title(name)}")
             written.append(folder / source.name)

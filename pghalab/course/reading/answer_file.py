@@ -18,6 +18,7 @@ from pghalab.course.reading.lesson_file import read_front_matter, read_lines
 from pghalab.course.steps.base import LIST, MAPPING, TEXT, check_type
 from pghalab.course.templating import replace_node_names
 from pghalab.course.yaml_lines import LessonError, LocatedMapping, YamlError
+from pghalab.lab.host.litter import is_litter
 
 FOLDER: Final = "answers"
 MOST_ANSWERS: Final = 500
@@ -38,7 +39,8 @@ _KEYS: Final = {
 
 def list_answer_files(course_folder: Path) -> list[Path]:
     """Return the Markdown files in the folder of the answers, if the course has one."""
-    return sorted(path for path in (course_folder / FOLDER).glob("*") if path.suffix.lower() in (".md", ".markdown"))
+    paths = (course_folder / FOLDER).glob("*")
+    return sorted(path for path in paths if path.suffix.lower() in (".md", ".markdown") and not is_litter(path))
 
 
 def load_answer(path: Path, course: Course) -> Answer | None:

@@ -28,6 +28,7 @@ from pghalab.course.reading.loader import LESSONS_FOLDER, load_nights, read_titl
 from pghalab.course.reading.plain_commands import find_script_parts
 from pghalab.course.steps import EVERY_NODE, CommandStep, EstimateStep, QuestionStep, is_page
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, PLACEHOLDERS, LabNames, find_placeholders, list_lesson_nodes
+from pghalab.lab.host.litter import is_litter
 from pghalab.lab.types import LabError
 
 LONGEST_COMMAND = 1800.0
@@ -227,7 +228,7 @@ def _check_node_files(course: Course) -> Iterator[Problem]:
     """Report files for the nodes that are not copied: links, and all of them if they are too large."""
     folder = course.definition.path.parent
     for path in (folder / FOLDER, *(folder / FOLDER).rglob("*")):
-        if path.is_symlink():
+        if path.is_symlink() and not is_litter(path):
             yield Problem(path, 1, "is a link, which is not copied to nodes: replace it with the file")
     size = sum(path.stat().st_size for path in list_node_files(folder).values())
     if size > LARGEST:
