@@ -52,7 +52,10 @@ _STEP = re.compile(r"(?:Step|STEP) (\d+)/(\d+) ?: (.*)")
 _CACHED = re.compile(r" ---> Using cache$|--> Using cache [0-9a-f]{64}$")
 _BUILT = re.compile(r"Successfully built ([0-9a-f]{12,64})")
 _NOISE = re.compile(
-    r" ---> [0-9a-f]{12}$| ---> Running in |Removing intermediate container |Successfully (built|tagged) "
+    # Docker
+    r" ---> [0-9a-f]{12}$| ---> Running in |(Removing| ---> Removed) intermediate container "
+    r"|Successfully (built|tagged) "
+    # Podman
     r"|--> [0-9a-f]{11,12}$|[0-9a-f]{64}$|COMMIT( |$)"
 )
 _ESCAPE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")

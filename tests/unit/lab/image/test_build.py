@@ -124,6 +124,11 @@ def test_successful_build_is_shown_step_by_step(name):
     assert log.cached == lines.count("  from the cache")
 
 
+@pytest.mark.parametrize("start", ["Removing", " ---> Removed"])
+def test_intermediate_containers_are_not_shown(start):
+    assert BuildLog().feed({"stream": f"{start} intermediate container 0f3c5a7b9d1e\n"}) == []
+
+
 def test_failed_build_shows_step_and_last_lines():
     log = BuildLog(extra=1)
     with pytest.raises(LabError) as caught:
