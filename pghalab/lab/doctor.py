@@ -30,6 +30,8 @@ MIN_PYTHON = (3, 11)
 MIN_API = (1, 41)
 MIN_MEMORY = 2 * disk_space.GIB
 """Bytes of memory that five nodes with PostgreSQL and etcd need."""
+MIN_REPORTED_MEMORY_BYTES = int(1.8 * disk_space.GIB)
+"""A virtual machine with `MIN_MEMORY` reports less than that, because its kernel reserves a part."""
 SMALL_SCREEN = (80, 24)
 ARCHITECTURES = {"x86_64": "amd64", "amd64": "amd64", "aarch64": "arm64", "arm64": "arm64"}
 
@@ -141,7 +143,7 @@ def check_architecture(name: str) -> Finding:
 def check_memory(total: int) -> Finding:
     """Check that the engine has enough memory for five nodes."""
     size = f"{total / disk_space.GIB:.1f} GiB"
-    if total >= MIN_MEMORY:
+    if total >= MIN_REPORTED_MEMORY_BYTES:
         return Finding("memory", True, size)
     return Finding("memory", False, size, f"Give the engine at least {MIN_MEMORY // disk_space.GIB} GiB.")
 
@@ -157,7 +159,7 @@ def check_disk(info: Mapping[str, Any] | None) -> list[Finding]:
     for space in spaces:
         text = f"{space.free / disk_space.GIB:.1f} GiB free for {space.what} ({space.path})"
         todo = f"Free some space: the lab needs {least / disk_space.GIB:.1f} GiB."
-        missing = Finding("disk", False, text, todo, "docker system df")
+        missing = Finding("disk", False, text, todo, f"{engine_address.find_client_command()} system df")
         findings.append(Finding("disk", True, text) if space.free >= least else missing)
     return findings
 

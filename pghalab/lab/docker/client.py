@@ -59,8 +59,7 @@ def explain_unreachable(error: BaseException, address: EngineAddress) -> LabErro
     if has(docker.errors.TLSParameterError, ssl.SSLError, requests.exceptions.SSLError):
         return _tls_error(address)
     if has(PermissionError):
-        advice = install.suggest_socket_access(address.socket)
-        todo = f"{advice.todo} ({advice.command})"
+        todo = str(install.suggest_socket_access(address.socket))
         return LabError(f"Permission denied by the container engine at {address}.", todo=todo, kind="no-permission")
     if has(requests.exceptions.Timeout, TimeoutError):
         todo = "It may be overloaded or still starting. Try again, then check the engine's log."

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from pghalab.lab.host import paths
+from pghalab.lab.host.engine_address import find_client_command
 from pghalab.lab.types import LabError
 
 GIB = 1024**3
@@ -69,7 +70,8 @@ def require_free_space(info: Mapping[str, Any] | None) -> None:
             raise LabError(
                 f"Only {space.free / GIB:.1f} GiB are free for {space.what} ({space.path}); "
                 f"the lab needs {least / GIB:.1f} GiB.",
-                todo="Free some space (docker system df shows what the engine uses), or set PGHALAB_MIN_FREE_GB.",
+                todo=f"Free some space ({find_client_command()} system df shows what the engine uses), "
+                "or set PGHALAB_MIN_FREE_GB.",
                 kind="no-space",
             )
 

@@ -9,11 +9,13 @@ from __future__ import annotations
 import hashlib
 import logging
 import os
+import shlex
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Literal
 
 from pghalab.lab.host import files
+from pghalab.lab.host.environment import has_tool
 from pghalab.lab.host.paths import find_home
 from pghalab.lab.types import LabError
 
@@ -48,6 +50,14 @@ class EngineAddress:
     def socket(self) -> Path:
         """The path of the engine's socket, for a URL that begins with `unix://`."""
         return Path(self.url.removeprefix("unix://"))
+
+    @property
+    def is_podman(self) -> bool:
+        """Whether the socket's path is one of Podman's. The package podman-docker links the default socket to it."""
+        if not self.url.startswith("unix://"):
+            return False
+        target = Path(os.path.realpath(self.socket))
+        return target.name.startswith("podman") or target.parent.name == "podman"
 
     @property
     def reset_command(self) -> str:
@@ -91,6 +101,28 @@ def resolve() -> EngineAddress:
         todo = f"To use this machine's engine: {address.reset_command}"
         raise LabError(what, todo=todo, kind="engine-settings")
     return address
+
+
+def find_client_command() -> str:
+    """Return the start of a command that reaches the engine from the user's shell: `docker` or `podman`."""
+    try:
+        address = resolve()
+    except LabError:
+        return "docker"
+    has_only_podman = has_tool("podman") and not has_tool("docker")
+    if not address.is_podman and not has_only_podman:
+        return "docker"
+    if _is_own_file(address.socket):
+        return "podman"
+    # podman ignores DOCKER_HOST, and would use this user's own images and containers.
+    return shlex.join(["podman", "--url", address.url])
+
+
+def _is_own_file(path: Path) -> bool:
+    try:
+        return path.stat().st_uid == os.geteuid()
+    except OSError:
+        return False
 
 
 def _find() -> EngineAddress:

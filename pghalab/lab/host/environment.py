@@ -8,6 +8,8 @@ from collections.abc import Mapping
 
 PROXIES = ("http_proxy", "https_proxy", "no_proxy", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY")
 """The host's proxies, which only the image build needs."""
+SBIN_FOLDERS = ("/usr/local/sbin", "/usr/sbin", "/sbin")
+"""Debian leaves these out of an ordinary user's PATH, and `su` does not add them."""
 
 # Libraries read these in addition to their arguments: libpq and psycopg, asyncssh, gRPC and protobuf, HTTP clients. The
 # lab needs none of them, because it is reached through 127.0.0.1 and SSH, with its own keys and passwords.
@@ -95,4 +97,16 @@ def for_user_program() -> dict[str, str]:
 
 def for_tools() -> dict[str, str]:
     """Return the environment for a tool of the host: with proxies, and with messages that are not translated."""
-    return {**os.environ, **proxies(), "LC_ALL": "C"}
+    return {**os.environ, **proxies(), "LC_ALL": "C", "PATH": _build_tool_path()}
+
+
+def has_tool(name: str) -> bool:
+    """Whether a program is installed on the host, in PATH or in `SBIN_FOLDERS`."""
+    # Every command imports this module, and few need shutil.
+    import shutil
+
+    return shutil.which(name, path=_build_tool_path()) is not None
+
+
+def _build_tool_path() -> str:
+    return os.pathsep.join([*os.get_exec_path(), *SBIN_FOLDERS])

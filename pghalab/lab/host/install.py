@@ -7,7 +7,7 @@ import grp
 import os
 import platform
 import pwd
-import shutil
+import shlex
 import sys
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -15,16 +15,19 @@ from pathlib import Path
 from typing import Literal
 
 from pghalab.lab.host import engine_address
+from pghalab.lab.host.engine_address import EngineAddress
+from pghalab.lab.host.environment import has_tool
 
 System = Literal["debian", "fedora", "rhel", "macos", "wsl", "other"]
 
+DOCKER_DESKTOP = Path("/Applications/Docker.app")
 _CONTEXT_STARTS = {
-    "colima": "colima start",
     "desktop-linux": "open -a Docker" if sys.platform == "darwin" else "systemctl --user start docker-desktop",
     "orbstack": "orb start",
     "rootless": "systemctl --user start docker",
 }
 """Start commands of engines whose installer creates a Docker context, by context name."""
+_PODMAN_MACHINE_SOCKET = "$(podman machine inspect --format '{{.ConnectionInfo.PodmanSocket.Path}}')"
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +36,10 @@ class Advice:
 
     todo: str
     command: str
+
+    def __str__(self) -> str:
+        """Return the suggestion, followed by its command if it has one."""
+        return f"{self.todo} ({self.command})" if self.command else self.todo
 
 
 def read_os_release(path: Path = Path("/etc/os-release")) -> dict[str, str]:
@@ -109,16 +116,68 @@ def suggest_podman(*, root: bool) -> Advice:
 def suggest_for_this_system() -> Advice:
     """Suggest how to install or start an engine on this system."""
     address = engine_address.resolve()
+    system = detect_system()
+    root = os.geteuid() == 0
     if start := _CONTEXT_STARTS.get(address.context):
         return Advice(f"Start the engine of the Docker context {address.context}.", start)
+    if profile := _find_colima_profile(address):
+        return _suggest_colima(profile)
+    if address.is_podman:
+        return _suggest_podman_at(address, system, root=root)
     if address.setting:
         return Advice(f"Start the engine at {address}, or use this machine's engine.", address.reset_command)
-    installed = shutil.which("dockerd") is not None or _has_desktop()
-    if not installed and sys.platform == "linux" and shutil.which("podman") is not None:
-        return suggest_podman(root=os.geteuid() == 0)
-    return suggest_engine(
-        detect_system(), installed=installed, root=os.geteuid() == 0, inside=detect_system(release="")
-    )
+    installed = has_tool("dockerd") or DOCKER_DESKTOP.exists()
+    if not installed and (advice := _suggest_other_engine(system, root=root)):
+        return advice
+    return suggest_engine(system, installed=installed, root=root, inside=detect_system(release=""))
+
+
+def _suggest_other_engine(system: System, *, root: bool) -> Advice | None:
+    """Suggest how to start an installed engine that no setting names; `colima stop` deletes its Docker context."""
+    if has_tool("colima"):
+        return _suggest_colima("default")
+    if system == "macos" and has_tool("orb"):
+        return Advice("Start OrbStack.", _CONTEXT_STARTS["orbstack"])
+    if not has_tool("podman"):
+        return None
+    if system == "macos":
+        # The start fails if the machine is already running, but the variable is needed then too.
+        return Advice(
+            "Start Podman's machine, and set DOCKER_HOST. If you have no machine yet, run `podman machine init` first.",
+            f'podman machine start; export DOCKER_HOST="unix://{_PODMAN_MACHINE_SOCKET}"',
+        )
+    return suggest_podman(root=root)
+
+
+def _find_colima_profile(address: EngineAddress) -> str:
+    """Return the Colima profile of an address such as `~/.colima/default/docker.sock`; empty for another engine."""
+    folder = address.socket.parent
+    if folder.parent.name in (".colima", "colima"):
+        return folder.name
+    if address.context == "colima" or folder.name == ".colima":
+        return "default"
+    return ""
+
+
+def _suggest_colima(profile: str) -> Advice:
+    words = ["colima", "start"]
+    if profile != "default":
+        words.append(profile)
+    return Advice("Start Colima.", shlex.join(words))
+
+
+def _suggest_podman_at(address: EngineAddress, system: System, *, root: bool) -> Advice:
+    """Suggest how to start the Podman socket that the user has chosen."""
+    if system == "macos":
+        return Advice("Start Podman's machine.", "podman machine start")
+    socket = Path(os.path.realpath(address.socket))
+    if socket.match("/run/user/*/podman/podman.sock"):
+        return Advice("Start Podman's socket.", "systemctl --user enable --now podman.socket")
+    if socket.match("/run/podman/podman.sock"):
+        sudo = "" if root else "sudo "
+        return Advice("Start Podman's socket.", f"{sudo}systemctl enable --now podman.socket")
+    # podman.socket listens at another path, so DOCKER_HOST must change too.
+    return suggest_podman(root=root)
 
 
 def suggest_socket_access(socket: Path) -> Advice:
@@ -136,7 +195,3 @@ def suggest_socket_access(socket: Path) -> Advice:
     if group == "root":
         return Advice("Only root may use its socket. Assign the socket to a group, or use a rootless engine.", "")
     return Advice(f"Join the group {group}, then log in again.", f'sudo usermod -aG {group} "{user or "$USER"}"')
-
-
-def _has_desktop() -> bool:
-    return Path("/Applications/Docker.app").exists()

@@ -19,6 +19,7 @@ from pghalab.lab.deploy.planning import VolumeSpec
 from pghalab.lab.docker.client import Engine, finish_uncancelled
 from pghalab.lab.docker.resources import SNAPSHOT_LABEL, FoundContainer
 from pghalab.lab.host import disk_space
+from pghalab.lab.host.engine_address import find_client_command
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.snapshots import scripts, store
 from pghalab.lab.snapshots.store import (
@@ -204,7 +205,8 @@ def disk_space_error(needed: int, free: int, what: str) -> LabError:
     return LabError(
         f"{what[0].upper()}{what[1:]} needs {needed / disk_space.GIB:.1f} GiB, but the engine's disk has only "
         f"{free / disk_space.GIB:.1f} GiB free.",
-        todo="Remove snapshots (pghalab snapshots lists them), or free some space (docker system df).",
+        todo="Remove snapshots (pghalab snapshots lists them), "
+        f"or free some space ({find_client_command()} system df).",
         kind="no-space",
     )
 

@@ -2,8 +2,6 @@
 
 import json
 import os
-import shutil
-import sys
 from dataclasses import asdict
 from pathlib import Path
 from types import SimpleNamespace
@@ -12,12 +10,14 @@ import pytest
 
 from pghalab.lab import doctor
 from pghalab.lab.docker.client import Engine
-from pghalab.lab.host import disk_space, install
+from pghalab.lab.host import disk_space, engine_address, install
 from pghalab.lab.host.access import suggest_access
+from pghalab.lab.host.engine_address import EngineAddress
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import default_settings, save_settings
 from pghalab.lab.types import LabError
 from tests.fake_lab.engine import FakeDocker
+from tests.host_tools import install_tools
 
 DEBIAN = {"ID": "debian"}
 
@@ -96,25 +96,72 @@ def test_remote_engine_is_not_started_here(monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("installed", "uid", "command"),
+    ("system", "installed", "uid", "command"),
     [
         (
-            ("podman",),
+            "debian",
+            ["/usr/bin/podman"],
             1000,
             "systemctl --user enable --now podman.socket && export DOCKER_HOST=unix://$XDG_RUNTIME_DIR",
         ),
-        (("podman",), 0, "systemctl enable --now podman.socket && export DOCKER_HOST=unix:///run/podman/podman.sock"),
-        (("podman", "dockerd"), 0, "systemctl start docker"),
+        (
+            "debian",
+            ["/usr/bin/podman"],
+            0,
+            "systemctl enable --now podman.socket && export DOCKER_HOST=unix:///run/podman/podman.sock",
+        ),
+        ("debian", ["/usr/bin/podman", "/usr/sbin/dockerd"], 0, "systemctl start docker"),
+        ("debian", ["/usr/sbin/dockerd"], 1000, "sudo systemctl start docker"),
+        ("macos", ["/usr/local/bin/colima"], 501, "colima start"),
+        ("macos", ["/usr/local/bin/orb"], 501, "orb start"),
+        ("macos", ["/usr/local/bin/podman"], 501, "podman machine start; export DOCKER_HOST="),
+        ("macos", [], 501, "brew install"),
     ],
 )
-def test_podman_is_suggested_if_docker_is_missing(monkeypatch, tmp_path, installed, uid, command):
-    monkeypatch.delenv("DOCKER_HOST", raising=False)
-    monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
-    monkeypatch.setattr(install, "detect_system", lambda **_: "debian")
-    monkeypatch.setattr(sys, "platform", "linux")
-    monkeypatch.setattr(shutil, "which", lambda name: name if name in installed else None)
+def test_installed_engine_is_suggested(monkeypatch, tmp_path, system, installed, uid, command):
+    monkeypatch.setattr(engine_address, "resolve", lambda: EngineAddress(f"unix://{tmp_path}/docker.sock"))
+    monkeypatch.setattr(install, "detect_system", lambda **_: system)
+    monkeypatch.setattr(install, "DOCKER_DESKTOP", tmp_path / "Docker.app")
+    install_tools(monkeypatch, *installed)
     monkeypatch.setattr(os, "geteuid", lambda: uid)
     assert install.suggest_for_this_system().command.startswith(command)
+
+
+@pytest.mark.parametrize(
+    ("system", "socket", "command"),
+    [
+        ("fedora", "/run/user/1000/podman/podman.sock", "systemctl --user enable --now podman.socket"),
+        ("fedora", "/run/podman/podman.sock", "sudo systemctl enable --now podman.socket"),
+        ("fedora", "/podman/podman.sock", install.suggest_podman(root=False).command),
+        ("macos", "/var/folders/x/T/podman/podman-machine-default-api.sock", "podman machine start"),
+        ("macos", "/Users/ann/.colima/default/docker.sock", "colima start"),
+        ("macos", "/Users/ann/.config/colima/work/docker.sock", "colima start work"),
+    ],
+)
+def test_engine_in_docker_host_has_its_start_command(monkeypatch, system, socket, command):
+    monkeypatch.setenv("DOCKER_HOST", f"unix://{socket}")
+    monkeypatch.setattr(install, "detect_system", lambda **_: system)
+    monkeypatch.setattr(os, "geteuid", lambda: 1000)
+    assert install.suggest_for_this_system().command == command
+
+
+def test_disk_advice_reaches_the_users_podman(monkeypatch, tmp_path):
+    socket = tmp_path / "podman.sock"
+    socket.touch()
+    link = tmp_path / "docker.sock"
+    link.symlink_to(socket)
+    monkeypatch.setenv("DOCKER_HOST", f"unix://{link}")
+    monkeypatch.setenv("PGHALAB_MIN_FREE_GB", "900000")
+    assert doctor.check_disk(None)[0].command == "podman system df"
+    with pytest.raises(LabError, match="podman system df"):
+        disk_space.require_free_space({})
+    monkeypatch.setattr(os, "geteuid", lambda: socket.stat().st_uid + 1)
+    assert doctor.check_disk(None)[0].command == f"podman --url unix://{link} system df"
+
+
+def test_virtual_machine_with_2_gib_has_enough_memory():
+    assert doctor.check_memory(int(1.9 * disk_space.GIB)).ok
+    assert doctor.check_memory(int(1.7 * disk_space.GIB)).todo == "Give the engine at least 2 GiB."
 
 
 def test_inaccessible_folders_are_reported_or_ignored(monkeypatch, tmp_path):

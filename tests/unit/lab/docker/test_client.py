@@ -84,6 +84,12 @@ def test_missing_permission_for_the_socket(monkeypatch):
     assert "start" not in told.todo.lower()
 
 
+def test_advice_for_a_root_only_socket_has_no_empty_command(tmp_path, monkeypatch):
+    monkeypatch.setattr(grp, "getgrgid", lambda number: grp.struct_group(("root", "x", 0, [])))
+    error = explain_unreachable(PermissionError(13, "Permission denied"), EngineAddress(f"unix://{tmp_path}"))
+    assert error.todo.endswith("use a rootless engine.")
+
+
 def test_new_group_member_has_to_log_in_again(tmp_path, monkeypatch):
     group = grp.struct_group(("engines", "x", os.getgid(), []))
     monkeypatch.setattr(grp, "getgrgid", lambda number: group)
