@@ -17,9 +17,11 @@ from typing import IO, Any
 from urllib.parse import urlsplit
 
 from pghalab.lab.docker.tasks import Cancellation, open_client
-from pghalab.lab.host.environment import for_tools
+from pghalab.lab.host.engine_address import find_client_command
+from pghalab.lab.host.environment import for_tools, has_tool
 from pghalab.lab.host.install import detect_system
 from pghalab.lab.types import LabError, Report
+from pghalab.text import one_line
 
 log = logging.getLogger(__name__)
 
@@ -29,8 +31,6 @@ SUITE = "trixie"
 LABEL = {"pghalab.image": "1"}
 BASE_LABELS = {**LABEL, "pghalab.base": "2"}
 """A base image without these labels is recreated, because old ones lack the packages' copyright files."""
-REGISTRY_TIMEOUT = 10
-"""Timeout for the check of a registry, in seconds."""
 KEYRING = Path("/usr/share/keyrings/debian-archive-keyring.gpg")
 SCRATCH = Path("/var/tmp")
 EXCLUDED = (
@@ -44,12 +44,9 @@ Login = Mapping[str, str]
 """Registry credentials in the SDK's format; empty for none."""
 
 _GET_DEBOOTSTRAP: dict[str, str] = {
-    "debian": "Install them, then build again: sudo apt-get install debootstrap debian-archive-keyring",
-    "fedora": "Install them, then build again: sudo dnf install debootstrap debian-keyring",
+    "debian": "apt-get install debootstrap debian-archive-keyring",
+    "fedora": "dnf install debootstrap debian-keyring",
 }
-_NO_DEBOOTSTRAP = (
-    f"Give the engine access to a registry (docker pull {REGISTRY_IMAGE} shows the error), then build again."
-)
 
 _ONE_LINE = re.compile(r"deb\s+(?:\[[^\]]*\]\s*)?(\S+)\s+(\S+)\s+(.+)")
 _PLAIN_SUITE = re.compile(r"[a-z]+")
@@ -60,18 +57,43 @@ def ensure_base(report: Report, cancel: Cancellation) -> None:
     api = open_client(cancel)
     if BASE_LABELS.items() <= labels_of(find_image(api, BASE_TAG)).items():
         return
+    if _is_pulled(api):
+        # The image is the user's, and a pull would move its tag.
+        report(f"using {REGISTRY_IMAGE}, which the engine already has")
+    elif pull_error := _try_pull(api, report, cancel):
+        bootstrap(api, pull_error, report, cancel)
+        return
+    relabel(api, REGISTRY_IMAGE, BASE_TAG, BASE_LABELS)
+
+
+def _is_pulled(api: Any) -> bool:
+    """Whether the engine has `REGISTRY_IMAGE` for its own architecture. A Mac often has images for amd64."""
+    image = find_image(api, REGISTRY_IMAGE)
+    return bool(image) and image.get("Architecture") == api.version().get("Arch")
+
+
+def _try_pull(api: Any, report: Report, cancel: Cancellation) -> str:
+    """Pull `REGISTRY_IMAGE`; return the cause of the last failure, or an empty string on success."""
+    cause = ""
     for login in find_logins():
-        if not registry_answers(cancel, login):
-            continue
         try:
             pull(api, report, login)
-            return
+            return ""
         except Exception as error:
             cancel.check()
-            log.info("pulling %s: %r", REGISTRY_IMAGE, error)
-            report(f"pulling {REGISTRY_IMAGE} failed: {error}")
-    cancel.check()
-    bootstrap(api, report, cancel)
+            cause = _describe_pull_error(error)
+            log.info("pulling %s: %s", REGISTRY_IMAGE, cause)
+            report(f"pulling {REGISTRY_IMAGE} failed: {cause}")
+    return cause
+
+
+def _describe_pull_error(error: Exception) -> str:
+    """Return the engine's explanation, without the SDK's status code and URL."""
+    import docker.errors
+
+    if isinstance(error, docker.errors.APIError) and error.explanation:
+        return one_line(str(error.explanation))
+    return one_line(str(error)) or repr(error)
 
 
 def find_image(api: Any, tag: str) -> dict[str, Any]:
@@ -105,22 +127,6 @@ def require_own(tag: str, image: Mapping[str, Any]) -> None:
         )
 
 
-def registry_answers(cancel: Cancellation, login: Login) -> bool:
-    """Whether the engine can probably pull `REGISTRY_IMAGE`, because its registry answers in time; blocks."""
-    import docker.errors
-
-    try:
-        open_client(cancel, REGISTRY_TIMEOUT).inspect_distribution(REGISTRY_IMAGE, auth_config=login)
-    except docker.errors.NotFound:
-        # Podman does not support this call.
-        return True
-    except Exception as error:
-        cancel.check()
-        log.info("no registry for %s: %r", REGISTRY_IMAGE, error)
-        return False
-    return True
-
-
 def find_logins() -> list[Login]:
     """Return the registry credentials to try: the user's, if readable, then none, because the image is public."""
     import docker.auth
@@ -136,19 +142,18 @@ def find_logins() -> list[Login]:
 
 
 def pull(api: Any, report: Report, login: Login) -> None:
-    """Pull the base image, tag and label it; blocks, and raises LabError and the SDK's exceptions."""
+    """Pull `REGISTRY_IMAGE`; blocks, and raises LabError and the SDK's exceptions."""
     report(f"pulling {REGISTRY_IMAGE}")
     name, tag = REGISTRY_IMAGE.split(":")
     reported = set()
     for chunk in api.pull(name, tag=tag, stream=True, decode=True, auth_config=login):
         if "error" in chunk:
-            raise LabError(f"The registry refused {REGISTRY_IMAGE}: {chunk['error']}")
+            raise LabError(str(chunk["error"]))
         line = " ".join(str(part) for part in (chunk.get("id"), chunk.get("status")) if part)
         # The engine repeats the status of a layer for each chunk.
         if line not in reported:
             reported.add(line)
             report(f"  {line}")
-    relabel(api, REGISTRY_IMAGE, BASE_TAG, BASE_LABELS)
 
 
 def relabel(api: Any, image: str, tag: str, labels: dict[str, str]) -> str:
@@ -165,16 +170,16 @@ def relabel(api: Any, image: str, tag: str, labels: dict[str, str]) -> str:
     return log_parser.image_id
 
 
-def bootstrap(api: Any, report: Report, cancel: Cancellation) -> None:
+def bootstrap(api: Any, pull_error: str, report: Report, cancel: Cancellation) -> None:
     """Create a minimal Debian with debootstrap and import it; needs root, blocks, and raises LabError."""
     mirror = debian_mirror(read_sources())
-    require_debootstrap(mirror)
+    require_debootstrap(mirror, pull_error)
     remove_leftovers()
     # The process ID in the name shows `remove_leftovers` whether the folder is still in use.
     folder = Path(tempfile.mkdtemp(prefix=f"pghalab-base.{os.getpid()}.", dir=SCRATCH))
     target = folder / "root"
     try:
-        report(f"no registry answers; creating the base image with debootstrap from {mirror or 'its default mirror'}")
+        report(f"creating the base image with debootstrap from {mirror or 'its default mirror'}")
         _run(debootstrap_command(target, mirror), report, cancel)
         import_base(api, target, report, cancel)
     finally:
@@ -189,29 +194,37 @@ def debootstrap_command(target: Path, mirror: str | None) -> list[str]:
     return ["debootstrap", *options, SUITE, str(target), *([mirror] if mirror else [])]
 
 
-def require_debootstrap(mirror: str | None) -> None:
-    """Raise LabError with the commands to run, unless this process can run debootstrap."""
-    manual_target = Path("/var/tmp/pghalab-base")
-    labels = " ".join(f"{name}={value}" for name, value in BASE_LABELS.items())
-    commands = (
-        f"sudo {shlex.join(debootstrap_command(manual_target, mirror))} && sudo tar -C {manual_target} -c . | "
-        f"docker import --change 'LABEL {labels}' - {BASE_TAG}"
+def require_debootstrap(mirror: str | None, pull_error: str) -> None:
+    """Raise LabError with the pull's error and the commands to run, unless this process can run debootstrap."""
+    is_installed = has_tool("debootstrap") and KEYRING.exists()
+    is_root = os.geteuid() == 0
+    if is_installed and is_root:
+        return
+    client = find_client_command()
+    # Podman has no default registry.
+    lines = [f"Fix the cause, pull the image, then build again: {client} pull docker.io/library/{REGISTRY_IMAGE}"]
+    if is_installed:
+        lines.append(f"Without a registry, run this instead: {_format_manual_bootstrap(mirror, client)}")
+    # In WSL, the distribution decides how packages are installed.
+    elif install := _GET_DEBOOTSTRAP.get(detect_system(release="")):
+        sudo = "" if is_root else "sudo "
+        lines.append(f"Without a registry, install debootstrap and Debian's keyring instead: {sudo}{install}")
+    raise LabError(f"Cannot pull the base image {REGISTRY_IMAGE}: {pull_error.rstrip('.')}.", todo="\n".join(lines))
+
+
+def _format_manual_bootstrap(mirror: str | None, client: str) -> str:
+    """Return the commands with which a user who is not root creates the base image."""
+    target = Path("/var/tmp/pghalab-base")
+    changes = " ".join(f"--change 'LABEL {name}={value}'" for name, value in BASE_LABELS.items())
+    return (
+        f"sudo {shlex.join(debootstrap_command(target, mirror))} && sudo tar -C {target} -c . | "
+        f"{client} import {changes} - {BASE_TAG}"
     )
-    if shutil.which("debootstrap") is None or not KEYRING.exists():
-        raise LabError(
-            "Cannot get the base image: no registry answers, and debootstrap or Debian's keyring is not installed.",
-            todo=_GET_DEBOOTSTRAP.get(detect_system(), _NO_DEBOOTSTRAP),
-        )
-    if os.geteuid() != 0:
-        raise LabError(
-            "Cannot get the base image: no registry answers, and only root can create it with debootstrap.",
-            todo=f"Run this, then build again: {commands}",
-        )
 
 
 def _run(command: list[str], report: Report, cancel: Cancellation) -> None:
     # With setpriv, debootstrap is terminated if this program is killed.
-    if shutil.which("setpriv"):
+    if has_tool("setpriv"):
         command = ["setpriv", "--pdeathsig", "TERM", "--", *command]
     last = ""
     with subprocess.Popen(

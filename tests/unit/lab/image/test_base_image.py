@@ -21,24 +21,34 @@ from pghalab.lab.docker.tasks import Cancellation
 from pghalab.lab.image import base_image
 from pghalab.lab.image.base_image import debian_mirror, read_sources
 from pghalab.lab.types import LabError
+from tests.host_tools import install_tools
 
 
 class Api:
     def __init__(self, registry):
         self.registry = registry
+        self.images = {}
         self.asked = []
 
-    def inspect_image(self, tag):
-        raise docker.errors.ImageNotFound(tag)
+    def version(self):
+        return {"Arch": "arm64"}
 
-    def inspect_distribution(self, name, **_):
-        self.asked.append(name)
-        if not self.registry:
-            raise docker.errors.APIError("dial tcp: lookup failed: no such host")
-        return {}
+    def inspect_image(self, tag):
+        if tag not in self.images:
+            raise docker.errors.ImageNotFound(tag)
+        return self.images[tag]
+
+    def reload_config(self, path):
+        """There are no credentials to load."""
+
+    def build(self, tag, **_):
+        self.asked.append(f"build {tag}")
+        yield {"aux": {"ID": "sha256:" + 64 * "1"}}
 
     def pull(self, name, **_):
         self.asked.append(f"pull {name}")
+        if not self.registry:
+            raise docker.errors.APIError("500 Server Error", explanation="proxyconnect tcp: connection refused")
         yield {"error": "toomanyrequests: you have reached your limit"}
 
 
@@ -55,7 +65,7 @@ def test_base_is_bootstrapped_without_a_registry(monkeypatch, registry):
     monkeypatch.setattr(base_image, "bootstrap", lambda *_: made.append("debootstrap"))
     base_image.ensure_base(said.append, Cancellation())
     assert made == ["debootstrap"]
-    assert api.asked == [base_image.REGISTRY_IMAGE, *(["pull debian"] if registry else [])]
+    assert api.asked == ["pull debian"]
     assert ("toomanyrequests" in json.dumps(said)) == registry
 
 
@@ -86,7 +96,7 @@ class Podman(BaseHTTPRequestHandler):
 
 @pytest.mark.filterwarnings("ignore:docker-credential-absent not installed")
 @pytest.mark.parametrize("settings", [{}, {"credsStore": "absent"}, {"auths": {"docker.io": {"auth": "YTpi"}}}])
-def test_base_is_pulled_without_registry_check_and_credentials(monkeypatch, tmp_path, settings):
+def test_base_is_pulled_without_usable_credentials(monkeypatch, tmp_path, settings):
     (tmp_path / "config.json").write_text(json.dumps(settings))
     monkeypatch.setenv("DOCKER_CONFIG", str(tmp_path))
     monkeypatch.setattr(Podman, "asked", [], raising=False)
@@ -105,26 +115,56 @@ def test_base_is_pulled_without_registry_check_and_credentials(monkeypatch, tmp_
     ]
 
 
+@pytest.mark.parametrize(("architecture", "call"), [("arm64", "build pghalab-base:trixie"), ("amd64", "pull debian")])
+def test_image_pulled_by_hand_is_used_if_it_fits_the_engine(monkeypatch, architecture, call):
+    api = Api(registry=False)
+    api.images[base_image.REGISTRY_IMAGE] = {"Architecture": architecture}
+    have(monkeypatch, api)
+    monkeypatch.setattr(base_image, "bootstrap", lambda *_: None)
+    base_image.ensure_base(lambda _: None, Cancellation())
+    assert api.asked == [call]
+
+
 @pytest.mark.parametrize(
-    ("tool", "uid", "system", "words", "todo"),
+    ("tools", "uid", "system", "last_line"),
     [
-        (None, 0, "debian", "debootstrap or Debian's keyring is not installed", "apt-get install debootstrap"),
-        (None, 0, "fedora", "debootstrap or Debian's keyring is not installed", "dnf install debootstrap"),
-        (None, 0, "macos", "debootstrap or Debian's keyring is not installed", "docker pull debian:trixie-slim"),
-        ("/usr/sbin/debootstrap", 1000, "debian", "only root", "sudo debootstrap"),
+        ([], 0, "debian", ": apt-get install debootstrap"),
+        ([], 1000, "fedora", ": sudo dnf install debootstrap"),
+        ([], 501, "macos", "docker pull"),
+        (["/usr/sbin/debootstrap"], 1000, "debian", "sudo debootstrap"),
     ],
 )
-def test_missing_debootstrap_is_an_error_with_advice(monkeypatch, tool, uid, system, words, todo, tmp_path):
-    monkeypatch.setattr(base_image, "detect_system", lambda: system)
+def test_failed_pull_names_its_cause_and_the_fixes(monkeypatch, tmp_path, caplog, tools, uid, system, last_line):
+    monkeypatch.setattr(base_image, "detect_system", lambda **_: system)
     have(monkeypatch, Api(registry=False))
-    monkeypatch.setattr(shutil, "which", lambda _: tool)
+    install_tools(monkeypatch, *tools)
     monkeypatch.setattr(os, "geteuid", lambda: uid)
+    monkeypatch.setattr(base_image, "KEYRING", tmp_path)
+    with caplog.at_level("INFO", base_image.log.name), pytest.raises(LabError) as caught:
+        base_image.ensure_base(lambda _: None, Cancellation())
+    lines = caught.value.todo.splitlines()
+    assert last_line in lines[-1]
+    assert lines[0].endswith("docker pull docker.io/library/debian:trixie-slim")
+    assert caught.value.what.endswith("debian:trixie-slim: proxyconnect tcp: connection refused.")
+    assert "proxyconnect" in caplog.text
+
+
+def test_podman_user_gets_podman_commands(monkeypatch, tmp_path):
+    have(monkeypatch, Api(registry=False))
+    install_tools(monkeypatch, "/usr/bin/debootstrap", "/usr/bin/podman")
+    monkeypatch.setattr(os, "geteuid", lambda: 1000)
     monkeypatch.setattr(base_image, "KEYRING", tmp_path)
     with pytest.raises(LabError) as caught:
         base_image.ensure_base(lambda _: None, Cancellation())
-    assert "no registry answers" in caught.value.what
-    assert words in caught.value.what
-    assert todo in caught.value.todo
+    assert caught.value.todo.count("podman ") == 2
+    assert "docker " not in caught.value.todo
+
+
+def test_debootstrap_runs_with_sbin_in_its_path(monkeypatch):
+    install_tools(monkeypatch)
+    lines = []
+    base_image._run(["sh", "-c", "echo $PATH"], lines.append, Cancellation())
+    assert "/usr/sbin" in lines[0].split(":")
 
 
 on_linux = pytest.mark.skipif(not Path("/proc/self/mounts").exists(), reason="debootstrap runs on Linux only")
@@ -151,11 +191,11 @@ def test_bootstrap_removes_its_private_folder(monkeypatch, tmp_path):
         made.append(target)
 
     monkeypatch.setattr(base_image, "SCRATCH", tmp_path)
-    monkeypatch.setattr(base_image, "require_debootstrap", lambda mirror: None)
+    monkeypatch.setattr(base_image, "require_debootstrap", lambda *_: None)
     monkeypatch.setattr(base_image, "_run", debootstrap)
     monkeypatch.setattr(base_image, "import_base", lambda *_: None)
     for _ in range(2):
-        base_image.bootstrap(None, lambda line: None, Cancellation())
+        base_image.bootstrap(None, "no such host", lambda line: None, Cancellation())
     assert len(set(made)) == 2
     assert list(tmp_path.iterdir()) == []
 
