@@ -24,7 +24,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 lab:
 	@sh scripts/setup.sh run
-	@sh scripts/engine.sh
+	@sh scripts/engine.sh "$$ARGS"
 	@$(PY) -m pghalab $(ARGS)
 
 unit:

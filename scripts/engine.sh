@@ -1,6 +1,7 @@
 #!/bin/sh
 # Installs and starts Docker, and installs debootstrap, as root on Debian or Ubuntu. Otherwise prints what to do.
 # Always exits with 0, because the console opens without an engine and shows what is missing.
+# Usage: scripts/engine.sh ["ARGUMENTS OF PGHALAB"]      It does nothing if these need no engine.
 set -eu
 cd "$(dirname "$0")/.."
 . scripts/common.sh
@@ -34,6 +35,8 @@ start_engine() {
   wait_for_engine
 }
 
+if [ -n "${1:-}" ] && .venv/bin/python scripts/runs_without_engine.py "$1"; then exit 0; fi
+
 status=0
 answers || status=$?
 if [ "$status" = 1 ]; then
@@ -47,7 +50,7 @@ if [ "$status" = 1 ]; then
     say "Starting Docker Engine."
     start_engine || say "The engine did not start within $WITHIN s; see its log: $engine_log"
   else
-    say "To see what to install: .venv/bin/pghalab doctor"
+    say "To see how to install or start one: .venv/bin/pghalab doctor"
   fi
 fi
 # Without an image registry, debootstrap builds the base image.

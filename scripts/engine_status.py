@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import sys
 
+from pghalab import advice
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host import engine_address, environment
 from pghalab.lab.types import LabError
@@ -16,7 +17,9 @@ def main() -> int:
     """Return the exit status."""
     environment.remove_interfering()
     try:
-        Engine.connect().close()
+        # In a clone, `pghalab` is not in PATH.
+        with advice.use_lab(advice.DEFAULT_LAB, advice.find_program()):
+            Engine.connect().close()
     except LabError as error:
         if error.kind == "no-engine" and engine_address.resolve().url == engine_address.DEFAULT_URL:
             return 1
