@@ -12,13 +12,64 @@ esac
 build=scripts/build-backend.lock
 . scripts/common.sh
 
-# Prefer the distribution's Python: those from version managers are up to 50 % slower.
-# shellcheck disable=SC2086 # PYTHON may name several
-python=$(find_python ${PYTHON:-/usr/bin/python3 python3 python3.14 python3.13 python3.12 python3.11}) || {
-  say "pghalab needs Python 3.11 or newer, which was not found."
-  say "Install it (Debian and Ubuntu: apt-get install python3 python3-venv) or set its path: PYTHON=/path/to/python3 make lab"
-  exit 1
+# The version that uv downloads. Every pinned package has a wheel for it.
+DOWNLOAD_VERSION=3.13
+
+has_venv() { "$1" -c 'import ensurepip, venv' 2>/dev/null; }
+
+# Prints a suitable Python that uv knows. Without --system, that could be the one in .venv.
+find_uv_python() {
+  uv_python=$(uv python find --system --no-project '>=3.11' 2>/dev/null) || return 1
+  has_venv "$uv_python" || return 1
+  printf '%s\n' "$uv_python"
 }
+
+# Prints a suitable Python from uv, which downloads one if necessary.
+get_uv_python() {
+  find_uv_python && return
+  [ "${PGHALAB_NO_INSTALL:-0}" != 1 ] || return 1
+  say "Downloading Python $DOWNLOAD_VERSION with uv. To prevent this, set PGHALAB_NO_INSTALL=1."
+  # By default, uv would also add a command to the user's PATH.
+  UV_PYTHON_INSTALL_BIN=0 uv python install $DOWNLOAD_VERSION >&2 || return 1
+  find_uv_python
+}
+
+explain_missing_python() {
+  if [ -n "${PYTHON:-}" ]; then
+    say "PYTHON=$PYTHON is not Python 3.11 or newer, which pghalab needs. Correct or unset the variable."
+    return
+  fi
+  say "pghalab needs Python 3.11 or newer, which was not found."
+  if [ "$(uname -s)" = Darwin ]; then
+    say "Install it, then run make again: brew install python"
+  elif command -v dnf >/dev/null; then
+    say "Install it, then run make again: ${sudo}dnf install python3.12"
+  elif command -v apt-get >/dev/null && [ ! -x /usr/bin/python3 ]; then
+    # If the distribution's Python is installed but too old, this would not help.
+    say "Install it, then run make again: ${sudo}apt-get install python3 python3-venv"
+  fi
+  if command -v uv >/dev/null; then
+    say "To download it with uv: uv python install $DOWNLOAD_VERSION"
+  else
+    say "If you install uv (https://docs.astral.sh/uv/), \`make lab\` and \`uv tool install .\` download Python for you."
+  fi
+  say "If you already have a newer Python, set its path: PYTHON=/path/to/python3 make lab"
+}
+
+# Prefer the distribution's Python: those from version managers are up to 50 % slower.
+candidates="/usr/bin/python3 python3 python3.15 python3.14 python3.13 python3.12 python3.11"
+# shellcheck disable=SC2086 # PYTHON may name several
+python=$(find_python ${PYTHON:-$candidates}) || python=
+if [ -z "${PYTHON:-}" ] && command -v uv >/dev/null && ! has_venv "$python"; then
+  if from_uv=$(get_uv_python); then python=$from_uv; fi
+fi
+sudo="sudo "
+[ "$(id -u)" != 0 ] || sudo=
+if [ -z "$python" ]; then
+  explain_missing_python
+  exit 1
+fi
+
 # Prints what .venv depends on. The environment is up to date while this does not change.
 made_from() {
   cksum "$1" $build pyproject.toml
@@ -33,14 +84,16 @@ if fresh "$kind" "$lock"; then exit 0; fi
 # The development environment includes everything needed to run pghalab.
 if fresh dev requirements-dev.lock; then exit 0; fi
 
-if ! "$python" -c 'import ensurepip, venv' 2>/dev/null; then
+if ! has_venv "$python"; then
+  # python3-venv would only serve the distribution's default version.
+  venv_package=$("$python" -c 'import sys; print("python%d.%d-venv" % sys.version_info[:2])')
   may_install || {
     say "This Python cannot make virtual environments. Install this package, then run make again:"
-    say "    apt-get install python3-venv"
+    say "    ${sudo}apt-get install $venv_package"
     exit 1
   }
-  say "Installing python3-venv from the distribution's packages."
-  apt_install python3-venv
+  say "Installing $venv_package from the distribution's packages."
+  apt_install "$venv_package"
 fi
 say "Installing the pinned dependencies into .venv (about half a minute)."
 rm -f .venv/.ready-run .venv/.ready-dev

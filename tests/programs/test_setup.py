@@ -1,6 +1,7 @@
 """The set-up scripts on other machines, with small scripts in place of the programs that they call."""
 
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -40,6 +41,10 @@ class Place:
         self.bin = folder / "bin"
         self.bin.mkdir()
         shutil.copytree(ROOT / "scripts", folder / "scripts")
+        # Otherwise the scripts would find this machine's Python, and start its engine.
+        for script in (folder / "scripts").glob("*.sh"):
+            text = re.sub(r"(/usr|/usr/local)?/sbin|/usr/bin/python3", rf"{folder}\g<0>", script.read_text())
+            script.write_text(text)
         for tool in (*TOOLS, "setsid"):
             (self.bin / tool).symlink_to(shutil.which(tool) or "")
         self.calls = folder / "calls"
@@ -133,7 +138,132 @@ def test_only_the_default_engine_is_started(place, setting):
     done = place.run("engine.sh", DOCKER_CONFIG=str(place.folder), **{setting: chosen})
     assert done.returncode == 0
     assert f"No container engine answers at {url}" in done.stderr
+    assert "bin/pghalab doctor" in done.stderr
     assert place.called("dockerd") == [] and "docker.io" not in place.calls.read_text()
+
+
+@on_debian
+@no_systemd
+def test_engine_in_sbin_is_not_installed_again(place):
+    place.program("dockerd", "touch running")
+    place.program("usr/sbin/dockerd", "touch running")
+    place.run("engine.sh", PGHALAB_DOCKERD_LOG=str(place.folder / "log"))
+    assert (place.folder / "running").exists()
+    assert "docker.io" not in place.calls.read_text()
+
+
+@pytest.mark.skipif(shutil.which("make") is None, reason="make is not installed")
+@pytest.mark.parametrize(
+    ("arguments", "needs_engine"),
+    [
+        ("replay", False),
+        ("--lab up ask 'why no leader?'", False),
+        ("up --help", False),
+        ("--version", False),
+        ("course new acme", False),
+        ("night", False),
+        ("export --real cluster", False),
+        ("", True),
+        ("--lab replay", True),
+        ("course test", True),
+        ("night gitlab", True),
+        ("status >log", True),
+    ],
+)
+def test_make_checks_the_engine_only_if_it_is_needed(place, arguments, needs_engine):
+    place.program("scripts/setup.sh", "")
+    place.program(
+        ".venv/bin/python",
+        f"""case "$1" in
+  -m) echo pghalab >> calls ;;
+  *engine_status.py) exit 1 ;;
+  *) PYTHONPATH={ROOT} exec {sys.executable} "$@" ;;
+esac""",
+    )
+    done = subprocess.run(
+        [shutil.which("make") or "", "-f", str(ROOT / "Makefile"), "lab", f"ARGS={arguments}"],
+        cwd=place.folder,
+        env={"PATH": str(place.bin), "PGHALAB_NO_INSTALL": "1"},
+        capture_output=True,
+        text=True,
+        check=True,
+        timeout=60,
+    )
+    assert ("No container engine" in done.stderr) == needs_engine
+    assert done.stdout == ""
+    assert place.called("pghalab") == ["pghalab"]
+
+
+@pytest.fixture
+def laptop(place):
+    """An ordinary user's machine whose Python is too old. `new-python` is a suitable one outside of PATH."""
+    for name in ("pyproject.toml", "requirements.lock", "requirements-dev.lock"):
+        shutil.copy(ROOT / name, place.folder)
+    place.program("bin/id", "echo 1000")
+    place.program("bin/uname", "echo Linux")
+    place.program("usr/bin/python3", "exit 1")
+    place.program(".venv/bin/python", "")
+    place.program("new-python", 'case "$*" in "-m venv"*) echo venv >> calls ;; esac')
+    return place
+
+
+def install_uv(place, download="touch downloaded"):
+    place.program(
+        "bin/uv",
+        f"""case "$2" in
+  find) test -e downloaded && echo {place.folder}/new-python ;;
+  install) echo download >> calls; {download} ;;
+esac""",
+    )
+
+
+@pytest.mark.parametrize(
+    ("program", "text", "command"),
+    [
+        ("uname", "echo Darwin", "brew install python"),
+        ("dnf", "", "sudo dnf install python3.12"),
+        ("apt-get", "", "install uv"),
+    ],
+)
+def test_advice_for_an_old_python_fits_the_system(laptop, program, text, command):
+    laptop.program(f"bin/{program}", text)
+    done = laptop.run("setup.sh", PYTHON="")
+    assert done.returncode == 1
+    assert command in done.stderr
+    assert "uv tool install ." in done.stderr
+    assert "apt-get" not in done.stderr
+
+
+@pytest.mark.parametrize("name", ["python3.11", "python3.15"])
+def test_newer_python_is_found_beside_an_old_one(laptop, name):
+    shutil.copy(laptop.folder / "new-python", laptop.bin / name)
+    install_uv(laptop)
+    assert laptop.run("setup.sh", PYTHON="").returncode == 0
+    assert laptop.called("") == ["venv"]
+
+
+@pytest.mark.parametrize("system_python", ["exit 1", "exit 3"], ids=["too old", "without venv"])
+def test_uv_downloads_a_python_once(laptop, system_python):
+    laptop.program("usr/bin/python3", system_python)
+    install_uv(laptop)
+    for _ in range(2):
+        assert laptop.run("setup.sh", PYTHON="").returncode == 0
+    assert laptop.called("") == ["download", "venv"]
+
+
+@pytest.mark.parametrize("variables", [{"PYTHON": "python3"}, {"PYTHON": "", "PGHALAB_NO_INSTALL": "1"}])
+def test_variables_prevent_the_download(laptop, variables):
+    install_uv(laptop)
+    assert laptop.run("setup.sh", **variables).returncode == 1
+    assert laptop.called("") == []
+
+
+def test_failed_download_shows_its_error_and_advice(laptop):
+    install_uv(laptop, download="echo no network >&2; exit 2")
+    done = laptop.run("setup.sh", PYTHON="")
+    assert done.returncode == 1
+    assert "no network" in done.stderr
+    assert "PYTHON=/path/to/python3" in done.stderr
 
 
 def test_first_suitable_python_is_used(place):
