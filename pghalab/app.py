@@ -258,10 +258,14 @@ class PghalabApp(PresentingApp):
 
         await open_shell(self, node, user)
 
-    def action_replay(self) -> None:
-        """Open the recorded course instead of this lab, after confirmation if the lab can be used."""
+    def action_replay(self, step_id: str = "") -> None:
+        """Open the recorded course instead of this lab, after confirmation if the lab can be used.
+
+        It opens at the step `step_id`, or on the home screen.
+        """
         if self.recorded is not None or self._on_the_way_out:
             return
+        self.next_step = step_id
         if self.session.state.lab_error is not None or self.session.state.without_engine:
             self._replay()
         else:

@@ -56,7 +56,7 @@ def console(
     if app.next_course:
         with use_course(app.next_course), advice.use_lab(lab, advice.find_program(), app.next_course):
             return console(lab)
-    status = open_recording() if app.next_console == "replay" else app.return_code or 0
+    status = open_recording(step_id=app.next_step) if app.next_console == "replay" else app.return_code or 0
     if status == 0 and connect is None and not app.is_web:
         state = app.session.state
         demo = ""
@@ -145,14 +145,22 @@ def replay(arguments: argparse.Namespace) -> int:
     return status
 
 
-def open_recording(path: Path | None = None) -> int:
-    """Open a recording in the console, by default the recording of the whole course; raises LabError."""
+def open_recording(path: Path | None = None, *, step_id: str = "") -> int:
+    """Open a recording in the console, by default the recording of the whole course; raises LabError.
+
+    It opens at the step `step_id`, or on the home screen.
+    """
     # The console on a lab starts without these modules.
     from pghalab.course.reading.selection import use_recorded_course
     from pghalab.course.recording import SHIPPED, read_recording
     from pghalab.replay.lab import NAME, PlaybackPosition
     from pghalab.replay.runner import recorded_backend
 
+    def open_step(app: PghalabApp) -> None:
+        if step_id:
+            app.session.progress_actions.set_place(step_id)
+            app.open_step(step_id)
+
     position = PlaybackPosition(read_recording(path or SHIPPED))
     with use_recorded_course(position.recorded.course_id):
-        return console(NAME, connect=recorded_backend(position), recorded=position)
+        return console(NAME, open_step, connect=recorded_backend(position), recorded=position)

@@ -17,6 +17,7 @@ from textual.message import Message
 from textual.screen import ModalScreen, Screen
 from textual.worker import Worker, WorkerState
 
+from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Lesson
 from pghalab.course.reading.selection import read_setting
 from pghalab.keymap import Keymap, is_foreign_letter, load
@@ -80,6 +81,8 @@ class BaseApp(RootApp):
         """The recording that `connect` opens; None for a real lab."""
         self.next_console: Literal["", "replay"] = ""
         """What to open after this console is closed."""
+        self.next_step = ""
+        """The step at which `next_console` opens; empty for its home screen."""
         self.session = Session(lab_name, connect=connect, lessons=lessons)
         self.next_course = ""
         """The course to open after this console is closed; empty for none."""
@@ -239,10 +242,32 @@ class BaseApp(RootApp):
 
         self.push_screen(Confirm(question, yes, danger=danger), answered)
 
+    @property
+    def offers_recording(self) -> bool:
+        """Whether the lessons cannot run for lack of an engine, and the user can open their recording instead."""
+        state = self.session.state
+        is_recorded = state.course is not None and state.course.definition.id == BUILTIN
+        return state.without_engine and is_recorded and self.policy.allows("home.recorded")
+
+    def offer_recording(self, lesson: Lesson) -> None:
+        """Let the user choose between the recording of a lesson and the doctor."""
+        from pghalab.screens.dialogs import Choose
+
+        def answered(choice: str | None) -> None:
+            if choice == "recording":
+                self.call_later(self.run_action, f"app.replay({lesson.steps[0].id!r})")
+            elif choice == "doctor":
+                self.call_later(self.run_action, "app.doctor")
+
+        choices = [("recording", "Open a recording of this lesson"), ("doctor", "See how to set up the engine")]
+        self.push_screen(Choose("This lesson needs a container engine.", choices), answered)
+
     def prepare_lesson(self, lesson: Lesson) -> None:
-        """Prepare the lab for a lesson. Ask first if that ends another lesson."""
+        """Prepare the lab for a lesson, or offer its recording. Ask first if that ends another lesson."""
         session = self.session
-        if warning := session.describe_ending(lesson):
+        if self.offers_recording:
+            self.offer_recording(lesson)
+        elif warning := session.describe_ending(lesson):
             self.confirm(warning, "Prepare this lesson", lambda: session.prepare_lesson(lesson, ends_lesson=True))
         else:
             session.prepare_lesson(lesson)

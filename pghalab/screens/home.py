@@ -269,8 +269,10 @@ class HomeScreen(ConsoleScreen):
             return
         if (lesson := course.first_failure) is None:
             self.notify("This course has no such lesson.", markup=False)
-            return
-        self._start_at(lesson.steps[0])
+        elif self.console.offers_recording:
+            self.console.offer_recording(lesson)
+        else:
+            self._start_at(lesson.steps[0])
 
     @work(group="route", exclusive=True, exit_on_error=False)
     async def action_route(self) -> None:

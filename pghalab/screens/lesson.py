@@ -296,7 +296,9 @@ class LessonScreen(PaneScreen):
 
     def _show_head(self) -> None:
         session = self.console.session
-        self.query_one(LessonHead).show(self.build_headline(), session.state)
+        self.query_one(LessonHead).show(
+            self.build_headline(), session.state, offers_recording=self.console.offers_recording
+        )
         self.query_one(MisplacedNotice).show(session.command_tracker.find_misplaced(self._step_id))
 
     @on_session_event(ClusterSeen)

@@ -52,7 +52,7 @@ class LessonHead(Vertical):
         )
         self.query_one("#tabs", Static).update(tabs)
 
-    def show(self, headline: Line, state: SessionState) -> None:
+    def show(self, headline: Line, state: SessionState, *, offers_recording: bool) -> None:
         """Show the lab's condition, the most severe problem, and the way back from another lesson."""
         prefix = Content("")
         if state.paused:
@@ -65,7 +65,8 @@ class LessonHead(Vertical):
             parts.append(Cell("this lesson has caused it", "warn"))
         self.query_one(Headline).show(join_cells(parts), prefix)
         note = describe_way_back(self, state) or offer_build(self, state)
-        for name, text in (("banner", describe_problem(self, state)), ("place", note)):
+        problem = describe_problem(self, state, offers_recording=offers_recording)
+        for name, text in (("banner", problem), ("place", note)):
             line = self.query_one(f"#{name}", StableStatic)
             line.display = bool(text.plain)
             line.set_text(text)

@@ -15,13 +15,16 @@ from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.text import plain
 
 
-def describe_problem(node: DOMNode, state: SessionState) -> Content:
+def describe_problem(node: DOMNode, state: SessionState, *, offers_recording: bool = False) -> Content:
     """Return the banner for the lab's most severe problem; empty if there is none, or if the user looks for it.
 
     A problem that the lesson has caused needs no key, and a banner would move the map while the user watches it.
     """
     if (repair := find_repair(state)) is None or repair.by == "lesson":
         return Content("")
+    if state.without_engine and repair.by == "prepare":
+        hint = "Press {app.repair} for its recording." if offers_recording else "Press {app.doctor} for details."
+        return link_keys(node, f"! This lesson needs a container engine. {hint}", f"bold {WARN}")
     keys = {
         "prepare": "Press {app.repair} to prepare this lesson.",
         "continue": "Press {app.repair} to continue your lesson.",

@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
+import asyncio
 import time
 from dataclasses import replace
 
 from textual.screen import ModalScreen
 
+from pghalab.actions import ACTIONS
 from pghalab.app import PghalabApp
+from pghalab.commands.console import console as open_console
 from pghalab.course.recording import SHIPPED, read_recording
+from pghalab.policy import ConsolePolicy
 from pghalab.presenter.playlist import playlist_from
 from pghalab.presenter.screens.presentation import PresentationScreen
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.replay.lab import NAME, PlaybackPosition
 from pghalab.replay.runner import recorded_backend
+from pghalab.screens.doctor import DoctorScreen
 from pghalab.screens.history import HistoryScreen
 from pghalab.screens.lesson import LessonScreen
 from pghalab.screens.text_viewer import LogScreen
@@ -121,4 +126,47 @@ async def test_recorded_course_is_offered_without_an_engine():
         await until(pilot, lambda: "Press w for the recorded course" in text(app))
         await pilot.press("w")
         await until(pilot, lambda: app.next_console == "replay")
+        await app.session.close()
+
+
+def test_first_failure_leads_to_its_recording_without_an_engine(monkeypatch):
+    recorded_screens = []
+
+    async def use(app):
+        async with app.run_test(size=(80, 24)) as pilot:
+            if app.recorded is None:
+                await until(pilot, lambda: "Press w for the recorded course" in text(app))
+                await pilot.press("enter")
+                await until(pilot, lambda: "Open a recording of this lesson" in text(app))
+                await pilot.press("enter")
+                await until(pilot, lambda: app.next_console == "replay")
+                assert not app.session.state.place, "with an engine, the user still starts as a new one"
+            else:
+                await until(pilot, lambda: "Your first failure · step 1" in text(app))
+                recorded_screens.append(text(app))
+            await app.session.close()
+
+    monkeypatch.setattr(PghalabApp, "run", lambda app: asyncio.run(use(app)))
+    monkeypatch.setattr("pghalab.commands.console.require_terminal", lambda: None)
+    monkeypatch.setattr("gc.disable", lambda: None)
+    assert open_console("pgha") == 0
+    assert "RECORDED" in recorded_screens[0]
+
+
+async def test_lesson_without_an_engine_offers_recording_and_doctor():
+    app = PghalabApp(on_open=lambda app: app.open_step("first-kill"))
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, lambda: "Press B for its recording" in text(app))
+        await pilot.press("B")
+        await until(pilot, lambda: "See how to set up the engine" in text(app))
+        await pilot.press("down", "enter")
+        await until(pilot, lambda: isinstance(app.screen, DoctorScreen))
+        await app.session.close()
+
+
+async def test_forbidden_recording_is_not_offered():
+    policy = ConsolePolicy(actions=frozenset(ACTIONS) - {"home.recorded"})
+    app = PghalabApp(on_open=lambda app: app.open_step("first-kill"), policy=policy)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, lambda: "needs a container engine. Press D for details" in text(app))
         await app.session.close()
