@@ -261,8 +261,8 @@ import os, signal, sys
 from pghalab.cli import main
 from pghalab.lab.deploy import create
 real = create.make_container
-def make_container(engine, spec):
-    made = real(engine, spec)
+def make_container(engine, spec, **options):
+    made = real(engine, spec, **options)
     if spec.number == 2:
         os.kill(os.getpid(), signal.SIGTERM)
     return made

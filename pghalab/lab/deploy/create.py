@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from pghalab.advice import complete_commands
-from pghalab.lab.deploy import lifecycle
+from pghalab.lab.deploy import lifecycle, node_dns
 from pghalab.lab.deploy.lifecycle import join_names
 from pghalab.lab.deploy.planning import (
     CAPABILITIES,
@@ -20,6 +20,7 @@ from pghalab.lab.deploy.planning import (
     VolumeSpec,
 )
 from pghalab.lab.docker.client import Engine, finish_uncancelled
+from pghalab.lab.docker.engine_kind import is_podman
 from pghalab.lab.docker.resources import RELEASE_LABEL, SSH_PORT, FoundContainer
 from pghalab.lab.image.base_image import find_image, labels_of
 from pghalab.lab.image.build import is_current
@@ -60,6 +61,7 @@ async def create(
     parts.next("creating the network and the volumes")
     try:
         new_network = await _ensure_network(engine, plan, survey, created, report)
+        podman = is_podman(await engine.info())
         existing_volumes = {volume.name for volume in survey.volumes}
         await lifecycle.run_all(
             make_volume(engine, volume, created.volumes)
@@ -68,7 +70,11 @@ async def create(
         )
         await lifecycle.run_all(
             [
-                *(_create_node(engine, node, created, parts) for node in plan.nodes if node.number not in existing),
+                *(
+                    _create_node(engine, node, created, parts, podman=podman)
+                    for node in plan.nodes
+                    if node.number not in existing
+                ),
                 *(
                     _start_existing(engine, existing[node.number], node, report, parts, new_network=new_network)
                     for node in plan.nodes
@@ -171,9 +177,11 @@ async def make_volume(engine: Engine, spec: VolumeSpec, created: list[str]) -> N
     await engine.call(f"Creating volume {spec.name}", call)
 
 
-async def _create_node(engine: Engine, spec: NodeSpec, created: _Created, parts: ProgressReporter) -> None:
+async def _create_node(
+    engine: Engine, spec: NodeSpec, created: _Created, parts: ProgressReporter, *, podman: bool
+) -> None:
     def call() -> str:
-        container = make_container(engine, spec)
+        container = make_container(engine, spec, podman=podman)
         created.containers.append((container, spec.name))
         return container
 
@@ -185,12 +193,13 @@ async def _create_node(engine: Engine, spec: NodeSpec, created: _Created, parts:
     parts.next(f"{spec.name} was started", f"{spec.name} {spec.address} created and started\n")
 
 
-def make_container(engine: Engine, spec: NodeSpec) -> str:
+def make_container(engine: Engine, spec: NodeSpec, *, podman: bool) -> str:
     """Create a node's container without starting it, and return its ID; raises the SDK's exceptions."""
     from docker.types import Ulimit
 
     api, limits = engine.api, spec.limits
     files = [Ulimit(name="fsize", soft=limits.file_size, hard=limits.file_size)] if limits.file_size else None
+    aliases = node_dns.list_aliases(spec, podman=podman)
     raw = api.create_container(
         spec.image,
         name=spec.container,
@@ -202,6 +211,7 @@ def make_container(engine: Engine, spec: NodeSpec) -> str:
             binds={volume: {"bind": path, "mode": "rw"} for volume, path in spec.mounts},
             port_bindings={SSH_PORT: ("127.0.0.1", None)},
             cap_add=list(CAPABILITIES),
+            dns_search=node_dns.list_search_domains(podman=podman),
             pids_limit=limits.processes,
             mem_limit=limits.memory,
             memswap_limit=limits.memory,
@@ -212,7 +222,7 @@ def make_container(engine: Engine, spec: NodeSpec) -> str:
             network_mode=spec.network,
         ),
         networking_config=api.create_networking_config(
-            {spec.network: api.create_endpoint_config(ipv4_address=spec.address, aliases=list(spec.aliases))}
+            {spec.network: api.create_endpoint_config(ipv4_address=spec.address, aliases=aliases)}
         ),
     )
     return str(raw["Id"])

@@ -9,9 +9,10 @@ from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
 from typing import Any
 
 from pghalab.advice import complete_commands
-from pghalab.lab.deploy import node_files
+from pghalab.lab.deploy import node_dns, node_files
 from pghalab.lab.deploy.planning import NodeSpec, by_number
 from pghalab.lab.docker.client import Engine
+from pghalab.lab.docker.engine_kind import is_podman
 from pghalab.lab.docker.resources import SNAPSHOT_LABEL, FoundContainer
 from pghalab.lab.lab_lock import UNLOCK_ADVICE, fetch_controller, format_unlock_command, may_be_stale, remove_dead_locks
 from pghalab.lab.polling import rest_after
@@ -259,6 +260,7 @@ async def connect_to_network(
     current = container.address_on(node.network, node.address)
     if current == node.address and not new_network:
         return
+    podman = is_podman(await engine.info())
     try:
         await engine.call(
             "Disconnecting", engine.api.disconnect_container_from_network, container.id, node.network, True
@@ -271,7 +273,7 @@ async def connect_to_network(
         container.id,
         node.network,
         ipv4_address=node.address,
-        aliases=list(node.aliases),
+        aliases=node_dns.list_aliases(node, podman=podman),
     )
     was = f"had the address {current}" if current and not new_network else f"was not connected to {node.network}"
     report(f"{node.name} {was}; reconnected with {node.address}\n")

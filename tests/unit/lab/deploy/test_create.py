@@ -91,6 +91,14 @@ async def test_node_container_configuration(docker, output):
     assert node.host["RestartPolicy"] == {"Name": "no"}
 
 
+async def test_nodes_on_podman_search_a_domain_with_one_alias_each(docker, output, monkeypatch):
+    monkeypatch.setattr(docker, "info", lambda: {"BuildahVersion": "1.43.2"})
+    await up(docker, output)
+    node = docker.named("pgha1")
+    assert node.aliases == {"pghanet": ["pgha1", "etcd1", "pgha1.lab"]}
+    assert node.host["DnsSearch"][0] == "lab.dns.podman"
+
+
 async def test_node_is_local_and_has_resource_limits(docker, output):
     await up(docker, output)
     host = docker.named("pgha1").host
