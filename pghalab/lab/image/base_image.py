@@ -57,8 +57,9 @@ def ensure_base(report: Report, cancel: Cancellation) -> None:
     api = open_client(cancel)
     if BASE_LABELS.items() <= labels_of(find_image(api, BASE_TAG)).items():
         return
-    if _is_pulled(api):
-        # The image is the user's, and a pull would move its tag.
+    # An existing image is the user's, and a pull would move its tag.
+    if image := find_image(api, REGISTRY_IMAGE):
+        _require_native(api, image)
         report(f"using {REGISTRY_IMAGE}, which the engine already has")
     elif pull_error := _try_pull(api, report, cancel):
         bootstrap(api, pull_error, report, cancel)
@@ -66,10 +67,15 @@ def ensure_base(report: Report, cancel: Cancellation) -> None:
     relabel(api, REGISTRY_IMAGE, BASE_TAG, BASE_LABELS)
 
 
-def _is_pulled(api: Any) -> bool:
-    """Whether the engine has `REGISTRY_IMAGE` for its own architecture. A Mac often has images for amd64."""
-    image = find_image(api, REGISTRY_IMAGE)
-    return bool(image) and image.get("Architecture") == api.version().get("Arch")
+def _require_native(api: Any, image: Mapping[str, Any]) -> None:
+    """Raise LabError unless the pulled image has the engine's architecture. A Mac often has images for amd64."""
+    native = api.version()["Arch"]
+    if image.get("Architecture") != native:
+        command = f"{find_client_command()} pull --platform linux/{native} {REGISTRY_IMAGE}"
+        raise LabError(
+            f"Your image {REGISTRY_IMAGE} is not for {native}. It was not changed.",
+            todo=f"Replace it, then build again: {command}",
+        )
 
 
 def _try_pull(api: Any, report: Report, cancel: Cancellation) -> str:
@@ -201,8 +207,7 @@ def require_debootstrap(mirror: str | None, pull_error: str) -> None:
     if is_installed and is_root:
         return
     client = find_client_command()
-    # Podman has no default registry.
-    lines = [f"Fix the cause, pull the image, then build again: {client} pull docker.io/library/{REGISTRY_IMAGE}"]
+    lines = [f"Fix the cause, pull the image, then build again: {client} pull {REGISTRY_IMAGE}"]
     if is_installed:
         lines.append(f"Without a registry, run this instead: {_format_manual_bootstrap(mirror, client)}")
     # In WSL, the distribution decides how packages are installed.

@@ -115,14 +115,15 @@ def test_base_is_pulled_without_usable_credentials(monkeypatch, tmp_path, settin
     ]
 
 
-@pytest.mark.parametrize(("architecture", "call"), [("arm64", "build pghalab-base:trixie"), ("amd64", "pull debian")])
-def test_image_pulled_by_hand_is_used_if_it_fits_the_engine(monkeypatch, architecture, call):
+def test_image_pulled_by_hand_is_used_if_it_fits_and_never_replaced(monkeypatch):
     api = Api(registry=False)
-    api.images[base_image.REGISTRY_IMAGE] = {"Architecture": architecture}
     have(monkeypatch, api)
-    monkeypatch.setattr(base_image, "bootstrap", lambda *_: None)
+    api.images[base_image.REGISTRY_IMAGE] = {"Architecture": "amd64"}
+    with pytest.raises(LabError, match="pull --platform linux/arm64 debian:trixie-slim"):
+        base_image.ensure_base(lambda _: None, Cancellation())
+    api.images[base_image.REGISTRY_IMAGE] = {"Architecture": "arm64"}
     base_image.ensure_base(lambda _: None, Cancellation())
-    assert api.asked == [call]
+    assert api.asked == ["build pghalab-base:trixie"]
 
 
 @pytest.mark.parametrize(
@@ -144,7 +145,7 @@ def test_failed_pull_names_its_cause_and_the_fixes(monkeypatch, tmp_path, caplog
         base_image.ensure_base(lambda _: None, Cancellation())
     lines = caught.value.todo.splitlines()
     assert last_line in lines[-1]
-    assert lines[0].endswith("docker pull docker.io/library/debian:trixie-slim")
+    assert lines[0].endswith("docker pull debian:trixie-slim")
     assert caught.value.what.endswith("debian:trixie-slim: proxyconnect tcp: connection refused.")
     assert "proxyconnect" in caplog.text
 
