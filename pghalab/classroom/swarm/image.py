@@ -13,6 +13,7 @@ from typing import Any
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.tasks import Cancellation, open_client, run_in_thread
 from pghalab.lab.host.environment import proxies
+from pghalab.lab.host.litter import is_litter
 from pghalab.lab.image.base_image import find_image, labels_of, require_own
 from pghalab.lab.image.build import BuildLog, build, pack, remove_replaced_image
 from pghalab.lab.types import Report
@@ -87,6 +88,6 @@ def _list_files(course: Path | None) -> dict[str, bytes]:
     }
     for folder, target in ((_PACKAGE, "source/pghalab"), (course, "source/course")):
         for path in sorted(folder.rglob("*")) if folder is not None else ():
-            if path.is_file() and path.suffix != ".pyc" and ".git" not in path.parts:
+            if path.is_file() and path.suffix != ".pyc" and ".git" not in path.parts and not is_litter(path):
                 files[f"{target}/{path.relative_to(folder or path).as_posix()}"] = path.read_bytes()
     return files

@@ -5,7 +5,6 @@ from __future__ import annotations
 import ipaddress
 import json
 import logging
-import shutil
 import subprocess
 import sys
 from collections.abc import Iterable, Iterator
@@ -15,7 +14,7 @@ from pathlib import Path
 from typing import Literal
 
 from pghalab.lab.docker.resources import FoundContainer, FoundNetwork
-from pghalab.lab.host.environment import for_tools
+from pghalab.lab.host.environment import for_tools, has_tool
 from pghalab.lab.settings import LabSettings
 
 log = logging.getLogger(__name__)
@@ -112,7 +111,7 @@ def read_host_routes() -> tuple[tuple[IPv4Network, str], ...]:
     """Return the host's IPv4 routes as pairs of destination and device; empty if they cannot be read."""
     if sys.platform == "darwin":
         return parse_netstat(_run(["netstat", "-rn", "-f", "inet"]))
-    if shutil.which("ip") and (printed := _run(["ip", "-j", "-4", "route"])):
+    if has_tool("ip") and (printed := _run(["ip", "-j", "-4", "route"])):
         return parse_ip_json(printed)
     try:
         return parse_proc_route(Path("/proc/net/route").read_text(encoding="ascii"))
