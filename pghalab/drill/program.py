@@ -18,6 +18,7 @@ from pghalab.lab.docker import drill_containers
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.engine_kind import is_docker_desktop, is_rootless
 from pghalab.lab.docker.resources import LAB_LABEL, SSH_PORT
+from pghalab.lab.host.engine_address import find_client_command
 from pghalab.lab.image.base_image import find_image
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings
@@ -80,7 +81,7 @@ async def remove_leftovers(lab: LocalLab) -> None:
 async def _check_image(spec: ProgramSpec, engine: Engine) -> None:
     image = await engine.query(f"Inspecting the image {spec.image}", find_image, engine.api, spec.image)
     if not image:
-        todo = f"Build it, or pull it: docker pull {spec.image}"
+        todo = f"Build it, or pull it: {find_client_command()} pull {spec.image}"
         raise LabError(f"The container engine has no image {spec.image}.", todo=todo, kind="bad-value")
     config = image.get("Config") or {}
     if not (spec.command or config.get("Cmd") or config.get("Entrypoint")):
@@ -95,7 +96,8 @@ async def _check_networks(spec: ProgramSpec, engine: Engine) -> None:
     }
     for name in spec.networks:
         if name not in names:
-            todo = "Start your other services first. Compose names its network PROJECT_default; see: docker network ls"
+            command = f"{find_client_command()} network ls"
+            todo = f"Start your other services first. Compose names its network PROJECT_default; see: {command}"
             raise LabError(f"Your program cannot join a network {one_line(name)}.", todo=todo, kind="bad-value")
 
 

@@ -31,6 +31,7 @@ from typing import IO, Any, Literal, get_args
 
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host import paths
+from pghalab.lab.host.engine_address import find_client_command
 from pghalab.lab.host.files import UnusableFile, require_regular, try_lock, unusable_file
 from pghalab.lab.host.lock_marker import LockMarker
 from pghalab.lab.host.process import ProcessIdentity, this_process
@@ -190,7 +191,8 @@ def may_be_stale(lab: str, controller: ProcessIdentity) -> bool:
 
 def format_unlock_command(lab: str, right: Right = "driver") -> str:
     """Return the command that removes a lock, for a holder that cannot be checked from here."""
-    return f"docker volume rm $(docker volume ls -q -f label={RIGHT_LABEL}={lab}/{right})"
+    client = find_client_command()
+    return f"{client} volume rm $({client} volume ls -q -f label={RIGHT_LABEL}={lab}/{right})"
 
 
 def _lab_controlled_error(lab: str, holder: ProcessIdentity, todo: str) -> LabError:

@@ -14,6 +14,7 @@ from pghalab.lab.deploy.planning import NodeSpec, by_number
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.engine_kind import is_podman
 from pghalab.lab.docker.resources import SNAPSHOT_LABEL, FoundContainer
+from pghalab.lab.host.engine_address import find_client_command
 from pghalab.lab.lab_lock import UNLOCK_ADVICE, fetch_controller, format_unlock_command, may_be_stale, remove_dead_locks
 from pghalab.lab.polling import rest_after
 from pghalab.lab.settings import LabSettings
@@ -159,7 +160,8 @@ async def _save_files(engine: Engine, container: FoundContainer) -> None:
         raise LabError(
             f"the files outside its volumes, such as backups and logs, cannot be saved. {error.what}",
             node=container.name,
-            todo=f"Repair the node: pghalab up. To remove it without these files: docker rm -f {container.name}",
+            todo="Repair the node: pghalab up. "
+            f"To remove it without these files: {find_client_command()} rm -f {container.name}",
             kind=error.kind,
         ) from error
 
@@ -209,7 +211,8 @@ async def down(engine: Engine, settings: LabSettings, report: Report, *, volumes
                 raise
             raise LabError(
                 f"Network {network.name} is in use by containers outside the lab: {', '.join(guests)}.",
-                todo=f"Disconnect them: docker network disconnect {network.name} {guests[0]}. Then run: pghalab down",
+                todo=f"Disconnect them: {find_client_command()} network disconnect {network.name} {guests[0]}. "
+                "Then run: pghalab down",
                 kind="in-use",
             ) from error
         report(f"network {network.name} removed\n")
@@ -235,7 +238,8 @@ async def start_node(
             raise LabError(
                 f"the container was renamed to {container.name}, and another container now has its name.",
                 node=name,
-                todo=f"Rename or remove that one. Or recreate the node: docker rm -f {container.name}, then pghalab up",
+                todo="Rename or remove that one. "
+                f"Or recreate the node: {find_client_command()} rm -f {container.name}, then pghalab up",
                 kind="taken",
             ) from error
         report(f"{container.name} renamed back to {named}\n")
@@ -287,7 +291,8 @@ async def explain_start_error(engine: Engine, error: LabError, name: str, addres
                 return LabError(
                     f"its address {address} is in use by container {other.name} ({other.state}).",
                     node=name,
-                    todo=f"Remove it: docker rm -f {other.name}. Or move the lab: pghalab down, then pghalab up --auto",
+                    todo=f"Remove it: {find_client_command()} rm -f {other.name}. "
+                    "Or move the lab: pghalab down, then pghalab up --auto",
                     kind="taken",
                 )
     lost = error.kind == "no-network"
@@ -325,7 +330,7 @@ async def wait_ready(
         last = await engine.last_log(container.id) if container else ""
         raise LabError(
             f"Could not log in to {late} within {limit:.0f} s. Last log lines of {first}: {last or '(none)'}",
-            todo=f"Read the log: docker logs {container.name if container else first}",
+            todo=f"Read the log: {find_client_command()} logs {container.name if container else first}",
             kind="timeout",
         ) from error
     await run_all(node_files.restore_files(engine, container) for container in ready.values())
@@ -356,7 +361,7 @@ async def _require_alive(engine: Engine, settings: LabSettings, name: str, conta
         raise LabError(
             f"the container stopped right after its start. Last log lines: {last or '(none)'}",
             node=name,
-            todo=f"Read the log: docker logs {container.name}",
+            todo=f"Read the log: {find_client_command()} logs {container.name}",
             kind="not-running",
         )
     if container.state == "running":
