@@ -25,9 +25,9 @@ from pghalab.lab.host.paths import lab_folder, layout_file
 from pghalab.lab.types import LabError
 from pghalab.policy import UNRESTRICTED, ConsolePolicy
 from pghalab.screens.base import ConsoleScreen, to_message
+from pghalab.screens.console_driver import ConsoleDriver
 from pghalab.screens.pasted_lines import PastedLines
 from pghalab.screens.root_app import RootApp
-from pghalab.screens.shutdown import ConsoleDriver
 from pghalab.session.backend import Connect, RecordingInfo
 from pghalab.session.events import SessionEvent
 from pghalab.session.layout import Layout

@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import signal
 from threading import Lock
 from typing import Any
 
 from textual.app import App
+from textual.drivers._byte_stream import ByteStream
 from textual.drivers.web_driver import WebDriver
 from textual.events import AppFocus
+
+from pghalab.screens.input_parser import InputParser
+from pghalab.screens.shutdown import crash_from_thread
 
 EXIT_SECONDS = 75.0
 """Seconds until the console has to end after its server is gone, also if it hangs."""
@@ -54,8 +59,32 @@ class BrowserDriver(WebDriver):
 
     def run_input_thread(self) -> None:
         """Read input until the console ends. Without a server, leave as if a terminal were closed."""
-        super().run_input_thread()
-        if not self.exit_event.is_set():
-            os.kill(os.getpid(), signal.SIGHUP)
-            if not self.exit_event.wait(EXIT_SECONDS):
-                os._exit(1)
+        try:
+            self._read_input()
+        except Exception as error:
+            crash_from_thread(self._console, error)
+        else:
+            if not self.exit_event.is_set():
+                os.kill(os.getpid(), signal.SIGHUP)
+        if not self.exit_event.wait(EXIT_SECONDS):
+            os._exit(1)
+
+    def _read_input(self) -> None:
+        """Handle the server's packets. Textual's own loop ends on invalid input, and hides every error."""
+        parser = InputParser()
+        packets = ByteStream()
+        for data in self._input_reader:
+            # The reader yields no bytes after a pause, which the stream would take for its end.
+            if data:
+                for kind, payload in packets.feed(data):
+                    self._handle_packet(parser, kind, payload)
+            for event in parser.tick():
+                self.process_message(event)
+
+    def _handle_packet(self, parser: InputParser, kind: str, payload: bytes) -> None:
+        if kind == "D":
+            for event in parser.feed(payload):
+                self.process_message(event)
+        else:
+            message = json.loads(payload)
+            self.on_meta(message["type"], message)

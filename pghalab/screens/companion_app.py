@@ -7,8 +7,8 @@ import os
 from pghalab import keymap
 from pghalab.keymap import Keymap
 from pghalab.screens import shutdown
+from pghalab.screens.console_driver import ConsoleDriver
 from pghalab.screens.root_app import RootApp
-from pghalab.screens.shutdown import ConsoleDriver
 from pghalab.theme import DARK, LIGHT
 
 

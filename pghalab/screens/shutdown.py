@@ -11,23 +11,10 @@ from collections.abc import Callable
 from typing import Any
 
 from textual.app import App
-from textual.drivers.linux_driver import LinuxDriver
 
 TERMINAL_SECONDS = 5.0
 """Seconds between two checks whether the terminal still exists."""
 log = logging.getLogger(__name__)
-
-
-class ConsoleDriver(LinuxDriver):
-    """Textual's driver, which does not block when the terminal is closed."""
-
-    def write(self, data: str) -> None:
-        """Write to the terminal while it exists.
-
-        Textual's writer thread ends with the terminal. Its queue would fill up, and the next write would block forever.
-        """
-        if has_terminal():
-            super().write(data)
 
 
 def has_terminal() -> bool:
@@ -62,3 +49,12 @@ def end_without_terminal(app: App[Any], code: int) -> None:
     if not app.is_web and not has_terminal():
         logging.shutdown()
         os._exit(code)
+
+
+def crash_from_thread(app: App[Any], error: Exception) -> None:
+    """End an app with the error of another thread, as if one of its handlers had raised it."""
+
+    def crash() -> None:
+        raise error
+
+    app.call_later(crash)

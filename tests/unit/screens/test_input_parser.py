@@ -1,0 +1,69 @@
+"""Input that is invalid, or split over several reads."""
+
+import pytest
+
+from pghalab.screens import input_parser
+from pghalab.screens.input_parser import InputParser
+
+PAUSE = None
+NOISE = {
+    "latin-1": b"\xfc",
+    "first byte of a character": b"\xe4",
+    "cut character": b"\xf0\x9f\x98",
+    "surrogate": b"\xed\xa0\x80",
+    "alt and latin-1": b"\x1b\xfc",
+    "alt and a first byte": b"\x1b\xe4",
+    "mouse": b"\x1b[MCqq",
+    "mouse in column 100": b"\x1b[MC\x84*",
+    "mouse that looks like a character": b"\x1b[MC\xc3\xa9",
+    "mouse beyond the last column": b"\x1b[MC\x00\xe4",
+    "cut mouse before a whole one": b"\x1b[MC\x1b[MC\x84*",
+    "key beyond unicode": b"\x1b[9999999u",
+    "key with a huge number": b"\x1b[99999999999999999999u",
+}
+
+
+@pytest.fixture
+def parse(monkeypatch):
+    monkeypatch.setattr(input_parser, "ESCAPE_DELAY", 0)
+
+    def parse(*reads):
+        parser = InputParser()
+        return [event for data in reads for event in (parser.tick() if data is PAUSE else parser.feed(data))]
+
+    return parse
+
+
+@pytest.mark.parametrize("name", NOISE)
+def test_only_real_keys_arrive_wherever_the_input_is_split(parse, name):
+    data = NOISE[name].join([b"a", b"b", "ü".encode(), b"\x1b[A", b""])
+    for index in range(len(data)):
+        assert [event.key for event in parse(data[:index], data[index:], PAUSE)] == ["a", "b", "ü", "up"]
+
+
+@pytest.mark.parametrize(
+    ("reads", "characters"),
+    [
+        ((b"\xf0", PAUSE, b"\x9f", PAUSE, b"\x98", PAUSE, b"\x80"), "😀"),
+        ((b"\x1b", PAUSE, b"a"), "\x1ba"),
+        ((b"\x1b\x1b[MC\x84*a",), "\x1ba"),
+        ((b"\x1b[MC", PAUSE, b"a"), "a"),
+        (("\ufffd".encode(),), "\ufffd"),
+    ],
+)
+def test_keys_stay_apart_and_characters_stay_whole(parse, reads, characters):
+    assert [event.character for event in parse(*reads)] == list(characters)
+
+
+def test_escape_waits_for_the_rest_of_a_sequence(parse, monkeypatch):
+    monkeypatch.setattr(input_parser, "ESCAPE_DELAY", 60)
+    assert [event.key for event in parse(b"\x1b", PAUSE, b"[A")] == ["up"]
+
+
+def test_paste_loses_only_its_invalid_bytes(parse):
+    assert [event.text for event in parse(b"\x1b[200~f\xfcr \xc3\xa4\xe4\x1b[201~")] == ["fr ä"]
+
+
+def test_mouse_keeps_its_scale_after_an_invalid_sequence(parse):
+    _, click = parse(b"\x1b[48;24;80;480;800t", NOISE["key beyond unicode"], b"\x1b[<0;101;101M")
+    assert (click.x, click.y) == (10, 5)
