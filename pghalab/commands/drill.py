@@ -5,7 +5,6 @@ from __future__ import annotations
 import argparse
 from collections.abc import Callable
 from dataclasses import replace
-from pathlib import Path
 
 from pghalab.advice import DEFAULT_LAB, DRILL_LAB, find_program, use_lab
 from pghalab.commands.lab_access import open_lab_for_course, run_until_signal, stop_afterwards
@@ -22,16 +21,15 @@ from pghalab.drill.program import check_program, open_program, remove_leftovers
 from pghalab.drill.program_spec import ProgramSpec, split_command
 from pghalab.drill.report import describe_output_file, format_report, to_json, write_junit
 from pghalab.drill.settings import UserSettings, read_user_settings
+from pghalab.drill.sql_file import read_schema, read_sql
 from pghalab.drill.verdict import passes_all
-from pghalab.lab.host.files import UnusableFile, read_text, unusable_file, write_atomic
+from pghalab.lab.host.files import unusable_file, write_atomic
 from pghalab.lab.host.paths import lab_folder, state_dir
 from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError
 from pghalab.out import say, say_error, say_json
 
-LARGEST_SQL = 50_000_000
-"""Bytes of a file."""
 OUTPUT_NAME = "drill-output.log"
 """In the lab's state folder."""
 _PROGRAM_OPTIONS = ("probe", "probe-command", "env", "setup", "check", "restart")
@@ -158,25 +156,17 @@ def _read_plan(arguments: argparse.Namespace) -> Plan:
         todo = "Example: --setup 'python manage.py migrate'"
         raise LabError(f"The value of --setup is not a command: {error}.", todo=todo, kind="bad-value") from error
     probe = Probe(arguments.probe, arguments.probe_command, arguments.answer_timeout)
-    check = _read_sql(arguments.check, "--check needs a file with a query.")
+    check = read_sql(arguments.check, "--check needs a file with a query.")
     if arguments.check and not check.strip():
         raise LabError(f"{arguments.check} is empty.", todo="--check needs a file with a query.", kind="bad-value")
     return Plan(
         failures=tuple(failure for failure in FAILURES if failure in (arguments.only or USUAL_FAILURES)),
         via=arguments.via,
         probe=probe if probe.url or probe.command else None,
-        schema=_read_sql(arguments.init, "--init needs a file of SQL, such as the output of `pg_dump --no-owner`."),
+        schema=read_schema(arguments.init),
         limits=Limits(arguments.max_outage, arguments.max_lost),
         setup=setup,
         check=check,
         restarts=arguments.restart,
         start_timeout=arguments.start_timeout,
     )
-
-
-def _read_sql(path: str | None, todo: str) -> str:
-    try:
-        return read_text(Path(path), LARGEST_SQL) if path else ""
-    except (OSError, UnusableFile) as error:
-        reason = error.strerror if isinstance(error, OSError) else error
-        raise LabError(f"Cannot read {path}: {reason}", todo=todo, kind="bad-value") from error

@@ -79,6 +79,31 @@ def test_files_of_an_earlier_drill_do_not_outlast_a_failed_start(monkeypatch, tm
     assert output.read_text() == "" and "yesterday" not in junit.read_text()
 
 
+CUSTOM_HEADER = b"PGDMP\x01\x10\x00\x04\x08\x01\x01"
+RESTORE = "pg_restore --no-owner --no-privileges -f -"
+
+
+@pytest.mark.parametrize(
+    ("file", "header", "problem", "command"),
+    [
+        ("my dump", CUSTOM_HEADER, "custom format", RESTORE),
+        ("my dump", b"toc.dat\0\0\0\0\0", "tar format", RESTORE),
+        ("my dump/toc.dat", b"PGDMP\x01\x10\x00\x04\x08\x03\x01", "directory format", RESTORE),
+        ("my dump", b"\x1f\x8b\x08\x00", "compressed with gzip", "gzip -dc <"),
+    ],
+    ids=["custom", "tar", "directory", "gzip"],
+)
+def test_dump_gets_the_command_that_converts_it(monkeypatch, capsys, tmp_path, file, header, problem, command):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / file).parent.mkdir(exist_ok=True)
+    (tmp_path / file).write_bytes(header)
+    (tmp_path / "init.sql").write_text("-- must not be overwritten")
+    end_with(monkeypatch, ERROR, after_switchover=False)
+    assert cli.main(["drill", "--init", "my dump", "--", "shop"]) == 1
+    printed = capsys.readouterr().err
+    assert problem in printed and f"{command} 'my dump' > init-2.sql\n" in printed
+
+
 def test_output_of_a_running_drill_stays(monkeypatch):
     output = state_dir("pgdr") / drill.OUTPUT_NAME
     output.write_text("running")
