@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from pghalab.drill.models import FAILURES, Failure, SettingsResult
+from pghalab.drill.setting_names import explain_mistake
 from pghalab.drill.settings_file import SettingsError, Value, read_settings_file
 from pghalab.text import join_words
 
@@ -164,8 +165,7 @@ def _choose(root: Mapping[str, Value]) -> UserSettings:
         chosen[name] = setting.parse(value.content) if isinstance(value.content, str) else None
         if chosen[name] is None:
             raise SettingsError(f"{written} must be {setting.describe()}", value.line, _FIX_VALUE)
-    if misspelled := [name for name in values if name != name.lower()]:
-        notes.append(f"Patroni ignores {join_words(misspelled)}, and so did the drill. Its keys are in lower case.")
+    notes += _remove_mistakes(values)
     count = chosen.get("synchronous_node_count")
     if isinstance(count, int) and count > _REPLICAS:
         chosen["synchronous_node_count"] = _REPLICAS
@@ -177,6 +177,20 @@ def _choose(root: Mapping[str, Value]) -> UserSettings:
         notes.append(f"Settings that are not in your file have Patroni's defaults{example}.")
     applied = tuple(f"{name.rpartition('.')[2]}: {str(value).lower()}" for name, value in chosen.items())
     return UserSettings(_build_patch(chosen), applied, tuple(sorted(values)), tuple(notes))
+
+
+def _remove_mistakes(values: dict[str, Value]) -> list[str]:
+    """Remove the settings that have no effect on the user's cluster either, and return notes about them."""
+    notes = []
+    if capitalized := [name for name in values if name != name.lower()]:
+        notes.append(f"Patroni ignores {join_words(capitalized)}, and so did the drill. Its keys are in lower case.")
+    for name in capitalized:
+        del values[name]
+    for name in list(values):
+        if note := explain_mistake(name):
+            notes.append(note)
+            del values[name]
+    return notes
 
 
 def _collect(root: Mapping[str, Value]) -> tuple[dict[str, Value], list[str]]:
@@ -219,7 +233,7 @@ def _flatten(section: Mapping[str, Value], parent: str = "") -> Iterator[tuple[s
         if isinstance(value.content, str) and value.content.lower() in _NULLS:
             continue
         # Only parameters of extensions have dots. Patroni does not read `postgresql.use_slots` as a path.
-        is_known = name.lower() in {*_SETTINGS, *_CLUSTER_KEYS, *_SECTIONS}
+        is_known = name.lower().replace("-", "_") in {*_SETTINGS, *_CLUSTER_KEYS, *_SECTIONS}
         if not (is_known or _PLAIN_NAME.fullmatch(key)) or ("." in key and parent != "postgresql.parameters"):
             yield f"other keys of {parent or 'the file'}", value
         elif name not in _SECTIONS:

@@ -10,7 +10,7 @@ from typing import Any
 from pghalab.course.diagnostics.base import DiagnosisContext, MistakeType, Symptom, cluster_config, nodes_with_patroni
 from pghalab.course.diagnostics.postgres import EDIT_CONFIG
 
-_PATRONI_SETTINGS = frozenset({
+PATRONI_SETTINGS = frozenset({
     "ttl", "loop_wait", "retry_timeout", "maximum_lag_on_failover", "maximum_lag_on_syncnode", "max_timelines_history",
     "primary_start_timeout", "primary_stop_timeout", "synchronous_mode", "synchronous_mode_strict",
     "synchronous_node_count", "failsafe_mode", "check_timeline", "member_slots_ttl", "pause",
@@ -27,7 +27,7 @@ def get_parameters(config: Mapping[str, Any]) -> Mapping[str, Any]:
 async def postgres_setting_misplaced(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect settings of PostgreSQL that were set with `-s`."""
     config = await cluster_config(context.probe)
-    unknown = config.keys() - _PATRONI_SETTINGS - {"postgresql"}
+    unknown = config.keys() - PATRONI_SETTINGS - {"postgresql"}
     if not unknown:
         return []
     rows = await context.probe.query(await context.probe.leader(), "select name from pg_settings")
@@ -38,7 +38,7 @@ async def postgres_setting_misplaced(context: DiagnosisContext) -> Sequence[Symp
 async def patroni_setting_misplaced(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect settings of Patroni that were set with `-p`."""
     parameters = get_parameters(await cluster_config(context.probe))
-    names = parameters.keys() & _PATRONI_SETTINGS
+    names = parameters.keys() & PATRONI_SETTINGS
     return [Symptom((), name, f"-p {name}=null -s {_quote_setting(name, parameters[name])}") for name in sorted(names)]
 
 

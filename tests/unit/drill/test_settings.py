@@ -123,8 +123,36 @@ def test_key_in_another_case_is_ignored_as_by_patroni() -> None:
     user = read("ttl: 25\nSynchronous_Mode: true\npostgresql: {parameters: {Synchronous_Commit: off}}\n")
     assert user.applied == ("ttl: 25", "synchronous_commit: off")
     assert "Patroni ignores Synchronous_Mode" in user.notes[0]
+    assert user.ignored == ()
     with pytest.raises(LabError, match="lower case"):
         read("TTL: 25\n")
+
+
+@pytest.mark.parametrize(
+    ("line", "advice"),
+    [
+        ("synchronus_mode_strict: true", "Did you mean synchronous_mode_strict?"),
+        ("synchronous-mode: true", "Did you mean synchronous_mode?"),
+        ("postgresql: {paramters: {work_mem: 1MB}}", "Did you mean parameters?"),
+        ("postgresql: {parameters: {synchronous_comit: off}}", "Did you mean synchronous_commit?"),
+        ("postgresql: {parameters: {synchronous_mode: true}}", "It belongs at the top level"),
+        ("postgresql: {failsave_mode: true}", "Did you mean failsafe_mode? It belongs at the top level"),
+        ("use_pg_rewind: true", "It belongs under postgresql in"),
+        ("synchronous_commit: off", "It belongs under postgresql.parameters in"),
+    ],
+)
+def test_mistake_is_not_listed_as_a_limit_of_the_lab(line: str, advice: str) -> None:
+    user = read(f"ttl: 25\n{line}\n")
+    assert (user.applied, user.ignored) == (("ttl: 25",), ())
+    assert f"has no effect, in the drill or on your cluster. {advice}" in user.notes[0]
+
+
+def test_valid_setting_with_a_similar_name_is_not_a_mistake() -> None:
+    user = read(
+        "bootstrap: {dcs: {member_slots_ttl: 1h}, pg_hba: []}\n"
+        "postgresql: {pg_rewind: [], parameters: {cache.ttl: 1, log_connections: on, wal_keep_segments: 8}}\n"
+    )
+    assert len(user.ignored) == 6
 
 
 def test_settings_that_no_failure_depends_on_are_named() -> None:
