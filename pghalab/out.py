@@ -6,6 +6,7 @@ All commands print through this module. The exceptions are the console, which Te
 from __future__ import annotations
 
 import codecs
+import io
 import os
 import sys
 
@@ -28,7 +29,7 @@ class OutputError(Exception):
 
 
 def configure_encoding() -> None:
-    """Replace characters that the encoding of stdout or stderr does not have by ASCII."""
+    """Replace characters that the encoding of stdout or stderr does not have by ASCII, and accept any input."""
     codecs.register_error("pghalab", _unencodable)
     # Python treats the C locale as UTF-8. Only LC_ALL shows that the user really wants ASCII.
     encoding = "ascii" if os.environ.get("LC_ALL") in ("C", "POSIX") and not _chosen_encoding() else None
@@ -36,6 +37,9 @@ def configure_encoding() -> None:
         reconfigure = getattr(stream, "reconfigure", None)
         if reconfigure is not None:
             reconfigure(encoding=encoding, errors="pghalab")
+    if isinstance(sys.stdin, io.TextIOWrapper) and sys.stdin.errors == "strict":
+        # Dropping an invalid byte would change a password, or turn a mistyped answer into a yes.
+        sys.stdin.reconfigure(errors="replace")
 
 
 def _chosen_encoding() -> bool:
@@ -226,10 +230,13 @@ def read_key(prompt: str, keys: Container[str]) -> str | None:
             tty.setcbreak(terminal.fileno())
             say(prompt, end="")
             # Reading more than one byte keeps the digits of a key's escape sequence from counting.
-            while (key := terminal.read(32).decode(errors="replace")) not in keys:
-                if key in ("", "q", "Q", "\n", "\r", "\x1b", "\x04"):
-                    return None
-            return key
+            while data := terminal.read(32):
+                key = data.decode(errors="ignore")
+                if key and key in keys:
+                    return key
+                if key in ("q", "Q", "\n", "\r", "\x04") or data == b"\x1b":
+                    break
+            return None
         finally:
             termios.tcsetattr(terminal, termios.TCSAFLUSH, before)
             say()

@@ -10,6 +10,7 @@ import struct
 import subprocess
 import termios
 import time
+import tty
 from pathlib import Path
 
 _ESCAPE = re.compile(rb"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)|[PX^_].*?\x1b\\|[@-Z\\-_])")
@@ -60,6 +61,10 @@ class Terminal:
     def is_running(self):
         return self._process.poll() is None
 
+    @property
+    def echoes(self):
+        return bool(termios.tcgetattr(self._master)[tty.LFLAG] & termios.ECHO)
+
     def read(self, patience):
         """Return the next output; empty if there is none within `patience` seconds."""
         ready, _, _ = select.select([self._master], [], [], patience)
@@ -86,7 +91,10 @@ class Terminal:
         raise TimeoutError(f"{text!r} did not appear; the screen ended with: {tail}")
 
     def press(self, keys):
-        os.write(self._master, keys.encode())
+        self.send(keys.encode())
+
+    def send(self, data):
+        os.write(self._master, data)
 
     def hang_up(self):
         """Close the terminal, as when its window is closed."""
@@ -97,12 +105,18 @@ class Terminal:
     def signal(self, number, limit=60.0):
         """Send a signal, and return the exit status; raises TimeoutError."""
         self._process.send_signal(number)
+        return self.wait_for_exit(limit)
+
+    def wait_for_exit(self, limit=60.0):
+        """Read the rest of the output, and return the exit status; raises TimeoutError."""
         deadline = time.perf_counter() + limit
         # A program that restores its terminal blocks until its output is read.
         while self.is_running and time.perf_counter() < deadline:
             self.read(0.05)
         if self._process.returncode is None:
-            raise TimeoutError(f"it still runs {limit:g} s after {number.name}")
+            raise TimeoutError(f"it is still running after {limit:g} s")
+        while self.read(0):
+            pass
         return self._process.returncode
 
     def idle(self, seconds):

@@ -323,7 +323,8 @@ async def _watch_lab(number: int) -> None:
     process = await asyncio.create_subprocess_exec(sys.executable, "-m", "pghalab", "class", "watch", str(number))
     if await process.wait():
         # The board would cover the error.
-        await asyncio.to_thread(input, "Press Enter to return to the board. ")
+        say("Press Enter to return to the board. ", end="")
+        await asyncio.to_thread(sys.stdin.readline)
 
 
 def _watch(number: int) -> int:

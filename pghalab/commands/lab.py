@@ -111,8 +111,13 @@ def _read_password(value: str) -> str:
         )
     if not sys.stdin.isatty():
         return sys.stdin.readline().rstrip("\r\n")
-    password = getpass.getpass("Password of the postgres superuser: ")
-    if getpass.getpass("Repeat the password: ") != password:
+    try:
+        password = getpass.getpass("Password of the postgres superuser: ")
+        repeated = getpass.getpass("Repeat the password: ")
+    except (UnicodeDecodeError, EOFError):
+        todo = "Try again, and use only printable ASCII characters."
+        raise LabError("Cannot read the password.", todo=todo, kind="bad-value") from None
+    if repeated != password:
         raise LabError("The passwords do not match.", todo="Try again.", kind="bad-value")
     return password
 
