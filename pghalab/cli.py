@@ -149,6 +149,7 @@ def _to_lab_error(error: OSError) -> LabError | None:
 
 def _report(error: Exception) -> int:
     """Print an error and return the exit status."""
+    from pghalab.lab.host.internal_error import report_internal_error
     from pghalab.lab.types import LabError
 
     if isinstance(error, OSError):
@@ -156,14 +157,4 @@ def _report(error: Exception) -> int:
     if isinstance(error, LabError):
         out.say_error(error)
         return 1
-    import logging
-
-    logging.getLogger(__name__).error("internal error", exc_info=error)
-    try:
-        from pghalab.lab.host.paths import log_file
-
-        log = f"; details are in the log: {log_file()}"
-    except LabError:
-        log = ""
-    out.say_error(f"pghalab: {type(error).__name__}: {str(error).splitlines()[0] if str(error) else ''}{log}")
-    return 70
+    return report_internal_error(error)

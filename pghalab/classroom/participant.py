@@ -11,8 +11,9 @@ import sys
 
 def main() -> int:
     """Open the console and return its exit status."""
-    from pghalab import advice, out
+    from pghalab import out
     from pghalab.lab.host import environment
+    from pghalab.lab.host.internal_error import report_internal_error
     from pghalab.lab.host.log_file import setup_logging
 
     out.configure_encoding()
@@ -22,6 +23,14 @@ def main() -> int:
     parser.add_argument("--recorded", action="store_true")
     arguments = parser.parse_args()
     setup_logging()
+    try:
+        return _run_console(arguments)
+    except Exception as error:
+        return report_internal_error(error)
+
+
+def _run_console(arguments: argparse.Namespace) -> int:
+    from pghalab import advice
     from pghalab.classroom.screens.participant import ParticipantApp
 
     with advice.use_lab(arguments.lab, has_program=False):

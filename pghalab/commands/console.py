@@ -51,12 +51,14 @@ def console(
     find_chosen_course()
     app = PghalabApp(lab, on_open=on_open, connect=connect, recorded=recorded, notice=notice)
     app.run()
+    if app.return_code:
+        return app.return_code
     if app.next_night:
         return _play_night(lab, app.next_night)
     if app.next_course:
         with use_course(app.next_course), advice.use_lab(lab, advice.find_program(), app.next_course):
             return console(lab)
-    status = open_recording(step_id=app.next_step) if app.next_console == "replay" else app.return_code or 0
+    status = open_recording(step_id=app.next_step) if app.next_console == "replay" else 0
     if status == 0 and connect is None and not app.is_web:
         state = app.session.state
         demo = ""

@@ -16,6 +16,7 @@ from pghalab.course.authoring.proof_printer import ProofPrinter
 from pghalab.course.models import Course
 from pghalab.course.running.runner import Runner
 from pghalab.course.templating import LabNames
+from pghalab.lab.host.internal_error import INTERNAL_ERROR_STATUS
 from pghalab.lab.local_lab import LocalLab
 from pghalab.night.attempt import Attempt
 from pghalab.night.debrief import build_timeline, describe_result, describe_verdict, format_report
@@ -103,6 +104,8 @@ def _play_on_screen(course: Course, night: Night, arguments: argparse.Namespace)
         verdict = describe_verdict(session.attempt)
         say(f"{verdict}{' (new best)' if session.is_best else ''}: {describe_result(session.attempt)}")
         _print_again(night, arguments)
+    if app.return_code == INTERNAL_ERROR_STATUS:
+        return INTERNAL_ERROR_STATUS
     if app.error is not None:
         raise app.error
     if session is None:

@@ -3,26 +3,23 @@
 from __future__ import annotations
 
 import asyncio
-import logging
 import time
 from collections import deque
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Literal, NamedTuple, TypeVar
 
-from textual import constants, on, work
+from textual import constants, work
 from textual.command import CommandPalette
 from textual.events import Event, Key, MouseDown, Paste
 from textual.message import Message
 from textual.screen import ModalScreen, Screen
-from textual.worker import Worker, WorkerState
 
 from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Lesson
 from pghalab.course.reading.selection import read_setting
 from pghalab.keymap import Keymap, is_foreign_letter, load
 from pghalab.lab.host.paths import lab_folder, layout_file
-from pghalab.lab.types import LabError
 from pghalab.policy import UNRESTRICTED, ConsolePolicy
 from pghalab.screens.base import ConsoleScreen, to_message
 from pghalab.screens.console_driver import ConsoleDriver
@@ -33,9 +30,6 @@ from pghalab.session.events import SessionEvent
 from pghalab.session.layout import Layout
 from pghalab.session.session import Session
 from pghalab.text import clean
-
-log = logging.getLogger(__name__)
-
 
 KEY_SECONDS = 0.25
 """Seconds after which the next key is dispatched even if the widget that had the last one was removed."""
@@ -304,12 +298,3 @@ class BaseApp(RootApp):
             self.notify(f"Cannot copy to {file}: {error.strerror or error}.", severity="error", markup=False)
             return
         self.notify(message, markup=False, timeout=5)
-
-    @on(Worker.StateChanged)
-    def worker_changed(self, event: Worker.StateChanged) -> None:
-        """Log a worker's error and show it."""
-        error = event.worker.error
-        if event.state is WorkerState.ERROR and error is not None:
-            log.error("%s failed", event.worker.name, exc_info=error)
-            text = str(error) if isinstance(error, LabError) else f"{type(error).__name__}: {error}; more in the log."
-            self.notify(text, severity="error", markup=False)

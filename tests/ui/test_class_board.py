@@ -100,6 +100,15 @@ def shown(app):
     return "\n".join([shown_on(found), *rows])
 
 
+async def test_unexpected_error_of_an_action_is_logged(folder, monkeypatch, caplog):
+    app = board_app(folder)
+    monkeypatch.setattr(app, "suspend", lambda: 1 / 0)
+    async with served(folder), app.run_test() as pilot:
+        await until(pilot, lambda: "Team Lisbon" in shown(app))
+        await app.screen.run_action("watch")
+        await until(pilot, lambda: "ZeroDivisionError" in caplog.text)
+
+
 async def test_board_lists_participants_and_runs_commands(folder):
     app = board_app(folder)
     async with served(folder) as server, app.run_test(size=(80, 24)) as pilot:

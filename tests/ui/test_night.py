@@ -219,7 +219,7 @@ async def test_nodes_stop_if_the_screen_fails(player, monkeypatch):
     monkeypatch.setattr(desk.DeskScreen, "show", lambda self: 1 / 0)
     player.evening.set()
     await player.app.run_async(headless=True)
-    assert player.app.return_code == 1 and player.lab.acted == ["stop"]
+    assert player.app.return_code == 70 and player.lab.acted == ["stop"]
 
 
 async def test_home_lists_the_nights_and_leaves_for_one(folder):

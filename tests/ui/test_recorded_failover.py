@@ -51,3 +51,12 @@ async def test_unreadable_recording_is_reported(monkeypatch):
     async with app.run_test() as pilot, asyncio.timeout(5):
         while "cannot be read" not in str(app.query_one(Static).visual):
             await pilot.pause()
+
+
+async def test_unexpected_error_is_logged(monkeypatch, caplog):
+    monkeypatch.setattr(recorded_failover, "read_recording", lambda path: 1 / 0)
+    app = App()
+    async with app.run_test() as pilot, asyncio.timeout(5):
+        await app.mount(RecordedFailover())
+        while "ZeroDivisionError" not in caplog.text:
+            await pilot.pause()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
-from typing import ClassVar
+from typing import ClassVar, cast
 
 from textual import on, work
 from textual.app import ComposeResult, SuspendNotSupported
@@ -13,6 +13,7 @@ from textual.content import Content
 from textual.screen import Screen
 from textual.widgets import OptionList, Static
 from textual.widgets.option_list import Option
+from textual.worker import Worker
 
 from pghalab.classroom.board import Board, BoardRow
 from pghalab.classroom.board_server import Action, BoardClient, Command
@@ -154,6 +155,11 @@ class BoardScreen(Screen[None]):
         if self._row is None:
             self.notify("No participant is selected.", markup=False)
         return self._row
+
+    @on(Worker.StateChanged)
+    def _worker_changed(self, event: Worker.StateChanged) -> None:
+        # Textual sends this event only to the screen that owns the worker.
+        cast(CompanionApp, self.app).worker_changed(event)
 
     @work(exit_on_error=False)
     async def _do(self, action: Action, participants: tuple[int, ...] = (), text: str = "") -> None:

@@ -15,8 +15,10 @@ from textual.containers import Vertical
 from textual.content import Content
 from textual.timer import Timer
 from textual.widgets import Button, Static
+from textual.worker import Worker, WorkerState
 
 from pghalab.course.recording import SHIPPED, CourseRecording, read_recording
+from pghalab.lab.host.internal_error import log_internal_error
 from pghalab.lab.types import LabError
 from pghalab.theme import BAD, OK, QUIET
 from pghalab.widgets.text import plain
@@ -114,6 +116,11 @@ class RecordedFailover(Vertical):
             return
         self._timer = self.set_interval(1 / SPEED, self._advance, pause=True)
         self._play()
+
+    def on_worker_state_changed(self, event: Worker.StateChanged) -> None:
+        """Log an unexpected error, which Textual reports only to this widget."""
+        if event.state is WorkerState.ERROR and event.worker.error is not None:
+            log_internal_error(event.worker.error)
 
     def on_button_pressed(self, event: Button.Pressed) -> None:
         """Play it again."""

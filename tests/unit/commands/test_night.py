@@ -200,6 +200,20 @@ def test_console_returns_after_a_night_with_its_error(screen, monkeypatch):
     assert notices == [("mine", ""), ("mine", "etcd does not start.")]
 
 
+def test_crash_of_a_night_outranks_its_other_error(screen):
+    screen.error = LabError("etcd does not start.")
+    screen.return_code = 70
+    assert cli.main(["night", "gitlab"]) == 70
+
+
+def test_crashed_console_opens_no_night(screen, monkeypatch):
+    crashed = SimpleNamespace(next_night="gitlab", return_code=70, run=lambda: None)
+    screen.return_code = 130
+    monkeypatch.setattr("pghalab.app.PghalabApp", lambda *arguments, **options: crashed)
+    monkeypatch.setattr("gc.disable", lambda: None)
+    assert cli.main([]) == 70
+
+
 def test_second_night_names_the_first(own_state, no_engine):
     with LabLock("pgon", doing=NIGHT), pytest.raises(LabError, match="A night is being played") as raised:
         LabLock("pgon", doing=NIGHT).__enter__()
