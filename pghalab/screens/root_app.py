@@ -38,6 +38,10 @@ class RootApp(App[int]):
         """
         asyncio.get_running_loop().set_task_factory(None)
 
+    def on_mount(self) -> None:
+        """Repaint when a stopped process continues, because Textual leaves the screen empty."""
+        self.app_resume_signal.subscribe(self, lambda _: self.refresh())
+
     @property
     def return_code(self) -> int | None:
         """The exit status; None while the app is running."""

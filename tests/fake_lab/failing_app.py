@@ -1,6 +1,7 @@
 """A small app for a terminal, which shows the pressed keys and fails on some of them."""
 
 import asyncio
+import signal
 import sys
 
 from textual.events import Key
@@ -41,6 +42,10 @@ class FailingApp(CompanionApp):
             case "s":
                 with self.suspend():
                     pass
+            case "z":
+                # A signal from outside could interrupt a write, and Textual's handler writes too.
+                signal.raise_signal(signal.SIGTSTP)
+                return
             case "f":
                 self.run_worker(self.fail_in_shell(), exit_on_error=False)
             case "d":

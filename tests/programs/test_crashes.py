@@ -1,5 +1,6 @@
 """Invalid input does not end a program, and a crash is logged and ends it with status 70."""
 
+import os
 import signal
 import subprocess
 import sys
@@ -32,6 +33,24 @@ def test_invalid_input_is_dropped_before_and_after_a_shell():
         terminal.wait_for("typed <123s>")
         terminal.send(NOISE)
         terminal.wait_for("typed <123s123>")
+
+
+@pytest.mark.timeout(60)
+def test_stopped_app_repaints_and_reads_input_when_it_continues():
+    with Terminal(APP, env=ENV) as terminal:
+        terminal.wait_for("typed <>")
+        terminal.press("0")
+        terminal.wait_for("typed <0>")
+        terminal.press("z")
+        while not os.waitpid(terminal.pid, os.WUNTRACED | os.WNOHANG)[0]:
+            terminal.read(0.05)
+        while terminal.read(0):
+            pass
+        terminal.seen.clear()
+        os.kill(terminal.pid, signal.SIGCONT)
+        terminal.wait_for("typed <0>", limit=20)
+        terminal.send(NOISE)
+        terminal.wait_for("typed <0123>")
 
 
 def test_app_returns_from_a_failed_shell():
