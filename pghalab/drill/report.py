@@ -11,6 +11,7 @@ from xml.etree import ElementTree
 from pghalab.course.running.junit import write_report
 from pghalab.drill.models import PROXY_NAMES, Cause, Comparison, DrillResult, Outcome, SettingsResult
 from pghalab.drill.notes import NOT_PRODUCTION, list_notes, list_remarks
+from pghalab.drill.setting_names import is_mistake
 from pghalab.drill.verdict import list_faults, passes, passes_all, round_seconds
 from pghalab.redact import Secrets
 from pghalab.text import clean, one_line, shorten
@@ -161,8 +162,10 @@ def _explain_row(outcome: Outcome, result: DrillResult, earlier: Sequence[Outcom
 
 def _format_settings(settings: SettingsResult) -> list[str]:
     prefix = "postgresql.parameters."
-    parameters = [name.removeprefix(prefix) for name in settings.ignored if name.startswith(prefix)]
-    others = [name for name in settings.ignored if not name.startswith(prefix)]
+    # The notes explain the mistakes, which are not limits of the lab.
+    not_reproduced = [name for name in settings.ignored if not is_mistake(name)]
+    parameters = [name.removeprefix(prefix) for name in not_reproduced if name.startswith(prefix)]
+    others = [name for name in not_reproduced if not name.startswith(prefix)]
     tested = [setting for setting in settings.applied if setting not in settings.untested]
     paragraphs = [
         f"Applied and tested: {', '.join(tested) or 'none'}",

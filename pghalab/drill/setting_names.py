@@ -23,6 +23,11 @@ _ALSO_VALID = ("bootstrap.pg_hba", "postgresql.pg_rewind")
 _MIN_SIMILARITY = 0.85
 
 
+def is_mistake(name: str) -> bool:
+    """Whether the setting with this dotted name has no effect on any cluster. Patroni's keys are in lower case."""
+    return name != name.lower() or explain_mistake(name) is not None
+
+
 def explain_mistake(name: str) -> str | None:
     """Return a note if the setting with this dotted name has no effect; None if it may be valid."""
     section, _, key = name.rpartition(".")

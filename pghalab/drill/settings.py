@@ -165,7 +165,7 @@ def _choose(root: Mapping[str, Value]) -> UserSettings:
         chosen[name] = setting.parse(value.content) if isinstance(value.content, str) else None
         if chosen[name] is None:
             raise SettingsError(f"{written} must be {setting.describe()}", value.line, _FIX_VALUE)
-    notes += _remove_mistakes(values)
+    notes += _explain_mistakes(values)
     count = chosen.get("synchronous_node_count")
     if isinstance(count, int) and count > _REPLICAS:
         chosen["synchronous_node_count"] = _REPLICAS
@@ -179,17 +179,14 @@ def _choose(root: Mapping[str, Value]) -> UserSettings:
     return UserSettings(_build_patch(chosen), applied, tuple(sorted(values)), tuple(notes))
 
 
-def _remove_mistakes(values: dict[str, Value]) -> list[str]:
-    """Remove the settings that have no effect on the user's cluster either, and return notes about them."""
+def _explain_mistakes(values: Mapping[str, Value]) -> list[str]:
+    """Return notes about the settings that have no effect on the user's cluster either."""
     notes = []
     if capitalized := [name for name in values if name != name.lower()]:
         notes.append(f"Patroni ignores {join_words(capitalized)}, and so did the drill. Its keys are in lower case.")
-    for name in capitalized:
-        del values[name]
-    for name in list(values):
-        if note := explain_mistake(name):
+    for name in values:
+        if name not in capitalized and (note := explain_mistake(name)):
             notes.append(note)
-            del values[name]
     return notes
 
 

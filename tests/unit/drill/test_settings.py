@@ -11,6 +11,9 @@ from pathlib import Path
 import pytest
 import yaml
 
+from pghalab.drill.models import SettingsResult
+from pghalab.drill.report import _format_settings
+from pghalab.drill.setting_names import is_mistake
 from pghalab.drill.settings import UserSettings, describe_settings, find_effective, read_user_settings
 from pghalab.lab.types import LabError
 
@@ -123,7 +126,7 @@ def test_key_in_another_case_is_ignored_as_by_patroni() -> None:
     user = read("ttl: 25\nSynchronous_Mode: true\npostgresql: {parameters: {Synchronous_Commit: off}}\n")
     assert user.applied == ("ttl: 25", "synchronous_commit: off")
     assert "Patroni ignores Synchronous_Mode" in user.notes[0]
-    assert user.ignored == ()
+    assert user.ignored == ("Synchronous_Mode",)
     with pytest.raises(LabError, match="lower case"):
         read("TTL: 25\n")
 
@@ -143,7 +146,10 @@ def test_key_in_another_case_is_ignored_as_by_patroni() -> None:
 )
 def test_mistake_is_not_listed_as_a_limit_of_the_lab(line: str, advice: str) -> None:
     user = read(f"ttl: 25\n{line}\n")
-    assert (user.applied, user.ignored) == (("ttl: 25",), ())
+    assert user.applied == ("ttl: 25",)
+    assert len(user.ignored) == 1, "scripts read this list in the JSON"
+    printed = " ".join(_format_settings(SettingsResult(user.applied, (), user.ignored, user.notes)))
+    assert "reproduced" not in printed
     assert f"has no effect, in the drill or on your cluster. {advice}" in user.notes[0]
 
 
@@ -153,6 +159,7 @@ def test_valid_setting_with_a_similar_name_is_not_a_mistake() -> None:
         "postgresql: {pg_rewind: [], parameters: {cache.ttl: 1, log_connections: on, wal_keep_segments: 8}}\n"
     )
     assert len(user.ignored) == 6
+    assert not any(map(is_mistake, user.ignored))
 
 
 def test_settings_that_no_failure_depends_on_are_named() -> None:
