@@ -31,6 +31,8 @@ log = logging.getLogger(__name__)
 
 RECREATE = "Recreate all nodes, which keeps the data: pghalab build, pghalab rm, pghalab up"
 """What to do about nodes of another release."""
+PODMAN_SYSCTLS = {"net.ipv4.ping_group_range": "0 65534"}
+"""Lets every user run `ping`, as Docker does. A rootless engine has few group IDs above this range."""
 
 
 @dataclass(slots=True)
@@ -212,6 +214,7 @@ def make_container(engine: Engine, spec: NodeSpec, *, podman: bool) -> str:
             port_bindings={SSH_PORT: ("127.0.0.1", None)},
             cap_add=list(CAPABILITIES),
             dns_search=node_dns.list_search_domains(podman=podman),
+            sysctls=PODMAN_SYSCTLS if podman else None,
             pids_limit=limits.processes,
             mem_limit=limits.memory,
             memswap_limit=limits.memory,

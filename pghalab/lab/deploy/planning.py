@@ -28,7 +28,7 @@ from pghalab.lab.types import LabError
 log = logging.getLogger(__name__)
 
 CAPABILITIES = ("NET_ADMIN", "NET_RAW", "SYS_CHROOT")
-"""For the packet filter, `ping` and sshd. Docker grants the last two by default, but not every Podman does."""
+"""For the packet filter and sshd. Docker grants the last two by default, but not every Podman does."""
 KEY_VARIABLE = "PGHALAB_AUTHORIZED_KEY"
 """The variable with the first public key that may log in; other consoles add theirs later."""
 
