@@ -121,8 +121,9 @@ async def _start(arguments: argparse.Namespace) -> int:
     if load_classroom() is not None:
         raise LabError("There is a class already.", todo="Show it: pghalab class\nEnd it: pghalab class stop")
     classroom = _plan_classroom(arguments)
+    info = await _fetch_engine_info()
     if not arguments.swarm:
-        await _require_capacity(arguments.number, force=arguments.force)
+        print_capacity(measure_capacity(info), arguments.number, arguments.force)
     classroom = classroom.with_group(await choose_group())
     if arguments.swarm:
         classroom = await share_places(classroom, force=arguments.force)
@@ -138,7 +139,7 @@ async def _start(arguments: argparse.Namespace) -> int:
     await ensure_server()
     _print_addresses(classroom)
     # Above the QR code, the warning would scroll off a small terminal.
-    if warning := describe_missing_isolation(await _fetch_engine_info()):
+    if warning := describe_missing_isolation(info):
         say_error(f"{warning}\n")
     status = await _follow_start(arguments.number)
     if not status:
@@ -193,15 +194,11 @@ async def _add(arguments: argparse.Namespace) -> int:
     """Create more labs for the class."""
     if load_classroom() is None:
         raise LabError("There is no class.", todo="Start one: pghalab class start 15", kind="not-found")
-    await _require_capacity(arguments.number, force=arguments.force)
+    info = await _fetch_engine_info()
+    print_capacity(measure_capacity(info), arguments.number, arguments.force)
     board = await ensure_server()
     say(await send_command(Command("add", text=str(arguments.number))))
     return await _follow_start(len(board.rows) + board.free + arguments.number)
-
-
-async def _require_capacity(count: int, *, force: bool) -> None:
-    """Print how many labs fit; raises LabError if there are too few."""
-    print_capacity(measure_capacity(await _fetch_engine_info()), count, force)
 
 
 async def _fetch_engine_info() -> Mapping[str, Any]:

@@ -57,8 +57,8 @@ async def join(browser, classroom, name):
 
 
 def test_start_waits_for_the_labs_and_others_are_added(monkeypatch, capsys):
-    async def fits(count, *, force):
-        pass
+    async def engine_info():
+        return {"MemTotal": 16 * 2**30, "NCPU": 4}
 
     async def group():
         return "a"
@@ -67,7 +67,7 @@ def test_start_waits_for_the_labs_and_others_are_added(monkeypatch, capsys):
         pass
 
     monkeypatch.setattr(verb, "choose_group", group)
-    monkeypatch.setattr(verb, "_require_capacity", fits)
+    monkeypatch.setattr(verb, "_fetch_engine_info", engine_info)
     monkeypatch.setattr(verb, "_create_own_lab", no_lab)
     try:
         assert cli.main(["class", "start", "2", "--lesson", "8", "--listen", "127.0.0.1"]) == 0
