@@ -275,3 +275,12 @@ async def test_output_of_a_failed_lab_step_does_not_pass(course, step_id, printe
     (check,) = (check for check in course.step(step_id).checks if check.name == "output")
     (result,) = await output(CheckContext(None, output=printed), check.params)
     assert not result.ok
+
+
+@pytest.mark.parametrize(
+    ("first_line", "passes"), [("sudo -E -u postgresu:", True), ("su: pgha1:192.168.50.10", False)]
+)
+async def test_output_of_su_may_follow_the_echo_of_the_next_command(course, first_line, passes):
+    (check,) = course.step("etcd-sudo").checks
+    results = await output(CheckContext(None, output=f"{first_line}\nsudo: pgha1:192.168.50.10\n"), check.params)
+    assert all(result.ok for result in results) is passes
