@@ -17,6 +17,8 @@ NIGHT_LAB = "pgon"
 """The lab of all nights, so that the user's own cluster stays as it is. Its name is as long as that in the lessons."""
 DRILL_LAB = "pgdr"
 """The lab of `pghalab drill`, unless the user names another."""
+PLAY_LAB = "pgif"
+"""The lab of `pghalab play`."""
 LAB_COMMANDS = (
     "build", "class", "demo", "doctor", "down", "export", "goto", "journal", "ls", "notes", "rehearse", "reset",
     "restart", "restore", "rm", "rmvolumes", "run", "serve", "shell", "snapshot", "snapshots", "start", "status",

@@ -13,7 +13,7 @@ from pghalab.course.reading.selection import use_course
 from pghalab.course.running.junit import write_report
 from pghalab.drill.display import DrillDisplay
 from pghalab.drill.drill import run_drill
-from pghalab.drill.lab import claim_lab, restore_cluster
+from pghalab.drill.lab import DRILL
 from pghalab.drill.models import FAILURES, USUAL_FAILURES, DrillResult, Limits, Plan, Probe
 from pghalab.drill.output_file import OutputFile
 from pghalab.drill.probe import check_url
@@ -83,12 +83,12 @@ async def _run(
         if spec is not None:
             await check_program(spec, await lab.engine())
         display = DrillDisplay()
-        async with claim_lab(lab):
+        async with DRILL.claim(lab):
             with display.lines:
                 async with stop_afterwards(lab):
                     try:
                         display.show_activity("Preparing the cluster")
-                        await restore_cluster(lab, display.report)
+                        await DRILL.restore(lab, display.report)
                         if spec is None:
                             await run_drill(lab, plan, None, settings, display, on_result)
                         else:

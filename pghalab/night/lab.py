@@ -7,35 +7,17 @@ from dataclasses import replace
 from pghalab.course.progress.lesson_progress import has_begun
 from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
-from pghalab.lab.types import LabError, ProgressText, Report
+from pghalab.lab.types import LabError, Report
 from pghalab.night.night import Night, list_nights
 from pghalab.night.results import has_results_file, read_results, save_results
 from pghalab.session.lesson_start import LessonStart, explain_failed_start, return_to_start
+from pghalab.session.overall_progress import OverallProgress
 
 SUBNET = "192.168.90"
 """The first subnets are for the user's own labs."""
 FIRST_START = "This is the first start of this night, so its lab has to be built. That takes some minutes."
 _LATER_PARTS = {True: 1, False: 15}
 """A guess at the parts that follow any task, by whether the evening has a snapshot."""
-
-
-class OverallProgress:
-    """Turns the parts of several tasks into percent that only rise. Each task gets a share of what is left."""
-
-    def __init__(self, report: Report, later_parts: int) -> None:
-        self._report, self._later_parts = report, later_parts
-        self._last = ProgressText("", 0, 0, "")
-        self._before = self._done = 0.0
-
-    def report(self, text: str) -> None:
-        """Pass a line on, with the overall progress in place of its task's."""
-        if isinstance(text, ProgressText):
-            if text.of != self._last.of or text.number < self._last.number:
-                self._before = self._done
-            self._last = text
-            self._done = self._before + (100 - self._before) * text.number / (text.of + self._later_parts)
-            text = ProgressText(text, int(self._done), 100, text.words)
-        self._report(text)
 
 
 async def claim_lab(lab: LocalLab) -> None:

@@ -18,6 +18,7 @@ from pghalab.night import lab as night_lab
 from pghalab.night.night import list_nights
 from pghalab.session import lesson_start
 from pghalab.session.lesson_start import LessonStart, return_to_start
+from pghalab.session.overall_progress import OverallProgress
 from tests.fake_lab.lab import FakeLab
 from tests.waiting import until
 
@@ -211,7 +212,7 @@ async def test_cause_is_reported_while_a_start_waits(folder, lab, monkeypatch):
 
 def test_bar_of_a_night_never_goes_back():
     lines = []
-    progress = night_lab.OverallProgress(lines.append, 15)
+    progress = OverallProgress(lines.append, 15)
     for number, of in [(1, 7), (7, 7), (1, 20), (20, 20), (0, 1), (1, 4), (4, 4), (1, 4), (0, 0)]:
         progress.report(ProgressText("", number, of, "words"))
     numbers = [line.number for line in lines]
