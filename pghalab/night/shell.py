@@ -2,118 +2,37 @@
 
 from __future__ import annotations
 
-import asyncio
-from collections.abc import Awaitable, Callable
-from contextlib import closing, suppress
-from dataclasses import dataclass
+from collections.abc import Callable
+from contextlib import suppress
 
 from pghalab.course.run import Run
-from pghalab.lab.types import LabError, Listener, Node, Terminal
-from pghalab.night.member_table import MemberTableFilter
-from pghalab.session.shells.open_shells import LEFT_BEHIND, MAX_UNSENT
+from pghalab.lab.types import LabError, Node
+from pghalab.session.shells.lasting_shell import LastingShell
 from pghalab.session.shells.shell_commands import ShellCommand, ShellCommandParser
-from pghalab.text import one_line
 
-RETRY_SECONDS = 1.0
-"""Seconds between two attempts to open a shell that was lost."""
 HINT_COMMAND = "hint"
 _HINT_PROGRAM = f"/usr/local/bin/{HINT_COMMAND}"
 
 
-@dataclass(frozen=True, slots=True)
-class ShellDisplay:
-    """The screen that shows the shell."""
-
-    draw: Listener
-    exited: Callable[[], object]
-    """Called when the player has ended the shell. `NightShell.reopen` opens the next one."""
-    hint_wanted: Callable[[], object]
-
-
-class NightShell:
-    """A shell as postgres, which is opened again when it is lost."""
+class NightShell(LastingShell):
+    """A lasting shell that records its commands, and in which the player can ask for a hint."""
 
     def __init__(self, node: Node, commands: list[Run]) -> None:
-        self.node, self._commands = node, commands
-        self.parser = self.create_parser()
-        self._display: ShellDisplay
-        self._size = (80, 24)
-        self._terminal: Terminal | None = None
-        self._unsent = b""
-        self._tables = MemberTableFilter()
-        self._wanted = asyncio.Event()
-        """Set while the display expects a shell."""
+        super().__init__(node, self.create_parser())
+        self._commands = commands
+        self.hint_wanted: Callable[[], object] = lambda: None
+        """Called when the player has typed `hint`."""
 
     def create_parser(self) -> ShellCommandParser:
         """Return a parser that puts the commands of a terminal on the timeline."""
         return ShellCommandParser(began=self._command_began, ended=self._command_ended)
-
-    def connect(self, display: ShellDisplay) -> None:
-        """Let `run` open the shell, on this display."""
-        self._display = display
-        self._wanted.set()
-
-    def reopen(self) -> None:
-        """Open a new shell if the player has ended the last one."""
-        self._wanted.set()
-
-    def write(self, data: bytes) -> None:
-        """Send typed input. It is kept while the shell is being opened."""
-        if self._terminal is not None:
-            self._terminal.write(data)
-            self.parser.enter(data)
-        elif self._wanted.is_set() and len(self._unsent) + len(data) <= MAX_UNSENT:
-            self._unsent += data
-
-    def resize(self, columns: int, rows: int) -> None:
-        """Set the size of the terminal."""
-        self._size = (columns, rows)
-        if self._terminal is not None:
-            self._terminal.resize(columns, rows)
 
     async def run(self) -> None:
         """Keep a shell open until cancelled."""
         # Without such a program, bash would print an error below the player's request.
         with suppress(LabError):
             await self.node.run(f"[ -e {_HINT_PROGRAM} ] || ln -s /bin/true {_HINT_PROGRAM}", timeout=5.0)
-        reported = ""
-        while True:
-            await self._wanted.wait()
-            try:
-                status = await self._run_once()
-            except LabError as error:
-                problem = one_line(error.what)
-            else:
-                problem, reported = "the shell was lost." if status is None else "", ""
-            if not problem:
-                self._wanted.clear()
-                self._display.exited()
-                continue
-            if problem != reported:
-                reported = problem
-                self._display.draw(f"\r\n[pghalab: {self.node.name}: {problem} Trying again.]\r\n".encode())
-            await asyncio.sleep(RETRY_SECONDS)
-            # What was typed meanwhile was meant for the old shell, which may have been on another node.
-            self._unsent = b""
-
-    async def _run_once(self) -> int | None:
-        """Open a shell, and return its exit status, or None if it was lost; raises LabError."""
-        terminal = self._terminal = await self.node.shell("postgres", self._size)
-        try:
-            with closing(self.parser):
-                terminal.resize(*self._size)
-                unsent, self._unsent = self._unsent, b""
-                self.write(unsent)
-                await terminal.listen(self._forward)
-                return await terminal.wait()
-        finally:
-            self._terminal = None
-            self._display.draw(self._tables.flush() + LEFT_BEHIND + b"\r\n")
-            await terminal.close()
-
-    def _forward(self, data: bytes) -> Awaitable[object] | None:
-        self.parser.feed(data)
-        return self._display.draw(self._tables.feed(data, self._size[0]))
+        await super().run()
 
     def _command_began(self, command: ShellCommand) -> None:
         if command.command not in ("", "exit", HINT_COMMAND):
@@ -121,4 +40,4 @@ class NightShell:
 
     def _command_ended(self, command: ShellCommand) -> None:
         if command.command == HINT_COMMAND:
-            self._display.hint_wanted()
+            self.hint_wanted()

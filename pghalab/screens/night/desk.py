@@ -19,12 +19,13 @@ from textual.widgets import Static
 from pghalab.lab.ssh.shell import run_shell
 from pghalab.lab.types import LabError
 from pghalab.night.session import NightSession
-from pghalab.night.shell import NightShell, ShellDisplay
+from pghalab.night.shell import NightShell
 from pghalab.out import clear, say_markdown
 from pghalab.screens.dialogs import Confirm
 from pghalab.screens.night.base import NightScreen
 from pghalab.screens.night.orders import OrdersChart
 from pghalab.screens.night.pages import Page, Pages, PageScroll, compose_solution
+from pghalab.session.shells.lasting_shell import ShellDisplay
 from pghalab.theme import BAD
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.keys import KeyLine, bindings
@@ -91,7 +92,8 @@ class DeskScreen(NightScreen):
 
     def _connect(self) -> None:
         self._shell.resize(*self._view.available_size)
-        self._shell.connect(ShellDisplay(self._view.receive, self._ask_after_exit, self.action_phone))
+        self._shell.hint_wanted = self.action_phone
+        self._shell.connect(ShellDisplay(self._view.receive, self._ask_after_exit))
 
     def show(self) -> None:
         """Show the orders and the time, and announce the last minute and the second call."""

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pghalab.night.member_table import MemberTableFilter
+from pghalab.session.shells.member_table import MemberTableFilter
 from tests.member_tables import HEALTHY, TAGGED
 
 RECOVERING = HEALTHY.replace("State    ", "State" + 14 * " ").replace("streaming", "in archive recovery")
