@@ -35,8 +35,9 @@ class CompanionApp(RootApp):
     def on_mount(self) -> None:
         """Restore the terminal when the program is terminated by a signal."""
         if not self.is_headless:
-            shutdown.listen(self, self._leave)
+            shutdown.listen(self, self.leave)
 
-    def _leave(self, code: int) -> None:
+    def leave(self, code: int) -> None:
+        """Exit with this status."""
         shutdown.end_without_terminal(self, code)
         self.exit(return_code=code)

@@ -197,7 +197,7 @@ async def test_app_exits_only_when_the_nodes_have_stopped(player, phase, keys, s
             await see(app, "It is over.")
         await pilot.press(*keys)
         if not keys:
-            app._leave(status)
+            app.leave(status)
         await see(app, "Stopping the nodes")
         await pilot.press("ctrl+c", "ctrl+q")
         assert app.return_code is None
