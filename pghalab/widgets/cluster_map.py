@@ -2,10 +2,16 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+
+from textual import events
 from textual.content import Content
+from textual.geometry import Offset
+from textual.message import Message
 
 from pghalab import theme
-from pghalab.cluster.map.drawing import LEAST_WIDTH, draw_map
+from pghalab.cluster.map.drawing import LEAST_WIDTH, MapLayout, draw_map, lay_out_map
+from pghalab.cluster.map.overlay import Overlay
 from pghalab.cluster.map.strip import draw_strip
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.tables import Cell, Line, measure_line
@@ -60,3 +66,40 @@ class MapStrip(MapView):
     def draw(self, cluster: ClusterState, width: int, height: int) -> tuple[Line, ...]:
         """Return the strip."""
         return draw_strip(cluster, width)
+
+
+class SelectableMap(MapView):
+    """Shows the map with an overlay, and reports clicks on its nodes. It needs 10 rows, or 13 or 16 for large boxes."""
+
+    ALLOW_SELECT = False
+
+    @dataclass
+    class Clicked(Message):
+        """The user has clicked a node's box, or its member of etcd."""
+
+        node: str
+
+    def __init__(self, *, id: str | None = None) -> None:  # noqa: A002
+        super().__init__(id=id)
+        self._overlay = Overlay()
+        self._map = MapLayout((), 0, ())
+        self._origin = Offset()
+
+    def set_overlay(self, overlay: Overlay) -> None:
+        """Show this selection and these labels."""
+        if overlay != self._overlay:
+            self._overlay = overlay
+            self._paint()
+
+    def draw(self, cluster: ClusterState, width: int, height: int) -> tuple[Line, ...]:
+        """Return the centred map. It is never a strip, which could not show the selection."""
+        self._map = lay_out_map(cluster, max(width, LEAST_WIDTH), height, self._overlay)
+        self._origin = Offset((width - self._map.width) // 2, (height - len(self._map.lines)) // 3).clamped
+        margin = Cell(" " * self._origin.x)
+        return ((),) * self._origin.y + tuple((margin, *line) for line in self._map.lines)
+
+    def on_click(self, event: events.Click) -> None:
+        """Report the node below the pointer."""
+        position = event.get_content_offset(self)
+        if position is not None and (node := self._map.find_node(*(position - self._origin))):
+            self.post_message(self.Clicked(node))

@@ -18,6 +18,7 @@ _JOINTS: Final = {
 }  # fmt: skip
 """The character for each set of directions in which lines leave it: north, south, east and west."""
 _DASHED: Final = {"│": "╎", "─": "╌"}
+_HEAVY: Final = str.maketrans("╭╮╰╯─│╌╎", "┏┓┗┛━┃╍╏")
 
 
 class Canvas:
@@ -42,6 +43,13 @@ class Canvas:
             self.write(x, row, Cell(side, tone))
             self.write(x + width - 1, row, Cell(side, tone))
         self.write(x, y + height - 1, Cell(f"╰{across * (width - 2)}╯", tone))
+
+    def thicken(self, columns: range, rows: range) -> None:
+        """Make the frame in an area heavy. A quiet one gets the colour of text, so that it stands out."""
+        for (x, y), cell in self._cells.items():
+            if x in columns and y in rows and ord(cell.text) in _HEAVY:
+                tone = "" if cell.tone == "quiet" else cell.tone
+                self._cells[x, y] = Cell(cell.text.translate(_HEAVY), tone, bold=True)
 
     def connect(self, lane: int, ends: dict[int, int], tone: Tone, *, dashed: bool = False) -> None:
         """Join ends with a horizontal line in the row `lane`. `ends` has the row of each by its column.

@@ -9,8 +9,9 @@ from typing import Final
 from pghalab.cluster.map import legend
 from pghalab.cluster.map.canvas import Canvas
 from pghalab.cluster.map.machines import FIRST_ROW, NO_MACHINE, SHORT_TEXTS, Link, Machine, list_links, list_rows
+from pghalab.cluster.map.overlay import Area, Overlay
 from pghalab.cluster.models import ClusterState, WriterStatus
-from pghalab.cluster.tables import Cell, Line, Tone, format_cell
+from pghalab.cluster.tables import Cell, Line, Tone, format_cell, measure_line
 from pghalab.cluster.write_status import is_down
 from pghalab.text import one_line, truncate
 
@@ -49,16 +50,39 @@ _LEAST_LARGE: Final = 22
 """The width of a box that has room for its source."""
 
 
-def draw_map(cluster: ClusterState, width: int, height: int = 0) -> tuple[Line, ...]:
+@dataclass(frozen=True, slots=True)
+class MapLayout:
+    """A drawn map, with the places of its nodes if it has an overlay."""
+
+    lines: tuple[Line, ...]
+    width: int
+    """The columns of its boxes."""
+    areas: Sequence[Area]
+
+    def find_node(self, x: int, y: int) -> str | None:
+        """Return the node that is drawn at a position."""
+        return next((area.node for area in self.areas if x in area.columns and y in area.rows), None)
+
+
+def draw_map(cluster: ClusterState, width: int, height: int = 0, overlay: Overlay | None = None) -> tuple[Line, ...]:
     """Return the map in at most `width` columns; with larger boxes if these fit into `height` rows."""
+    return lay_out_map(cluster, width, height, overlay).lines
+
+
+def lay_out_map(cluster: ClusterState, width: int, height: int, overlay: Overlay | None) -> MapLayout:
+    """Return the lines of `draw_map`, and where the nodes are."""
     for size in (*_LARGE, _SMALL):
         size = replace(size, width=min(size.width, (width + size.gap) // FIRST_ROW - size.gap))
         if size.is_large and (size.width < _LEAST_LARGE or not height):
             continue
-        lines = _Drawing(cluster, size, width).draw()
+        if overlay is None:
+            drawing = _Drawing(cluster, list_rows(cluster), size, width)
+        else:
+            drawing = _OverlaidDrawing(cluster, overlay, size, width)
+        lines = drawing.draw()
         if len(lines) <= height:
             break
-    return lines
+    return MapLayout(lines, size.total, drawing.areas)
 
 
 def describe_missing(cluster: ClusterState) -> Cell | None:
@@ -76,11 +100,12 @@ def shorten_name(name: str, width: int) -> str:
 class _Drawing:
     """Draws one map, from top to bottom."""
 
-    def __init__(self, cluster: ClusterState, size: _Size, width: int) -> None:
+    def __init__(self, cluster: ClusterState, rows: list[list[Machine]], size: _Size, width: int) -> None:
+        self.areas: list[Area] = []
         self._cluster = cluster
         self._size = size
         self._canvas = Canvas(width)
-        self._rows = list_rows(cluster)
+        self._rows = rows
         # The second row is between the boxes of the first, so that their lines need no detour.
         pitch = size.width + size.gap
         self._left = {
@@ -170,12 +195,16 @@ class _Drawing:
         running = {row.name for row in self._cluster.nodes.value or () if row.postgres == "running"}
         for writer in sorted(writers, key=is_down, reverse=True):
             if writer.runs and writer.server in self._left:
-                x = self._left[writer.server] + self._size.width // 2
+                x = self._find_write_port(writer.server)
                 if is_down(writer) or writer.server not in running:
                     self._canvas.write(x, y, Cell("✗", "bad", bold=True))
                 else:
                     self._canvas.write(x, y, Cell("│", "ok"))
                     self._canvas.write(x, frame, Cell(head, "ok"))
+
+    def _find_write_port(self, name: str) -> int:
+        """Return the column in which a writer's arrow meets a box."""
+        return self._left[name] + self._size.width // 2
 
     def _find_port(self, name: str, *, sends: bool) -> int:
         """Return the column in which a link meets a box.
@@ -226,6 +255,90 @@ class _Drawing:
             ends[x] = lower if link.target in self._lower else upper
             self._canvas.write(x, ends[x], _draw_head(link, downwards=link.target in self._lower))
         self._canvas.connect(lane, ends, tone, dashed=best.state in ("doubtful", "stalled"))
+
+
+class _OverlaidDrawing(_Drawing):
+    """Draws a map with an overlay. Only the servers have boxes; the other nodes are named in the line of etcd."""
+
+    def __init__(self, cluster: ClusterState, overlay: Overlay, size: _Size, width: int) -> None:
+        super().__init__(cluster, list_rows(cluster)[:1], size, width)
+        self._overlay = overlay
+
+    def draw(self) -> tuple[Line, ...]:
+        # Above etcd are the shop, its arrow, the boxes and a lane. Large boxes have a spare lane.
+        etcd_row = self._size.height + (4 if self._size.is_large else 3)
+        if (missing := describe_missing(self._cluster)) is not None:
+            self._canvas.write(0, 0, missing)
+        else:
+            self._draw_servers(etcd_row)
+            self._draw_members(etcd_row)
+            self._draw_key(etcd_row + 1)
+        lines = self._canvas.lines
+        return lines + ((),) * (etcd_row + 2 - len(lines))
+
+    def _draw_servers(self, etcd_row: int) -> None:
+        writers = legend.list_writers(self._cluster)
+        self._write_lines(0, legend.draw_shop(self._cluster, writers[:1], self._size.total))
+        lanes = self._assign_lanes()
+        # Between small boxes, the second lane of a chain takes the row of the shop's arrow.
+        top = 1 if any(lanes.values()) and not self._size.is_large else 2
+        first_lane = top + self._size.height
+        for row in self._rows:
+            for machine in row:
+                self._draw_box(machine, top)
+                self._mark_box(machine.name, top)
+        for source, lane in lanes.items():
+            self._draw_links(source, min(first_lane + lane, etcd_row - 1), first_lane - 1, etcd_row)
+        self._draw_writes(writers, 1, top, "▼")
+
+    def _mark_box(self, name: str, top: int) -> None:
+        left = self._left[name]
+        area = Area(name, range(left, left + self._size.width), range(top, top + self._size.height))
+        self.areas.append(area)
+        if name == self._overlay.selected:
+            self._canvas.thicken(area.columns, area.rows)
+        self._canvas.write(left + 1, top, Cell(self._fit_label(name), "bad", bold=True))
+
+    def _fit_label(self, name: str) -> str:
+        """Return the text for a box's upper frame. It leaves room for the corners and the shop's arrow."""
+        label = self._overlay.labels.get(name)
+        return f" {truncate(label, self._size.width - 5)} " if label else ""
+
+    def _find_write_port(self, name: str) -> int:
+        return max(super()._find_write_port(name), self._left[name] + 1 + len(self._fit_label(name)))
+
+    def _draw_members(self, y: int) -> None:
+        names = [row.name for row in self._cluster.nodes.value or ()]
+        # The quorum was observed, so a label yields to it.
+        for has_labels, brief in ((True, False), (False, False), (False, True)):
+            members = {name: self._describe_member(name, has_label=has_labels) for name in names}
+            state = (Cell(" "), legend.describe_etcd(self._cluster, brief=brief))
+            if legend.LABEL + sum(map(measure_line, (*members.values(), state))) <= self._size.total:
+                break
+        self._canvas.write(0, y, legend.ETCD_LABEL)
+        x = legend.LABEL
+        for name, member in members.items():
+            self._canvas.write(x, y, *member)
+            end = x + measure_line(member)
+            self.areas.append(Area(name, range(x, end), range(y, y + 1)))
+            x = end
+        self._canvas.write(x, y, *state)
+
+    def _describe_member(self, name: str, *, has_label: bool) -> Line:
+        mark = legend.mark_node(self._cluster, name)
+        if name in self._left:
+            return (mark, Cell(" "))
+        is_selected = name == self._overlay.selected
+        edge = Cell("┃" if is_selected else " ", bold=is_selected)
+        cells = [mark, Cell(f" {shorten_name(name, legend.LONGEST_NAME)}", bold=is_selected)]
+        if has_label and (label := self._overlay.labels.get(name)):
+            cells.append(Cell(f" {label}", "bad", bold=True))
+        return (edge, *cells, edge)
+
+    def _draw_key(self, y: int) -> None:
+        view = self._cluster.patroni.value
+        note = Cell("  maintenance mode" if view is not None and view.paused else "", "warn")
+        self._canvas.write(0, y, *legend.draw_key(self._cluster, self._size.total - len(note.text)), note)
 
 
 def _draw_head(link: Link, *, downwards: bool) -> Cell:

@@ -15,6 +15,7 @@ from pghalab.text import format_count, one_line, truncate
 
 LABEL: Final = 5
 """The columns of `shop`, `etcd` and `key`, with the space after them."""
+ETCD_LABEL: Final = Cell("etcd ", bold=True)
 LONGEST_NAME: Final = 12
 LONGEST_BAR: Final = 30
 DEFAULT_TTL: Final = 30
@@ -63,14 +64,31 @@ def _describe_writer(writer: WriterStatus, *, names_server: bool) -> Line:
 
 def draw_etcd(cluster: ClusterState, *, brief: bool = False) -> Line:
     """Return a mark for each member of etcd, and its quorum."""
-    view, label = cluster.etcd.value, Cell("etcd ", bold=True)
-    if view is None or not view.exists:
-        return (label, Cell("not running", "quiet"))
-    if cluster.etcd.error:
-        return (label, Cell("unknown", "warn", "ask"))
+    view = cluster.etcd.value
+    state = describe_etcd(cluster, brief=brief)
+    if view is None or not view.exists or cluster.etcd.error:
+        return (ETCD_LABEL, state)
     gap = "" if brief else " "
     marks = [cell for row in view.endpoints for cell in (_mark_member(row, view), Cell(gap))]
-    return (label, *marks, Cell(" "), _describe_quorum(view, brief=brief))
+    return (ETCD_LABEL, *marks, Cell(" "), state)
+
+
+def describe_etcd(cluster: ClusterState, *, brief: bool) -> Cell:
+    """Return etcd's quorum, or why it is not known."""
+    view = cluster.etcd.value
+    if view is None or not view.exists:
+        return Cell("not running", "quiet")
+    if cluster.etcd.error:
+        return Cell("unknown", "warn", "ask")
+    return _describe_quorum(view, brief=brief)
+
+
+def mark_node(cluster: ClusterState, node: str) -> Cell:
+    """Return the mark of a node's member of etcd."""
+    view = cluster.etcd.value
+    if view is None or cluster.etcd.error:
+        return Cell("?", "quiet")
+    return next((_mark_member(row, view) for row in view.endpoints if row.node == node), Cell("○", "quiet"))
 
 
 def _mark_member(row: EtcdEndpoint, view: EtcdView) -> Cell:
