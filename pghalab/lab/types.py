@@ -279,6 +279,12 @@ class Node(Protocol):
         node and, over SSH, on others. On a slow machine, `timeout` is extended like a `Deadline`.
         """
 
+    def follow(self, command: str) -> AsyncGenerator[str, None]:
+        """Yield the output of one endless process of root, such as `tail -F`; raises LabError if it cannot start.
+
+        The process ends with the generator or the connection, even if pghalab is killed.
+        """
+
     async def shell(self, user: User, size: tuple[int, int], term: str = "xterm-256color") -> Terminal:
         """Open a login shell in a terminal of `size` (columns, rows); raises LabError."""
 

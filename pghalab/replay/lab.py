@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Literal
 
@@ -102,6 +102,10 @@ class RecordedNode:
         """Always refused."""
         raise recording_error()
         yield
+
+    def follow(self, command: str) -> AsyncGenerator[str, None]:
+        """Always refused."""
+        raise recording_error()
 
     async def shell(self, user: User, size: tuple[int, int], term: str = "xterm-256color") -> Terminal:
         """Return a shell that plays the recorded output of the steps' commands."""

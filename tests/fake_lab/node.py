@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
 
 from pghalab.lab.ssh.tunnel import Connection, Tunnel, Tunnels
 from pghalab.lab.types import CommandOutput, CommandResult, CommandStream, LabError, LinkState, Output, User
@@ -18,6 +19,12 @@ HOUR = 3600
 Piece = Output | CommandResult
 Script = Callable[["FakeNode", str], Sequence[Piece] | AsyncGenerator[Piece, None]]
 """Returns the output and the result of a command that a step runs."""
+
+
+def format_log_line(message: str, level: str = "INFO", at: float | None = None) -> str:
+    """Return a line of Patroni's log, by default of this moment."""
+    moment = datetime.now(UTC) if at is None else datetime.fromtimestamp(at, UTC)
+    return f"{moment:%F %T},{moment.microsecond // 1000:03} {level}: {message}\n"
 
 
 @dataclass(eq=False)
@@ -54,6 +61,9 @@ class FakeNode:
     """The class of its shells."""
     shells: list[FakeTerminal] = field(default_factory=list)
     """The shells that were opened."""
+    patroni_log: asyncio.Queue[str | None] = field(default_factory=asyncio.Queue)
+    """The unread pieces of Patroni's log. None ends the connection."""
+    followers: int = 0
 
     def __post_init__(self) -> None:
         self._tunnels = Tunnels(self._connect)
@@ -98,6 +108,20 @@ class FakeNode:
                     yield piece
         finally:
             self.closed += 1
+
+    async def follow(self, command: str) -> AsyncGenerator[str, None]:
+        """Yield the node's time, and then what the test adds to Patroni's log."""
+        self.followers += 1
+        try:
+            yield format_log_line("now", "CLOCK")
+            while (text := await self.patroni_log.get()) is not None:
+                yield text
+        finally:
+            self.followers -= 1
+
+    def log(self, message: str, level: str = "INFO") -> None:
+        """Add a line to Patroni's log."""
+        self.patroni_log.put_nowait(format_log_line(message, level))
 
     async def shell(self, user: User, size: tuple[int, int], term: str = "xterm-256color") -> FakeTerminal:
         """Open a shell."""

@@ -8,7 +8,7 @@ import logging
 import math
 import time
 import uuid
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 
@@ -19,6 +19,7 @@ from pghalab.lab.ssh.remote_process import (
     CommandSession,
     command_line,
     end_line,
+    follow_line,
     orphans_line,
     runs_line,
     shell_line,
@@ -273,6 +274,35 @@ class SshNode:
                 if not probe:
                     await asyncio.shield(ending)
         yield CommandResult(how, session.exit_status if how == "exited" else None, time.monotonic() - began)
+
+    async def follow(self, command: str) -> AsyncGenerator[str, None]:
+        """Yield the output of one endless process of root, such as `tail -F`; raises LabError if it cannot start.
+
+        Unlike `stream`, it leaves the sessions for commands free, and closing it never waits for a node.
+        """
+        import asyncssh
+
+        connection = await self._link.connection(self._timeouts.connect)
+        session = CommandSession()
+        opening = asyncio.ensure_future(
+            connection.create_session(lambda: cast(Any, session), follow_line(command), encoding=None, window=WINDOW)
+        )
+
+        def close(_: object) -> None:
+            if not opening.cancelled() and opening.exception() is None:
+                session.close()
+
+        try:
+            # A session that is cancelled while it opens is never closed.
+            await asyncio.shield(opening)
+            while await session.readable():
+                for piece in session.read():
+                    if piece.stream == "stdout":
+                        yield piece.text
+        except (asyncssh.Error, OSError) as error:
+            raise self._cannot_open(error) from error
+        finally:
+            opening.add_done_callback(close)
 
     async def shell(self, user: User, size: tuple[int, int], term: str = "xterm-256color") -> ShellSession:
         """Open a login shell in a terminal of `size` (columns, rows); raises LabError."""

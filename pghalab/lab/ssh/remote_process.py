@@ -100,6 +100,12 @@ def command_line(command: str, user: User, run: str) -> str:
     return f"cd / && HOME=~postgres USER=postgres LOGNAME=postgres {mark} exec {_TO_POSTGRES} {login}"
 
 
+def follow_line(command: str) -> str:
+    """Return the line that runs `command` until the session's input is closed. It must `exec` its last program."""
+    # sshd sends no signal to a command without a terminal, but it closes the input when the session ends.
+    return f"exec 3<&0; {{ read -r _ <&3; kill $$; }} >/dev/null 2>&1 & {command}"
+
+
 def shell_line(user: User) -> str:
     """Return the line that starts an interactive login shell of `user`.
 
