@@ -19,7 +19,8 @@ Service = Literal["running", "starting", "waiting", "stopped", "no answer", "unk
 `stopped`: the connection was refused; `no answer`: the connection was accepted, but the request timed out;
 `unknown`: it could not be asked; `none`: the service never ran on this node.
 """
-EventKind = Literal["leader", "member", "etcd", "quorum", "timeline", "node", "config", "writes"]
+EventKind = Literal["leader", "member", "etcd", "quorum", "timeline", "node", "config", "writes", "decision", "action"]
+"""`decision`: read from Patroni's log; `action`: done by the user. The others are changes between two polls."""
 Severity = Literal["critical", "warning", "notice"]
 Answer = Literal["yes", "no", "unknown"]
 
@@ -27,6 +28,8 @@ DATA_NODES: Final = 3
 """The number of nodes, counted from the first, that run PostgreSQL and Patroni, unless a course has another."""
 ALARMS: Final = ("NOSPACE", "CORRUPT")
 """The alarms of etcd (`etcdctl alarm list`)."""
+NOT_SYNCHRONOUS: Final = "is not a synchronous standby"
+"""A value of `PatroniMember.failover_obstacle`."""
 TOKEN: Final = "pgha-token"
 """The token of the course's etcd cluster, as written by etcdSetup.sh."""
 
@@ -328,7 +331,7 @@ class PatroniView:
     members: tuple[PatroniMember, ...]
     paused: bool = False
     lease_left: int | None = None
-    """Seconds until the leader key expires unless it is renewed; known only if its holder does not answer."""
+    """Seconds until the leader key expires unless it is renewed; known only if its holder is silent or lost etcd."""
     others: tuple[OtherCluster, ...] = ()
     """The other Patroni clusters on the lab's nodes, by scope."""
     ttl: int | None = None
@@ -361,6 +364,24 @@ class ClusterEvent:
     text: str
     good: bool
     """False for a problem that a DBA would be paged for."""
+    node: str = ""
+    """Who decided or acted. `text` continues the sentence that begins with it."""
+    evidence: str = ""
+    """Patroni's own message, cleaned and redacted, or the command of an action."""
+    inferred: bool = False
+    """The text has a reason that pghalab concluded from the cluster's state, and that Patroni did not log."""
+    decision: str = ""
+    """A stable identifier, such as `promoted`; see `cluster/story/decisions.py`."""
+
+    @property
+    def sentence(self) -> str:
+        """The whole event in one line."""
+        parts = [self.node, self.text]
+        if self.inferred:
+            parts.append("(inferred)")
+        if self.evidence:
+            parts.append(f'"{self.evidence}"')
+        return " ".join(filter(None, parts))
 
 
 @dataclass(frozen=True, slots=True)
@@ -431,6 +452,8 @@ class ClusterState:
     """The course creates etcd and Patroni, so the empty panes refer to it."""
     data_nodes: int = DATA_NODES
     """The number of nodes, counted from the first, on which the course runs PostgreSQL."""
+    hides_story: bool = False
+    """The user is to find or predict the reasons, so no screen may explain the state."""
 
     def get_node(self, name: str | None) -> NodeHealth | None:
         """Return the last reading of a node."""
@@ -443,6 +466,8 @@ class ClusterState:
 
     def confirms(self, earlier: ClusterState) -> bool:
         """Return whether every source still answers, and with the values of an earlier state."""
+        if self.hides_story != earlier.hides_story:
+            return False
         pairs = zip(self.readings.values(), earlier.readings.values(), strict=True)
         return (self.events, self.recorded, self.taught) == (earlier.events, earlier.recorded, earlier.taught) and all(
             new.error is None and old.error is None and new.value == old.value for new, old in pairs

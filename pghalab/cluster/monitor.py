@@ -35,8 +35,12 @@ from pghalab.cluster.models import (
 from pghalab.cluster.patroni import PREFIX, PatroniDcsReader
 from pghalab.cluster.polling import FIRST_RETRY, SERVICES, NodePoller, ServiceName, ServiceTracker
 from pghalab.cluster.postgres import WriteRoleTracker
+from pghalab.cluster.story.log_lines import LogLine
+from pghalab.cluster.story.log_watch import LogWatch
+from pghalab.cluster.story.narrator import Narrator
 from pghalab.cluster.writers import WriterWatch, fetch_writers, find_writer_node
 from pghalab.lab.types import Container, Lab, LabError, LinkChanged, Node
+from pghalab.redact import Secrets
 
 log = logging.getLogger(__name__)
 
@@ -114,6 +118,8 @@ class Monitor:
         self._writers = WriterWatch(
             find_writer_node(self._nodes, self._data_nodes), partial(self._publish_reading, "writes")
         )
+        self._logs = {name: LogWatch(node, self._line_logged) for name, node in self._nodes.items()}
+        self._narrators: dict[str, Narrator] = {}
         self.pause(self._paused)
 
     async def run(self) -> None:
@@ -127,6 +133,7 @@ class Monitor:
                     *(poller.run for poller in self._pollers),
                     self._key_watch.run,
                     self._writers.run,
+                    *(watch.run for watch in self._logs.values()),
                 )
                 tasks = [asyncio.create_task(_run_forever(loop)) for loop in loops]
                 try:
@@ -403,7 +410,10 @@ class Monitor:
     # PostgreSQL
 
     async def _poll_postgres(self, name: str) -> bool:
+        asked_at = time.time()
         succeeded = await self._roles.poll(name)
+        if succeeded and self._roles.answers.writes(name) and name in self._narrators:
+            self._narrators[name].confirm_promotion(asked_at)
         # Patroni takes the leader key before PostgreSQL accepts writes.
         if self._patroni.leader == name and self._roles.answers.writes(name) is False:
             asyncio.get_running_loop().call_later(FIRST_RETRY, self._postgres_poller.refresh, name)
@@ -497,6 +507,8 @@ class Monitor:
     async def _poll_patroni(self, name: str) -> bool:
         before = self._services.state("patroni", name)
         succeeded = await self._patroni.poll(name)
+        if succeeded:
+            self._logs[name].follow()
         if name not in self._names[: self._data_nodes] and self._services.state("patroni", name) != before:
             # The keys of another cluster are not watched, so nothing else reports that its data may have changed.
             self._data_poller.refresh(*self._names[self._data_nodes :])
@@ -562,6 +574,12 @@ class Monitor:
         self._patroni.mark_lost(error)
         self._etcd_poller.refresh()
         self._publish_reading("patroni", self._patroni_reading())
+
+    def _line_logged(self, line: LogLine) -> None:
+        if line.node not in self._narrators:
+            self._narrators[line.node] = Narrator(Secrets([self._lab.password]), self._publish_event)
+        self._narrators[line.node].read(line, self._cluster)
+        self._patroni.without_etcd = {name for name, narrator in self._narrators.items() if narrator.has_lost_etcd}
 
     # Data, disks and firewall of the nodes
 

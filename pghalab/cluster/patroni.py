@@ -14,7 +14,7 @@ from weakref import WeakKeyDictionary
 
 from pghalab.cluster import etcd, http
 from pghalab.cluster.http import NoAnswer, ServiceNotRunning
-from pghalab.cluster.models import OtherCluster, Patroni, PatroniMember, PatroniView, Reading
+from pghalab.cluster.models import NOT_SYNCHRONOUS, OtherCluster, Patroni, PatroniMember, PatroniView, Reading
 from pghalab.cluster.polling import ServiceTracker
 from pghalab.cluster.postgres import WriteRoleTracker
 from pghalab.lab.types import LabError, Node
@@ -400,7 +400,7 @@ def _find_obstacle(dcs: DcsState, name: str, status: PatroniStatus, leader_lsn: 
     if status.get("watchdog_failed"):
         return "cannot use its required watchdog"
     if dcs.is_synchronous and dcs.role(name) == "Replica":
-        return "is not a synchronous standby"
+        return NOT_SYNCHRONOUS
     limit = _parse_int(dcs.config.get("maximum_lag_on_failover"))
     if limit is None:
         limit = DEFAULT_MAX_LAG_BYTES
@@ -438,6 +438,8 @@ class PatroniDcsReader:
         self.error: LabError | None = LabError("not connected to etcd yet")
         """Why the keys may be out of date."""
         self._current_at = (time.monotonic(), time.time())
+        self.without_etcd: set[str] = set()
+        """The nodes whose Patroni has logged that it cannot use etcd."""
         self._lease_ends: float | None = None
         self._lease_asked = float("-inf")
 
@@ -501,8 +503,8 @@ class PatroniDcsReader:
         return has_postgres_answer(self._statuses.get(name, {}))
 
     def is_leader_silent(self) -> bool:
-        """Whether the holder of the leader key does not answer."""
-        return self.leader is not None and self.leader not in self._statuses
+        """Whether the holder of the leader key does not answer, or cannot reach etcd to renew it."""
+        return self.leader is not None and (self.leader not in self._statuses or self.leader in self.without_etcd)
 
     async def update_lease(self) -> bool:
         """Ask etcd when the leader key expires, if its holder does not answer.

@@ -620,7 +620,7 @@ def _event_line(event: ClusterEvent) -> Line:
         Cell(f"{clock} ", "quiet"),
         Cell("✓ ", "ok") if event.good else Cell("✗ ", "bad"),
         Cell(f"{event.kind:<8} ", "quiet"),
-        Cell(event.text),
+        Cell(event.sentence),
     )
 
 

@@ -144,4 +144,4 @@ def exit_status(cluster: ClusterState) -> int:
 
 def _describe_event(event: ClusterEvent) -> str:
     clock = time.strftime("%H:%M:%S", time.localtime(event.at))
-    return f"{clock}  {'' if event.good else '! '}{one_line(event.text)}"
+    return f"{clock}  {'' if event.good else '! '}{one_line(event.sentence)}"

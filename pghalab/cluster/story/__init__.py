@@ -1,0 +1,1 @@
+"""The story of a failure: the decisions in Patroni's logs, and the reason for the present state."""

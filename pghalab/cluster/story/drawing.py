@@ -1,0 +1,108 @@
+"""Draw the story as lines of text, independent of any screen."""
+
+from __future__ import annotations
+
+import textwrap
+import time
+from collections.abc import Sequence
+from typing import Final
+
+from pghalab.cluster.story.entries import Entry
+from pghalab.cluster.story.situation import Situation
+from pghalab.cluster.tables import Cell, Line, Tone
+from pghalab.text import join_words, one_line, truncate
+
+Block = tuple[Line, ...]
+"""The lines of one entry, which are shown together."""
+INFERRED: Final = "(inferred)"
+MIN_SENTENCE_COLUMNS: Final = 50
+"""With less room beside the time, the following lines of an entry use the whole width."""
+MAX_EVIDENCE_ROWS: Final = 2
+_NARROW_INDENT: Final = 2
+_WITH_LONG_ERROR: Final = frozenset({"no-answer", "etcd-retry", "failsafe-failed"})
+"""Their messages end with a Python exception, which is not worth another row."""
+
+
+def draw_story(entries: Sequence[Entry], now: Situation | None, since: float | None, width: int) -> list[Block]:
+    """Return a block for each entry, and one for the present. Without `since`, entries have the time of day."""
+    times = [_format_time(entry.event.at, since) for entry in entries]
+    time_width = max(map(len, times), default=0)
+    node_width = max((len(entry.event.node) for entry in entries), default=0)
+    blocks = []
+    for entry, moment in zip(entries, times, strict=True):
+        head: Line = (Cell(f"{moment:>{time_width}}  ", "quiet"),)
+        if entry.event.node:
+            head += (Cell(f"{one_line(entry.event.node):<{node_width}} ", bold=True),)
+        blocks.append(_draw_entry(entry, head, width))
+    if now is not None:
+        head = (Cell(f"{'now':>{time_width}}  ", "accent", bold=True),)
+        blocks.append(_draw_sentence(head, now.text, "warn" if now.is_failure else "", width, inferred=now.inferred))
+    return blocks
+
+
+def fit_blocks(blocks: Sequence[Block], height: int) -> list[Line]:
+    """Return the last blocks that fit whole. If the very last one is too high, return its beginning."""
+    lines: list[Line] = []
+    for block in reversed(blocks):
+        if len(lines) + len(block) > height:
+            return lines or list(block[:height])
+        lines = [*block, *lines]
+    return lines
+
+
+def _format_time(at: float, since: float | None) -> str:
+    if since is None:
+        return time.strftime("%H:%M:%S", time.localtime(at))
+    return f"{round(at - since):2} s"
+
+
+def _draw_entry(entry: Entry, head: Line, width: int) -> Block:
+    event = entry.event
+    text = event.text
+    if entry.others:
+        names = join_words([event.node, *entry.others])
+        head = (head[0], Cell(f"{one_line(names)} ", bold=True))
+    if event.decision == "unknown":
+        return _draw_sentence(head, f'{text} "{event.evidence}"', "quiet", width)
+    sentence = _draw_sentence(head, text, "" if event.good else "bad", width, inferred=event.inferred)
+    # The start of a promotion has shown its message already.
+    if not event.evidence or event.decision == "promoted":
+        return sentence
+    indent = _find_indent(head, width)
+    rows = _wrap_evidence(entry, max(2, width - indent))
+    return (*sentence, *((Cell(" " * indent + row, "quiet"),) for row in rows))
+
+
+def _wrap_evidence(entry: Entry, width: int) -> list[str]:
+    event = entry.event
+    if event.kind == "action":
+        return [row for line in event.evidence.splitlines() for row in _wrap(line, width)]
+    rows = _wrap(f'"{event.evidence}"', width)
+    limit = 1 if event.decision in _WITH_LONG_ERROR else MAX_EVIDENCE_ROWS
+    if len(rows) <= limit:
+        return rows
+    rest = " ".join(rows[limit - 1 :])
+    return [*rows[: limit - 1], f'{truncate(rest, width - 1)}"']
+
+
+def _draw_sentence(head: Line, text: str, tone: Tone, width: int, *, inferred: bool = False) -> Block:
+    head_width = sum(len(cell.text) for cell in head)
+    if inferred:
+        text = f"{text} {INFERRED}"
+    rows = _wrap(text, max(width, head_width + 1), head_width, _find_indent(head, width)) or [""]
+    rows[0] = rows[0][head_width:]
+    lines: list[Line] = [(Cell(row, tone),) for row in rows]
+    if inferred and rows[-1].endswith(INFERRED):
+        lines[-1] = (Cell(rows[-1].removesuffix(INFERRED), tone), Cell(INFERRED, "quiet"))
+    return ((*head, *lines[0]), *lines[1:])
+
+
+def _find_indent(head: Line, width: int) -> int:
+    time_width = len(head[0].text)
+    return time_width if width - time_width >= MIN_SENTENCE_COLUMNS else _NARROW_INDENT
+
+
+def _wrap(text: str, width: int, first_indent: int = 0, indent: int = 0) -> list[str]:
+    return textwrap.wrap(
+        one_line(text), width, initial_indent=" " * first_indent, subsequent_indent=" " * indent, break_on_hyphens=False
+    )

@@ -1,0 +1,89 @@
+"""Select the events that make the story, and merge those that several nodes share."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+from pghalab.cluster.models import ClusterEvent, ClusterState
+
+MAX_MERGE_SECONDS: Final = 12.0
+"""Two nodes come to the same decision within one of Patroni's cycles."""
+MAX_PAUSE_SECONDS: Final = 45.0
+"""After a longer time without an event, another story begins. The wait for a leader key is shorter."""
+_SHARED: Final = frozenset(
+    {
+        "waiting",
+        "no-answer",
+        "behind",
+        "lagging",
+        "primary-alive",
+        "nofailover",
+        "declined",
+        "not-synchronous",
+        "failsafe-replica",
+        "etcd-retry",
+        "no-etcd",
+        "following",
+    }
+)
+"""The decisions whose sentence also fits several nodes."""
+
+
+@dataclass(frozen=True, slots=True)
+class Entry:
+    """An event of the story."""
+
+    event: ClusterEvent
+    others: tuple[str, ...] = ()
+    """The nodes that came to the same decision afterwards."""
+
+
+def list_entries(cluster: ClusterState, since: float | None = None, own: Sequence[ClusterEvent] = ()) -> list[Entry]:
+    """Return the story, oldest first: from `since`, or else from its last long pause. All of `own` are in it."""
+    events = sorted(filter(_is_in_story, cluster.events), key=lambda event: event.at)
+    start = _find_start(events) if since is None else since
+    told = [event for event in events if event.at >= start]
+    return _merge(sorted([*own, *told], key=lambda event: event.at))
+
+
+def has_recent_entry(cluster: ClusterState) -> bool:
+    """Return whether the latest story may still continue."""
+    now = max(reading.at for reading in cluster.readings.values())
+    return any(now - event.at <= MAX_PAUSE_SECONDS and _is_in_story(event) for event in reversed(cluster.events))
+
+
+def _is_in_story(event: ClusterEvent) -> bool:
+    # No log has the end of the key or of the quorum. Other changes are polled, and can be noticed far too late.
+    return event.kind in ("decision", "quorum") or (event.kind == "leader" and not event.good)
+
+
+def _find_start(events: Sequence[ClusterEvent]) -> float:
+    start = events[-1].at if events else 0.0
+    for event in reversed(events):
+        if start - event.at > MAX_PAUSE_SECONDS:
+            break
+        start = event.at
+    return start
+
+
+def _merge(events: Iterable[ClusterEvent]) -> list[Entry]:
+    entries: list[Entry] = []
+    places_by_text: dict[str, int] = {}
+    for event in events:
+        place = places_by_text.get(event.text)
+        if place is not None and _can_join(entries[place], event):
+            entries[place] = replace(entries[place], others=(*entries[place].others, event.node))
+            continue
+        if event.decision in _SHARED:
+            places_by_text[event.text] = len(entries)
+        else:
+            # A decision must not move in front of its cause.
+            places_by_text.clear()
+        entries.append(Entry(event))
+    return entries
+
+
+def _can_join(entry: Entry, event: ClusterEvent) -> bool:
+    return event.node not in (entry.event.node, *entry.others) and event.at - entry.event.at <= MAX_MERGE_SECONDS

@@ -1,0 +1,82 @@
+"""Parse Patroni's log while it arrives in pieces."""
+
+from __future__ import annotations
+
+import re
+from collections import deque
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from typing import Final
+
+MAX_LINE_CHARS: Final = 4000
+"""A longer line is dropped. Cutting it could leave a part of a secret, which would not be recognised."""
+MAX_DISORDER_SECONDS: Final = 2.0
+"""Patroni's threads can write their lines slightly out of order. A line that is older than this was read before."""
+MAX_REMEMBERED_LINES: Final = 200
+MIN_CLOCK_OFFSET_SECONDS: Final = 2.0
+"""A smaller difference between the clocks is the delay of the connection: most nodes share the host's clock."""
+CLOCK_COMMAND: Final = "date '+%F %T,%3N CLOCK: now'"
+"""Prints the node's time as a log line, which must be the first of each connection."""
+_LINE: Final = re.compile(r"(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}) ([A-Z]+): (.+)", re.ASCII)
+
+
+@dataclass(frozen=True, slots=True)
+class LogLine:
+    """A message of Patroni, not yet cleaned or redacted; `at` is `time.time` on the host."""
+
+    node: str
+    at: float
+    level: str
+    message: str
+
+
+class LogParser:
+    """Returns each message of one node once, also if a new connection repeats the end of the file.
+
+    Lines without a time, such as those of a traceback, are left out.
+    """
+
+    def __init__(self, node: str, since: float) -> None:
+        """Messages from before `since`, on the host's clock, are left out."""
+        self._node = node
+        self._since = since
+        self._unfinished = ""
+        self._clock_offset: float | None = None
+        self._newest_at = since
+        self._recent: deque[str] = deque(maxlen=MAX_REMEMBERED_LINES)
+
+    def restart(self) -> None:
+        """Prepare for the output of a new connection."""
+        self._unfinished = ""
+        self._clock_offset = None
+
+    def feed(self, text: str, now: float) -> list[LogLine]:
+        """Return the new messages that this piece completes. It has arrived at `now`."""
+        *rows, unfinished = (self._unfinished + text).split("\n")
+        self._unfinished = unfinished[: MAX_LINE_CHARS + 1]
+        lines = [self._parse(row, now) for row in rows if len(row) <= MAX_LINE_CHARS]
+        return [line for line in lines if line is not None]
+
+    def _parse(self, row: str, now: float) -> LogLine | None:
+        match = _LINE.fullmatch(row)
+        written = _parse_time(match[1]) if match else None
+        if match is None or written is None:
+            return None
+        if self._clock_offset is None:
+            offset = now - written
+            self._clock_offset = offset if abs(offset) >= MIN_CLOCK_OFFSET_SECONDS else 0.0
+            return None
+        at = min(now, written + self._clock_offset)
+        if at < max(self._since, self._newest_at - MAX_DISORDER_SECONDS) or row in self._recent:
+            return None
+        self._recent.append(row)
+        self._newest_at = max(self._newest_at, at)
+        return LogLine(self._node, at, match[2], match[3])
+
+
+def _parse_time(text: str) -> float | None:
+    """Return a time of the log as if it were UTC. A node's time zone is a part of its clock's offset."""
+    try:
+        return datetime.fromisoformat(text).replace(tzinfo=UTC).timestamp()
+    except ValueError:
+        return None
