@@ -14,7 +14,7 @@ from pghalab.course.running.junit import write_report
 from pghalab.drill.display import DrillDisplay
 from pghalab.drill.drill import run_drill
 from pghalab.drill.lab import DRILL
-from pghalab.drill.models import FAILURES, USUAL_FAILURES, DrillResult, Limits, Plan, Probe
+from pghalab.drill.models import DrillResult, Limits, Plan, Probe
 from pghalab.drill.output_file import OutputFile
 from pghalab.drill.probe import check_url
 from pghalab.drill.program import check_program, open_program, remove_leftovers
@@ -23,6 +23,7 @@ from pghalab.drill.report import describe_output_file, format_report, to_json, w
 from pghalab.drill.settings import UserSettings, read_user_settings
 from pghalab.drill.sql_file import read_schema, read_sql
 from pghalab.drill.verdict import passes_all
+from pghalab.failures import DEFAULT_DRILL_FAILURES, DRILL_FAILURES
 from pghalab.lab.host.files import unusable_file, write_atomic
 from pghalab.lab.host.paths import lab_folder, state_dir
 from pghalab.lab.lab_lock import LabLock
@@ -160,7 +161,7 @@ def _read_plan(arguments: argparse.Namespace) -> Plan:
     if arguments.check and not check.strip():
         raise LabError(f"{arguments.check} is empty.", todo="--check needs a file with a query.", kind="bad-value")
     return Plan(
-        failures=tuple(failure for failure in FAILURES if failure in (arguments.only or USUAL_FAILURES)),
+        failures=tuple(failure for failure in DRILL_FAILURES if failure in (arguments.only or DEFAULT_DRILL_FAILURES)),
         via=arguments.via,
         probe=probe if probe.url or probe.command else None,
         schema=read_schema(arguments.init),

@@ -8,8 +8,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from pghalab.drill.cluster import READ_ONLY
-from pghalab.drill.models import PROXY_NAMES, SILENT_FAILURES, Cause, Comparison, Evidence, Socket
+from pghalab.drill.models import PROXY_NAMES, Cause, Comparison, Evidence, Socket
 from pghalab.drill.remedies import list_remedies
+from pghalab.failures import FAILURES
 from pghalab.text import format_count, join_words
 
 QUOTED_LINES = 5
@@ -123,7 +124,7 @@ def _explain_probe(evidence: Evidence) -> Cause | None:
 
 def _list_stranded(evidence: Evidence) -> list[Socket]:
     """Return the connections to a server that cannot answer. After other failures, it closes them or is back."""
-    if evidence.via != "direct" or evidence.failure not in SILENT_FAILURES:
+    if evidence.via != "direct" or not FAILURES[evidence.failure].is_silent:
         return []
     return [socket for socket in evidence.sockets if socket.address == evidence.failed != evidence.leader]
 

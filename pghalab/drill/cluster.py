@@ -12,6 +12,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from pghalab.cluster.models import DATA_NODES
+from pghalab.failures import DRILL_FAILURES, build_undo_script
 from pghalab.lab.types import Lab, LabError, Node, User
 from pghalab.text import clean, one_line
 
@@ -28,10 +29,6 @@ SERVER_ERRORS = 3
 _REPLICAS = """
 select count(*), count(*) filter (where sync_state in ('sync', 'quorum')) from pg_stat_replication
 where state = 'streaming' and pg_current_wal_lsn() - replay_lsn < 1048576"""
-_REVIVE = """
-iptables -F OUTPUT
-while iptables -D INPUT -p tcp --dport 5432 -j DROP 2> /dev/null; do :; done
-systemctl start etcd"""
 KILL = "while pkill -9 -x 'patroni|postgres'; do sleep 0.05; done"
 
 
@@ -126,7 +123,7 @@ class DrillCluster:
         """Start the first server after its failure. If another one leads, it gets a new copy of the data."""
         # A copy works with any settings, and a lab's data is small.
         wipe = f"rm -rf {DATA}" if is_replaced else ""
-        await run(self.first, f"set -e\n{KILL}\n{wipe}{_REVIVE}\nsystemctl start patroni", user="root")
+        await run(self.first, f"set -e\n{KILL}\n{wipe}\n{build_undo_script(DRILL_FAILURES)}", user="root")
 
     async def make_healthy(self, *, synchronous: bool) -> None:
         """Wait until the first server leads with two replicas, and hand the lead to it if needed."""

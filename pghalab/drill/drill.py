@@ -10,13 +10,13 @@ from pghalab.drill.access import admit
 from pghalab.drill.cluster import DrillCluster
 from pghalab.drill.commits import CommitLog
 from pghalab.drill.database import create_database, load_schema
-from pghalab.drill.failures import KILLS_LEADER
 from pghalab.drill.models import DrillResult, Outcome, Plan, Program
 from pghalab.drill.monitor import Setup
 from pghalab.drill.proxies import open_route, wait_for_route
 from pghalab.drill.settings import UserSettings, describe_settings, find_effective
 from pghalab.drill.startup import check_probe, run_setup
 from pghalab.drill.trial import Trial
+from pghalab.failures import FAILURES
 from pghalab.lab.background import run_beside
 from pghalab.lab.local_lab import LocalLab
 
@@ -108,7 +108,7 @@ async def _repair_cluster(setup: Setup, display: Display, earlier: Sequence[Outc
         return bool(setup.log.beats) and setup.log.leader == cluster.first.name
 
     display.show_activity(f"Waiting until {cluster.first.name} is the leader with two replicas")
-    if earlier and earlier[-1].failure in KILLS_LEADER:
+    if earlier and FAILURES[earlier[-1].failure].kills_leader:
         await cluster.revive_first(is_replaced=earlier[-1].leader not in ("", cluster.first.name))
     await cluster.make_healthy(synchronous=synchronous)
     await cluster.wait_for(has_beat, "the first write")

@@ -4,14 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Literal, Protocol, get_args
+from typing import Literal, Protocol
 
-Failure = Literal["switchover", "crash", "power-cut", "freeze", "etcd-loss", "replica-lag"]
-FAILURES: tuple[Failure, ...] = get_args(Failure)
-USUAL_FAILURES = FAILURES[:-1]
-"""Those of a drill without `--only`. In asynchronous mode, no program can pass the last one without a loss."""
-SILENT_FAILURES: tuple[Failure, ...] = ("power-cut", "freeze", "replica-lag")
-"""After these, the old leader neither answers nor closes its connections."""
+from pghalab.failures import DEFAULT_DRILL_FAILURES, Failure
+
 Via = Literal["direct", "haproxy", "pgbouncer"]
 PROXY_NAMES: Mapping[Via, str] = {"haproxy": "HAProxy", "pgbouncer": "PgBouncer"}
 WRITES, ANSWERS = "writes", "answers"
@@ -237,7 +233,7 @@ class Limits:
 class Plan:
     """What the user has asked for, besides the program and the settings."""
 
-    failures: tuple[Failure, ...] = USUAL_FAILURES
+    failures: tuple[Failure, ...] = DEFAULT_DRILL_FAILURES
     via: Via = "direct"
     probe: Probe | None = None
     """Its answers decide the program's outage, instead of the writes."""

@@ -9,10 +9,11 @@ from dataclasses import dataclass, replace
 
 from pghalab.drill.causes import find_cause
 from pghalab.drill.cluster import POLL_EVERY
-from pghalab.drill.models import SILENT_FAILURES, Cause, Comparison, Evidence, Failure
+from pghalab.drill.models import Cause, Comparison, Evidence
 from pghalab.drill.monitor import Monitor
 from pghalab.drill.startup import watch_start
 from pghalab.drill.workload import LASTING, Workload, compare_work
+from pghalab.failures import FAILURES, Failure
 
 PATIENCE = 60.0
 """Seconds that the program has after the cluster is back, unless the user sets a limit."""
@@ -67,7 +68,7 @@ async def wait_for_recovery(
     deadline = max(cluster_back + LATE, allowed)
     held_up = None
     # A program with time limits also tries the silent server, but with a new connection each time.
-    waiting_ports = await _list_waiting_ports(monitor) if failure in SILENT_FAILURES else set()
+    waiting_ports = await _list_waiting_ports(monitor) if FAILURES[failure].is_silent else set()
     while True:
         now, last_work = log.now(), max(monitor.work_times, default=0.0)
         has_resumed = last_work > cluster_back

@@ -7,9 +7,10 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from pghalab.drill.models import FAILURES, Failure, SettingsResult
+from pghalab.drill.models import SettingsResult
 from pghalab.drill.setting_names import explain_mistake
 from pghalab.drill.settings_file import SettingsError, Value, read_settings_file
+from pghalab.failures import DRILL_FAILURES, FAILURES, Failure
 from pghalab.text import join_words
 
 _REPLICAS = 2
@@ -71,13 +72,13 @@ _EFFECTIVE = (
     "ttl", "loop_wait", "retry_timeout", "synchronous_mode", "synchronous_mode_strict", "failsafe_mode",
     "maximum_lag_on_failover", "primary_start_timeout", _COMMIT,
 )  # fmt: skip
-_ELECTIONS: tuple[Failure, ...] = ("crash", "power-cut", "freeze", "replica-lag")
+_ELECTIONS = tuple(failure for failure in DRILL_FAILURES if FAILURES[failure].kills_leader)
 _TESTED_BY: Mapping[str, tuple[Failure, ...]] = {
     "ttl": _ELECTIONS,
-    "loop_wait": FAILURES,
+    "loop_wait": DRILL_FAILURES,
     "retry_timeout": ("etcd-loss",),
     "failsafe_mode": ("etcd-loss",),
-    "synchronous_mode": FAILURES,
+    "synchronous_mode": DRILL_FAILURES,
     "synchronous_node_count": ("replica-lag",),
     "synchronous_commit": ("replica-lag",),
     "maximum_lag_on_failover": ("replica-lag",),

@@ -9,9 +9,10 @@ from pghalab.drill.cluster import POLL_EVERY
 from pghalab.drill.commits import find_longest_gap, measure_outage
 from pghalab.drill.database import run_check
 from pghalab.drill.failures import TRIGGERS
-from pghalab.drill.models import Check, Failure, Outcome, Program
+from pghalab.drill.models import Check, Outcome, Program
 from pghalab.drill.monitor import Monitor, Setup
 from pghalab.drill.recovery import PATIENCE, count_connections, measure_baseline, wait_for_recovery
+from pghalab.failures import Failure
 from pghalab.lab.types import LabError
 
 STEADY = 3.0

@@ -6,7 +6,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from pghalab.drill.models import Failure, Via
+from pghalab.drill.models import Via
+from pghalab.failures import Failure
 from tests.paths import ROOT
 
 EXAMPLES, CLIENTS = ROOT / "examples" / "drill", ROOT / "tests" / "live" / "drill_clients"

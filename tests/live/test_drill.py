@@ -12,7 +12,7 @@ from xml.etree import ElementTree
 import pytest
 import yaml
 
-from pghalab.drill.models import USUAL_FAILURES
+from pghalab.failures import DEFAULT_DRILL_FAILURES
 from pghalab.lab.host.files import write_atomic
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.settings import save_settings
@@ -55,7 +55,7 @@ async def drills(make_settings, engine):
 def test_examples_pass_and_fail_as_the_manual_says(drills, tmp_path):
     passed = drills.run("--json", "--", sys.executable, EXAMPLES / "orders_with_deadline.py")
     rows = json.loads(passed.stdout)["failures"]
-    assert passed.returncode == 0 and [row["failure"] for row in rows] == list(USUAL_FAILURES)
+    assert passed.returncode == 0 and [row["failure"] for row in rows] == list(DEFAULT_DRILL_FAILURES)
     assert all(row["program_outage"] and row["lost"] is not None for row in rows)
     # The key of a dead leader lasts at least ttl minus loop_wait.
     assert all(row["cluster_outage"] > 15 and not row["leader"].endswith("1") for row in rows[1:4])
@@ -98,7 +98,7 @@ def test_job_for_ci_as_in_the_manual(drills, image, tmp_path):
         subprocess.run(["sh", "-ec", script], cwd=project, env={**os.environ, "PGHALAB_SOURCE": str(ROOT)}, check=True)
     finally:
         drills.engine.api.remove_image(tag, force=True)
-    assert len(list(ElementTree.parse(project / "drill.xml").iter("testcase"))) == len(USUAL_FAILURES)
+    assert len(list(ElementTree.parse(project / "drill.xml").iter("testcase"))) == len(DEFAULT_DRILL_FAILURES)
     assert "--- pghalab: freeze ---" in (project / "drill-output.log").read_text()
 
 
@@ -139,7 +139,7 @@ def test_interrupted_drill_leaves_nothing_running(drills, tmp_path):
             assert runs(orphan)
         else:
             assert drill.returncode == 128 + number and not runs(pid) and drills.list_running() == []
-            assert len(list(ElementTree.parse(junit).iter("error"))) == len(USUAL_FAILURES)
+            assert len(list(ElementTree.parse(junit).iter("error"))) == len(DEFAULT_DRILL_FAILURES)
 
     # The user removes the lab, and later has another one of that name.
     for words in (("down", "-f"), ("up",)):
