@@ -13,9 +13,10 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass, field
+from itertools import pairwise
 from threading import Lock, Thread
 from typing import Any
 
@@ -23,6 +24,7 @@ import psycopg
 
 from .ledger import (
     FINGERPRINT,
+    LONG_GAP,
     Figures,
     Gap,
     Row,
@@ -75,11 +77,31 @@ class Status:
     """Confirmed rows by second."""
 
 
+@contextmanager
+def limit_time(seconds: int) -> Iterator[None]:
+    """Interrupt a query with an error after some seconds; with 0, never.
+
+    No setting of libpq or the server can do that for a frozen server, whose kernel still answers.
+    """
+
+    def interrupt(*_: object) -> None:
+        raise psycopg.OperationalError(f"no answer within {seconds} s")
+
+    signal.signal(signal.SIGALRM, interrupt)
+    signal.alarm(seconds)
+    try:
+        yield
+    finally:
+        signal.alarm(0)
+
+
 class Writer:
     """Writes rows until it is stopped."""
 
-    def __init__(self, name: str, target: str, rate: int) -> None:
+    def __init__(self, name: str, target: str, rate: int, deadline: int = 0) -> None:
         self.name = name
+        self.deadline = deadline
+        """Seconds after which a query is given up; 0 to wait forever."""
         self.target = target
         self.status = Status(time.time(), rate)
         self.ended = False
@@ -107,13 +129,15 @@ class Writer:
                 try:
                     if connection is None:
                         connection = psycopg.connect(self.target, autocommit=True)
-                        (address,) = fetch_row(connection, "select host(inet_server_addr())")
+                        with limit_time(self.deadline):
+                            (address,) = fetch_row(connection, "select host(inet_server_addr())")
+                            self.count_lost(connection)
                         server = self.servers.get(address, address)
-                        self.count_lost(connection)
                     elif self.is_shop and self.status.lost and time.time() > self.counted + RECOUNT:
                         self.count_lost(connection)
                     number += 1
-                    fingerprint = self.insert(connection, number)
+                    with limit_time(self.deadline):
+                        fingerprint = self.insert(connection, number)
                     row = Row(number, round(time.time(), 3), server, fingerprint)
                     notes.write(f"{number} {row.at:.3f} {server} {fingerprint}".rstrip() + "\n")
                     self.confirm(row)
@@ -169,7 +193,7 @@ class Writer:
             path.with_suffix(".new").replace(path)
 
 
-def parse_rate(text: str) -> int:
+def parse_positive(text: str) -> int:
     if not text.isdecimal() or not int(text):
         raise argparse.ArgumentTypeError("must be a whole number above 0")
     return int(text)
@@ -225,6 +249,8 @@ def start(arguments: argparse.Namespace) -> str:
     command += ["--rate", str(arguments.rate), "--port", str(arguments.port)]
     if arguments.host:
         command += ["--host", arguments.host]
+    if arguments.deadline:
+        command += ["--deadline", str(arguments.deadline)]
     log = find_file(arguments.name, "log")
     with log.open("w") as output:
         writer = subprocess.Popen(
@@ -320,6 +346,38 @@ def report(arguments: argparse.Namespace) -> str:
     return "\n".join(line for line, _ in lines)
 
 
+def find_interruptions(rows: Sequence[Row], now: float) -> list[Gap]:
+    """Return the outages, and the shorter gaps in which a row has failed. One that still lasts has no new server."""
+    interruptions = []
+    for (old, new), gap in zip(pairwise(rows), find_gaps(rows), strict=True):
+        if gap.is_outage or new.number != old.number + 1:
+            interruptions.append(gap)
+    last = rows[-1]
+    if now - last.at >= LONG_GAP:
+        interruptions.append(Gap(now - last.at, last.at, now, last.server))
+    return interruptions
+
+
+def measure(name: str, seconds: float, host: str) -> Figures:
+    """Return the interruptions of the last seconds, and how many of their rows a server lacks; None without one."""
+    if not read_pid(name):
+        raise SystemExit("writer: not running; run: writer start")
+    now = time.time()
+    rows = read_rows(name)
+    if not rows:
+        raise SystemExit("writer: no row was confirmed yet")
+    since = now - seconds
+    lost = None
+    if host:
+        try:
+            with psycopg.connect(conninfo(host), autocommit=True) as connection:
+                lost = len(find_lost(connection, name, [row for row in rows if row.at >= since]))
+        except psycopg.Error as error:
+            raise SystemExit(f"writer: cannot count the rows on {host}: {error}") from None
+    gaps = [asdict(gap) for gap in find_interruptions(rows, now) if gap.end > since]
+    return {"gaps": gaps, "lost": lost, "last_row": rows[-1].number, "now": time.time()}
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(prog="writer", description="Write numbered rows and measure what is lost.")
     commands = parser.add_subparsers(dest="command", required=True)
@@ -329,14 +387,19 @@ def main() -> None:
         ("stop", "stop writing"),
         ("outage", "wait until no server accepts rows"),
         ("report", "show gaps and lost rows"),
+        ("measure", "print the recent outages and lost rows as JSON"),
     ):
         command = commands.add_parser(name, help=text, description=text)
         command.add_argument("--name", default="writer", help="several writers need different names")
         if name in ("start", "run", "report"):
             command.add_argument("--host", default="", help="servers to try, separated by commas")
         if name in ("start", "run"):
-            command.add_argument("--rate", type=parse_rate, default=20, help="rows a second (default: 20)")
+            command.add_argument("--rate", type=parse_positive, default=20, help="rows a second (default: 20)")
             command.add_argument("--port", type=int, default=5432)
+            command.add_argument("--deadline", type=parse_positive, default=0, help="seconds to wait for an answer")
+        if name == "measure":
+            command.add_argument("seconds", type=float, help="how far to look back")
+            command.add_argument("--host", default="", help="the server on which lost rows are counted")
         if name == "report":
             command.add_argument("--wait", action="store_true", help="wait until rows are confirmed again")
             command.add_argument("--since", type=float, default=0.0, help="seconds since 1970, as `date +%%s` prints")
@@ -351,10 +414,12 @@ def main() -> None:
     if arguments.command == "start":
         print(start(arguments))
     elif arguments.command == "run":
-        Writer(arguments.name, conninfo(arguments.host, arguments.port), arguments.rate).run()
+        Writer(arguments.name, conninfo(arguments.host, arguments.port), arguments.rate, arguments.deadline).run()
     elif arguments.command == "stop":
         print("stopped" if stop(arguments.name) else "no writer runs")
     elif arguments.command == "outage":
         print(wait_for_outage(arguments.name))
+    elif arguments.command == "measure":
+        print(json.dumps(measure(arguments.name, arguments.seconds, arguments.host)))
     else:
         print(report(arguments))
