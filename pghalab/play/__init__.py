@@ -1,0 +1,1 @@
+"""What if? A cluster of its own, which the user breaks, measures and repairs."""

@@ -1,0 +1,114 @@
+"""The moves in a machine's menu: their words, when they are possible, and their commands."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final, Literal
+
+from pghalab.cluster.models import DATA_NODES, ClusterState, NodeHealth
+from pghalab.failures import FAILURES, Failure, build_undo_script, list_undo_commands
+from pghalab.lab.types import Lab
+from pghalab.play.nodes import get_client, list_servers, run_command
+from pghalab.play.observation import find_leader, list_replicas
+
+BRING_BACK: Final = "bring-back"
+Move = Failure | Literal["bring-back"]
+
+
+@dataclass(frozen=True, slots=True)
+class MoveTexts:
+    """How the screen names a move."""
+
+    label: str
+    story: str
+    """The sentence after `you`."""
+    lesson: int
+    """The number of the lesson that goes deeper."""
+    state: str = ""
+    """The label of the machine on the map, until it is brought back."""
+
+
+MOVES: Final[dict[Move, MoveTexts]] = {
+    "crash": MoveTexts("Crash Patroni and PostgreSQL", "crashed {node}.", 15, "crashed"),
+    "kill-postgres": MoveTexts("Kill only PostgreSQL", "killed PostgreSQL on {node}.", 15),
+    "kill-patroni": MoveTexts("Kill only Patroni", "killed Patroni on {node}.", 19, "no Patroni"),
+    "power-cut": MoveTexts("Cut the power", "cut the power of {node}.", 15, "power off"),
+    "freeze": MoveTexts("Freeze it", "froze {node}.", 33, "frozen"),
+    "cut-etcd": MoveTexts("Cut it off from etcd", "cut {node} off from etcd.", 20, "no etcd link"),
+    "cut-replicas": MoveTexts("Cut it off from the replicas", "cut {node} off from the replicas.", 18, "WAL blocked"),
+    "stop-etcd": MoveTexts("Stop its etcd member", "stopped the etcd member on {node}.", 15, "etcd stopped"),
+    "switchover": MoveTexts("Switch over", "asked for a switchover to {node}.", 14),
+    BRING_BACK: MoveTexts("Bring it back", "brought {node} back.", 15),
+}
+"""In the order of the menu."""
+
+
+def find_obstacle(move: Move, node: str, cluster: ClusterState, failures: Sequence[Failure]) -> str:
+    """Return why a move is not possible on a node that has these failures; empty if it is."""
+    rows = cluster.nodes.value or ()
+    row = cluster.get_node(node)
+    if row is None:
+        return "its state is unknown"
+    if move == BRING_BACK:
+        return "" if failures else "nothing to undo"
+    if "power-cut" in failures:
+        return "its power is off"
+    if move in failures:
+        return "already done"
+    if move != "stop-etcd" and row not in rows[:DATA_NODES]:
+        return "it has no database"
+    if move == "cut-replicas":
+        return "" if node == find_leader(cluster) else "it is not the leader"
+    if move == "switchover":
+        return _find_switchover_obstacle(node, cluster)
+    return "not running" if _is_stopped(move, row, failures) else ""
+
+
+def _is_stopped(move: Failure, row: NodeHealth, failures: Sequence[Failure]) -> bool:
+    """Return whether the programs that a move would signal have all ended."""
+    if move == "stop-etcd":
+        return row.etcd == "stopped"
+    services_by_move = {
+        "crash": {row.patroni, row.postgres},
+        "freeze": {row.patroni, row.postgres},
+        "kill-postgres": {row.postgres},
+        "kill-patroni": {row.patroni},
+    }
+    # The monitor notices a crash only at its next poll.
+    return move in services_by_move and ("crash" in failures or services_by_move[move] == {"stopped"})
+
+
+def _find_switchover_obstacle(node: str, cluster: ClusterState) -> str:
+    leader = find_leader(cluster)
+    if not leader:
+        return "there is no leader"
+    if find_candidate(node, cluster):
+        return ""
+    return "no replica can take over" if node == leader else "it cannot take over now"
+
+
+def find_candidate(node: str, cluster: ClusterState) -> str:
+    """Return the new leader for a switchover: the node itself, or a replica if it leads. Empty if there is none."""
+    candidates = [member.name for member in list_replicas(cluster) if member.answers and not member.failover_obstacle]
+    if node == find_leader(cluster):
+        return next(iter(candidates), "")
+    return node if node in candidates else ""
+
+
+def format_command(lab: Lab, move: Move, node: str, failures: Sequence[Failure]) -> str:
+    """Return the command of a move on a node that has these failures."""
+    if move == BRING_BACK:
+        return "; ".join(list_undo_commands(failures))
+    others = [server.name for server in list_servers(lab) if server.name != node]
+    return FAILURES[move].format_command(node, others)
+
+
+async def run_move(lab: Lab, move: Move, node: str, failures: Sequence[Failure]) -> None:
+    """Run that command; raises LabError."""
+    if move == BRING_BACK:
+        await run_command(lab.nodes[node], build_undo_script(failures))
+        return
+    kind = FAILURES[move]
+    place = get_client(lab) if kind.runs_elsewhere else lab.nodes[node]
+    await run_command(place, format_command(lab, move, node, failures), success=kind.success)

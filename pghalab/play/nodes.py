@@ -1,0 +1,29 @@
+"""The nodes of the lab, by their jobs, and commands on them."""
+
+from __future__ import annotations
+
+from pghalab.cluster.models import DATA_NODES
+from pghalab.lab.types import Lab, LabError, Node, User
+from pghalab.text import one_line
+
+MAX_COMMAND_SECONDS = 45.0
+
+
+def list_servers(lab: Lab) -> list[Node]:
+    """Return the nodes that run PostgreSQL."""
+    return list(lab.nodes.values())[:DATA_NODES]
+
+
+def get_client(lab: Lab) -> Node:
+    """Return the node that runs the shop. Only its etcd member can be broken."""
+    return list(lab.nodes.values())[DATA_NODES]
+
+
+async def run_command(node: Node, command: str, *, user: User = "root", success: str = "") -> str:
+    """Return the output of a command; raises LabError if it fails, or does not print `success`."""
+    output = await node.run(command, user=user, timeout=MAX_COMMAND_SECONDS)
+    if output.exit_status == 0 and success in output.stdout:
+        return output.stdout
+    lines = (output.stderr.strip() or output.stdout.strip()).splitlines()
+    reason = one_line(lines[-1]) if lines else f"`{one_line(command)}` exited with {output.exit_status}."
+    raise LabError(reason, node=node.name)

@@ -1,0 +1,42 @@
+"""The suggested question, the user's guesses, and the earlier results."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+
+from pghalab.play.experiment import Experiment, Scenario
+from pghalab.play.questions import QUESTIONS, Question
+from pghalab.play.results import Result
+from pghalab.play.settings import Settings
+
+
+class Notebook:
+    """Lasts until the screen is closed."""
+
+    def __init__(self) -> None:
+        self.question = QUESTIONS[0]
+        """The suggested one."""
+        self.guesses: dict[Question, int] = {}
+        self._results: dict[Scenario, dict[Settings, Result]] = defaultdict(dict)
+
+    def turn(self, by: int) -> None:
+        """Suggest a later or an earlier question."""
+        self.question = QUESTIONS[(QUESTIONS.index(self.question) + by) % len(QUESTIONS)]
+
+    def add(self, experiment: Experiment, result: Result) -> None:
+        """Save a result. The first one that answers the suggested question leads to the next question."""
+        results = self._results[experiment.scenario]
+        if result.settings not in results and experiment.answers(self.question):
+            self.turn(1)
+        results[result.settings] = result
+
+    def find_comparison(self, experiment: Experiment) -> Result | None:
+        """Return the result of the same moves under the most similar other settings."""
+        settings = experiment.settings
+        others = [result for result in self._results[experiment.scenario].values() if result.settings != settings]
+        return min(others, key=lambda result: len(result.settings.list_differences(settings)), default=None)
+
+
+def find_answered_question(experiment: Experiment) -> Question | None:
+    """Return the question that an experiment answers."""
+    return next(filter(experiment.answers, QUESTIONS), None)

@@ -1,0 +1,244 @@
+"""A running cluster with its shop: make moves, change settings, repair, and measure the results."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from collections.abc import Awaitable, Callable
+from dataclasses import replace
+
+from pghalab.cluster.models import EVENTS_KEPT, Change, ClusterEvent, ClusterState
+from pghalab.cluster.monitor import Monitor
+from pghalab.failures import Failure
+from pghalab.lab.speed import Deadline
+from pghalab.lab.types import Lab, LabError
+from pghalab.play import moves, repair, shop
+from pghalab.play.experiment import Experiment
+from pghalab.play.moves import MOVES, Move
+from pghalab.play.nodes import get_client, run_command
+from pghalab.play.notebook import Notebook
+from pghalab.play.observation import find_shop, is_healthy, observe
+from pghalab.play.questions import list_nodes_by_role
+from pghalab.play.results import describe_cost
+from pghalab.play.settings import SettingName, Settings, fetch_settings, format_change
+from pghalab.redact import Secrets
+from pghalab.text import one_line
+
+log = logging.getLogger(__name__)
+
+POLL_SECONDS = 0.1
+CHECK_SECONDS = 1.0
+"""The pause between two checks for a result, and for the effect of a setting."""
+REMEASURE_SECONDS = 5.0
+"""The pause between two measurements of an outage or a loss that is still growing."""
+MAX_WAIT_SECONDS = 60.0
+MAX_SHOP_AGE_SECONDS = 900.0
+"""A writer ends after an hour, so an older shop is replaced before an experiment."""
+
+
+class Playground:
+    """A screen shows its attributes. Methods need `watch` to be running, and raise LabError."""
+
+    def __init__(self, lab: Lab, restore: Callable[[], Awaitable[None]]) -> None:
+        self.lab = lab
+        self._restore = restore
+        self.cluster = ClusterState()
+        self.settings = Settings()
+        self.pending_settings: set[SettingName] = set()
+        """Those that are not in effect yet."""
+        self.experiment: Experiment | None = None
+        """The current one, or the last."""
+        self.notebook = Notebook()
+        self.actions: tuple[ClusterEvent, ...] = ()
+        """The lines of the story that are not Patroni's."""
+        self.story_since = time.time()
+        self.is_busy = False
+        """More moves or a repair are under way, so it is too early for a result."""
+        self.measuring_error = ""
+        self._secrets = Secrets([lab.password])
+        self._monitor = Monitor(lab, self._note_cluster)
+        self._config_changed = asyncio.Event()
+        self._shop_opened_at = 0.0
+
+    @property
+    def is_intact(self) -> bool:
+        """Whether the cluster is healthy, and no experiment is under way."""
+        return self._get_open_experiment() is None and is_healthy(self.cluster)
+
+    def list_failures(self, node: str) -> list[Failure]:
+        """Return the failures of a node that have not been undone."""
+        return [] if self.experiment is None else list(self.experiment.failures_by_node[node])
+
+    def find_obstacle(self, move: Move, node: str) -> str:
+        """Return why a move is not possible now; empty if it is."""
+        return moves.find_obstacle(move, node, self.cluster, self.list_failures(node))
+
+    async def watch(self) -> None:
+        """Follow the cluster, its settings and the experiment until cancelled."""
+        async with asyncio.TaskGroup() as group:
+            group.create_task(self._monitor.run())
+            group.create_task(self._follow_settings())
+            group.create_task(self._follow_experiment())
+
+    async def open_shop(self) -> None:
+        """Start the shop, and wait until the map shows it."""
+        await shop.open_shop(self.lab)
+        self._shop_opened_at = time.time()
+        self._monitor.refresh()
+        await self._wait_until(lambda: observe(self.cluster).is_selling, "The shop has not taken an order")
+
+    async def make_move(self, move: Move, node: str) -> None:
+        """Cause or undo a failure. On a cluster without one, that begins an experiment."""
+        if obstacle := self.find_obstacle(move, node):
+            raise LabError(f"“{MOVES[move].label}” is not possible: {obstacle}.", node=node)
+        if move == "switchover":
+            node = moves.find_candidate(node, self.cluster)
+        experiment = self._get_open_experiment() or await self._begin_experiment()
+        failures = self.list_failures(node)
+        self._tell("you", MOVES[move].story.format(node=node), moves.format_command(self.lab, move, node, failures))
+        try:
+            await moves.run_move(self.lab, move, node, failures)
+        except LabError:
+            if not experiment.scenario:
+                self.experiment = None
+            raise
+        experiment.add_move(move, node, time.time())
+        self._monitor.refresh()
+
+    async def change_settings(self, settings: Settings) -> None:
+        """Change the settings of an intact cluster, and wait until they are in effect."""
+        if settings == self.settings:
+            return
+        change = settings.describe_differences(self.settings)
+        command = format_change(self.settings, settings)
+        self._tell("you", f"set {change}.", command)
+        await run_command(get_client(self.lab), command)
+        self._config_changed.set()
+        await self._wait_until(
+            lambda: self.settings == settings and not self.pending_settings and is_healthy(self.cluster),
+            "The change has not taken effect",
+        )
+        self._tell("lab", f"The change is in effect: {change}.")
+
+    async def repair(self) -> None:
+        """Undo all failures, and wait for a healthy cluster. If that fails, restore the snapshot."""
+        experiment = self._get_open_experiment()
+        self._tell("you", "began the repair: reconnect, wake and start everything.")
+        try:
+            await repair.undo_failures(self.lab)
+            if experiment is not None:
+                experiment.failures_by_node.clear()
+            self._monitor.refresh()
+            await repair.wait_until_healthy(self.lab, lambda: self.cluster)
+        except LabError as error:
+            self.report_error("The repair has failed, so the snapshot is being restored.", error)
+            await self._start_again()
+            return
+        cost = ""
+        if experiment is not None:
+            experiment.is_over = True
+            experiment.result = None
+            cost = await self._describe_final_cost(experiment)
+        if find_shop(self.cluster) is None:
+            await self.open_shop()
+        self._tell("lab", f"The cluster is healthy. {cost}".strip())
+
+    def report_error(self, text: str, error: LabError) -> None:
+        """Add a sentence and its cause to the story."""
+        log.info("%s %s", text, error)
+        self._tell("lab", f"{text} {self._describe_error(error)}", good=False)
+
+    async def _start_again(self) -> None:
+        self.experiment = None
+        await self._restore()
+        self._config_changed.set()
+        await self.open_shop()
+        await repair.wait_until_healthy(self.lab, lambda: self.cluster)
+        self._tell("lab", "The cluster is healthy. It has the data and the settings of the snapshot.")
+
+    async def _describe_final_cost(self, experiment: Experiment) -> str:
+        try:
+            measurement = await shop.measure_shop(self.lab, experiment.began, experiment.observation.survivor)
+        except LabError as error:
+            return f"The outage could not be measured. {self._describe_error(error)}"
+        return describe_cost(experiment.build_result(measurement))
+
+    def _get_open_experiment(self) -> Experiment | None:
+        return None if self.experiment is None or self.experiment.is_over else self.experiment
+
+    async def _begin_experiment(self) -> Experiment:
+        if find_shop(self.cluster) is None or time.time() > self._shop_opened_at + MAX_SHOP_AGE_SECONDS:
+            await self.open_shop()
+        roles = {node: role for role, nodes in list_nodes_by_role(self.cluster).items() for node in nodes}
+        self.story_since = time.time()
+        self.measuring_error = ""
+        self.experiment = Experiment(self.story_since, self.settings, roles, observe(self.cluster))
+        return self.experiment
+
+    def _note_cluster(self, cluster: ClusterState, change: Change) -> None:
+        # The shop's own count of lost rows includes earlier experiments.
+        writers = tuple(replace(writer, lost=None) for writer in cluster.writes.value or ())
+        self.cluster = replace(cluster, writes=replace(cluster.writes, value=writers))
+        if isinstance(change, ClusterEvent) and change.kind == "config":
+            self._config_changed.set()
+        if (experiment := self._get_open_experiment()) is not None:
+            experiment.update(observe(cluster), time.time(), is_healthy=is_healthy(cluster))
+
+    async def _follow_settings(self) -> None:
+        while True:
+            await self._config_changed.wait()
+            self._config_changed.clear()
+            try:
+                self.settings, self.pending_settings = await fetch_settings(self.lab)
+            except LabError as error:
+                log.info("the settings will be read again: %s", error)
+                self._config_changed.set()
+            if self.pending_settings:
+                self._config_changed.set()
+            await asyncio.sleep(CHECK_SECONDS)
+
+    async def _follow_experiment(self) -> None:
+        while True:
+            await asyncio.sleep(CHECK_SECONDS)
+            experiment = self._get_open_experiment()
+            if experiment is None or not self._needs_measurement(experiment):
+                continue
+            try:
+                await self._measure(experiment)
+            except LabError as error:
+                self.measuring_error = self._describe_error(error)
+                await asyncio.sleep(REMEASURE_SECONDS)
+
+    def _needs_measurement(self, experiment: Experiment) -> bool:
+        now = time.time()
+        if self.is_busy or not experiment.scenario or not experiment.has_settled(now):
+            return False
+        result = experiment.result
+        if result is None or experiment.has_recovered(now):
+            return True
+        return (result.is_down or result.is_split) and now > result.measurement.now + REMEASURE_SECONDS
+
+    async def _measure(self, experiment: Experiment) -> None:
+        changed_at = experiment.changed_at
+        measurement = await shop.measure_shop(self.lab, experiment.began, experiment.observation.survivor)
+        self.measuring_error = ""
+        if self.is_busy or experiment.is_over or experiment.changed_at != changed_at:
+            return
+        experiment.result = experiment.build_result(measurement)
+        experiment.is_over = experiment.has_recovered(time.time())
+        self.notebook.add(experiment, experiment.result)
+
+    async def _wait_until(self, condition: Callable[[], bool], problem: str) -> None:
+        deadline = Deadline(MAX_WAIT_SECONDS, self.lab.speed)
+        while not condition():
+            if await deadline.is_over():
+                raise LabError(f"{problem} within {deadline.seconds:.0f} s.")
+            await asyncio.sleep(POLL_SECONDS)
+
+    def _describe_error(self, error: LabError) -> str:
+        return self._secrets.redact(one_line(str(error)))
+
+    def _tell(self, who: str, text: str, command: str = "", *, good: bool = True) -> None:
+        event = ClusterEvent(time.time(), "action", text, good, node=who, evidence=command and f"$ {command}")
+        self.actions = (*self.actions, event)[-EVENTS_KEPT:]

@@ -1,0 +1,102 @@
+"""The questions that the screen suggests."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+from typing import Final, Literal
+
+from pghalab.cluster.models import DATA_NODES, ClusterState
+from pghalab.lab.types import LabError
+from pghalab.play.moves import BRING_BACK, Move
+from pghalab.play.observation import find_leader, list_replicas
+from pghalab.play.settings import Settings
+
+Role = Literal["leader", "replica", "other"]
+"""`other` is a node without a database."""
+Figure = Literal["outage", "lost", "writable"]
+GUESS_PROMPTS: Final[dict[Figure, str]] = {
+    "outage": "For how many seconds will the shop be down?",
+    "lost": "How many orders will be lost? The shop takes 20 a second.",
+    "writable": "How many servers will accept writes in the end?",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """A move that answers a question."""
+
+    move: Move
+    role: Role = "leader"
+    index: int = 0
+    """Which of the nodes with this role."""
+    after_seconds: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class Question:
+    """An experiment whose result surprises many people."""
+
+    text: str
+    figure: Figure
+    """The figure that the user can guess."""
+    steps: tuple[Step, ...]
+    synchronous: bool | None = None
+    failsafe: bool | None = None
+    """The settings that it needs; None leaves one to the user."""
+    lesson: int = 0
+    """The lesson that goes deeper, if it is not that of the first move."""
+
+    def adapt(self, settings: Settings) -> Settings:
+        """Return the settings with those that the question needs."""
+        if self.synchronous is not None:
+            settings = replace(settings, synchronous=self.synchronous)
+        if self.failsafe is not None:
+            settings = replace(settings, failsafe=self.failsafe)
+        return settings
+
+    def find_nodes(self, cluster: ClusterState) -> list[str]:
+        """Return the node of each step; raises LabError."""
+        nodes = list_nodes_by_role(cluster)
+        for step in self.steps:
+            if step.index >= len(nodes[step.role]):
+                raise LabError(f"This question needs a {step.role}, but the cluster has none.")
+        return [nodes[step.role][step.index] for step in self.steps]
+
+
+def list_nodes_by_role(cluster: ClusterState) -> dict[Role, list[str]]:
+    """Return the names of the nodes. The synchronous replica is the first one."""
+    leader = find_leader(cluster)
+    return {
+        "leader": [leader] if leader else [],
+        "replica": [member.name for member in list_replicas(cluster)],
+        "other": [row.name for row in (cluster.nodes.value or ())[DATA_NODES:]],
+    }
+
+
+_LAG_AND_POWER_CUT = (Step("cut-replicas"), Step("power-cut", after_seconds=5))
+QUESTIONS: Final = (
+    Question("What if only PostgreSQL dies on the leader?", "outage", (Step("kill-postgres"),)),
+    Question("What if only Patroni dies on the leader?", "writable", (Step("kill-patroni"),), synchronous=False),
+    Question("What if the leader loses etcd?", "outage", (Step("cut-etcd"),), failsafe=False),
+    Question("What if the leader loses etcd in failsafe mode?", "outage", (Step("cut-etcd"),), failsafe=True),
+    Question("What if the leader loses its replicas, then its power?", "lost", _LAG_AND_POWER_CUT, synchronous=False),
+    Question("What if it loses replicas and power in synchronous mode?", "lost", _LAG_AND_POWER_CUT, synchronous=True),
+    Question(
+        "What if the leader freezes, and wakes up a minute later?",
+        "outage",
+        (Step("freeze"), Step(BRING_BACK, after_seconds=60)),
+    ),
+    Question(
+        "What if two etcd members stop, and then a third?",
+        "writable",
+        (Step("stop-etcd", "other"), Step("stop-etcd", "other", 1), Step("stop-etcd", "replica", after_seconds=30)),
+        failsafe=False,
+    ),
+    Question(
+        "What if the leader and its synchronous replica both die?",
+        "writable",
+        (Step("crash"), Step("crash", "replica")),
+        synchronous=True,
+        lesson=18,
+    ),
+)

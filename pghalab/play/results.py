@@ -1,0 +1,129 @@
+"""The measured result of an experiment, and its words."""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+
+from pghalab.play.observation import Observation
+from pghalab.play.questions import Figure
+from pghalab.play.settings import Settings
+from pghalab.play.shop import Gap, Measurement
+from pghalab.text import format_count, join_words
+
+
+@dataclass(frozen=True, slots=True)
+class KeyChange:
+    """The leader key has another holder, as in `Observation.leader`."""
+
+    at: float
+    holder: str | None
+
+
+@dataclass(frozen=True, slots=True)
+class Result:
+    """The cost of some failures."""
+
+    settings: Settings
+    old_leader: str
+    observation: Observation
+    measurement: Measurement
+    phases: Mapping[str, float]
+    """The seconds of the outage, by the state of the leader key."""
+    lesson: int
+
+    @property
+    def outage(self) -> float:
+        """The seconds without a confirmed order."""
+        return sum(self.phases.values())
+
+    @property
+    def is_down(self) -> bool:
+        """Whether the outage has not ended."""
+        return any(not gap.new_server for gap in self.measurement.gaps)
+
+    @property
+    def is_split(self) -> bool:
+        """Whether several servers accept writes."""
+        return len(self.observation.writable) > 1
+
+
+def split_outage(gaps: Sequence[Gap], changes: Sequence[KeyChange]) -> dict[str, float]:
+    """Return the seconds of the gaps by the state of the leader key, in the order in which these first occurred."""
+    phases: dict[str, float] = defaultdict(float)
+    for gap in gaps:
+        for change, following in pairwise([*changes, KeyChange(math.inf, None)]):
+            seconds = min(gap.end, following.at) - max(gap.begin, change.at)
+            if seconds > 0:
+                phases[_name_phase(gap, change, following)] += seconds
+    return dict(phases)
+
+
+def _name_phase(gap: Gap, change: KeyChange, following: KeyChange) -> str:
+    if change.holder is None:
+        return "no quorum"
+    if not change.holder:
+        return "no leader"
+    if following.at < gap.end:
+        return "waiting for the key"
+    if change.at > gap.begin:
+        return "takeover"
+    return f"waiting for {change.holder}"
+
+
+def format_seconds(seconds: float) -> str:
+    """Return `18 s`, or `0.4 s` below one second."""
+    return f"{seconds:.0f} s" if seconds >= 1 else f"{seconds:.1f} s"
+
+
+def describe_leader(result: Result) -> str:
+    """Return a sentence about the servers that accept writes."""
+    seen = result.observation
+    if result.is_split:
+        return f"Split brain: {join_words(seen.writable)} accept writes."
+    if seen.survivor:
+        return "No failover." if seen.survivor == result.old_leader else f"{seen.survivor} took over."
+    if not result.is_down:
+        return "The leader is unknown."
+    return "No server took over." if seen.leader == "" else "No server accepts writes."
+
+
+def describe_cost(result: Result) -> str:
+    """Return a sentence with the outage and the lost orders."""
+    if result.is_down:
+        outage = f"The shop is still down after {format_seconds(result.outage)}"
+    elif result.phases:
+        outage = f"The shop was down for {format_seconds(result.outage)}"
+    else:
+        outage = "The shop had no outage"
+    lost = result.measurement.lost
+    if lost is None:
+        return f"{outage}, and its loss is not known yet."
+    if result.is_split and lost:
+        return f"{outage}, but the leader lacks {format_count(lost, 'order')} so far."
+    return f"{outage}, and lost {format_count(lost, 'order') if lost else 'no orders'}."
+
+
+def summarize(result: Result) -> str:
+    """Return the result in a few words, for a comparison."""
+    if result.is_down:
+        parts = ["stays down"]
+    elif result.phases:
+        parts = [f"down {format_seconds(result.outage)}"]
+    else:
+        parts = ["no outage"]
+    if result.is_split:
+        parts.append("split brain")
+    elif result.measurement.lost is not None:
+        parts.append(f"{result.measurement.lost} lost")
+    return ", ".join(parts)
+
+
+def describe_guess(figure: Figure, guess: int) -> str:
+    """Return `You guessed 5 s.`"""
+    if figure == "outage":
+        return f"You guessed {guess} s."
+    return f"You guessed {format_count(guess, 'order' if figure == 'lost' else 'server')}."

@@ -1,0 +1,83 @@
+"""One visit: the cluster is restored, the user plays, and the nodes stop."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from contextlib import AbstractAsyncContextManager
+from functools import partial
+from typing import Literal
+
+from pghalab.lab.local_lab import LocalLab
+from pghalab.lab.types import CauseText, LabError, ProgressText, report_nothing
+from pghalab.play.jobs import Jobs
+from pghalab.play.playground import Playground
+from pghalab.session.overall_progress import OverallProgress
+from pghalab.session.scratch_lab import PLAY
+
+OpenLab = Callable[[], AbstractAsyncContextManager[LocalLab]]
+"""Opens and claims the lab, and stops its nodes at the exit."""
+
+PARTS_AFTER_RESTORE = 1
+PARTS_AFTER_BUILD = 15
+"""Guesses at the parts that follow any task, for the progress bar."""
+
+
+class PlaySession:
+    """A screen shows its attributes while it runs."""
+
+    def __init__(self, open_lab: OpenLab) -> None:
+        self._open_lab = open_lab
+        self.phase: Literal["starting", "ready"] = "starting"
+        self.is_first = False
+        """The cluster has to be built."""
+        self.progress: ProgressText | None = None
+        self.obstacle = ""
+        """Why the start makes no progress, if that is known."""
+        self.playground: Playground
+        self.jobs: Jobs
+        """Both exist once the phase is `ready`."""
+        self._is_left = False
+        self._playing: asyncio.Task[None] | None = None
+
+    async def run(self) -> None:
+        """Play until `leave` is called, and return when the nodes have stopped; raises LabError."""
+        async with self._open_lab() as lab:
+            if self._is_left:
+                return
+            # A task of its own, so that `leave` cannot interrupt the stop of the nodes.
+            self._playing = asyncio.create_task(self._play(lab), name="playing")
+            try:
+                await self._playing
+            except asyncio.CancelledError:
+                if not self._is_left:
+                    raise
+
+    def leave(self) -> None:
+        """End the visit."""
+        # A second cancellation would interrupt the clean-up.
+        if self._playing is not None and not self._is_left:
+            self._playing.cancel()
+        self._is_left = True
+
+    async def _play(self, lab: LocalLab) -> None:
+        self.is_first = not await PLAY.has_snapshot(lab)
+        progress = OverallProgress(self._note_progress, PARTS_AFTER_BUILD if self.is_first else PARTS_AFTER_RESTORE)
+        await PLAY.restore(lab, progress.report)
+        self.progress = ProgressText("", 1, 1, "opening the shop")
+        self.playground = Playground(lab, partial(PLAY.restore, lab, report_nothing))
+        self.jobs = Jobs(self.playground)
+        try:
+            async with asyncio.TaskGroup() as group:
+                group.create_task(self.playground.watch())
+                await self.playground.open_shop()
+                self.phase = "ready"
+                await self.jobs.run()
+        except* LabError as errors:
+            raise errors.exceptions[0] from None
+
+    def _note_progress(self, text: str) -> None:
+        if isinstance(text, ProgressText) and text.words:
+            self.progress = text
+        elif isinstance(text, CauseText):
+            self.obstacle = text.strip()

@@ -1,0 +1,62 @@
+"""The shop: a `writer` whose rows are the orders, and which measures every result."""
+
+from __future__ import annotations
+
+import json
+import time
+from dataclasses import dataclass, replace
+
+from pghalab.codec import from_json
+from pghalab.lab.types import Lab, LabError
+from pghalab.play.nodes import get_client, run_command
+
+MAX_ORDER_SECONDS = 5
+"""Without a deadline, the shop would wait for a frozen server even after the failover."""
+EARLIER_SECONDS = 3.0
+"""A failure can also lose the orders of the moments before it."""
+MAX_NAME_CHARACTERS = 255
+
+
+@dataclass(frozen=True, slots=True)
+class Gap:
+    """A time without a confirmed order."""
+
+    begin: float
+    end: float
+    new_server: str
+    """The server that confirmed the next order; empty while there is none."""
+
+
+@dataclass(frozen=True, slots=True)
+class Measurement:
+    """The output of `writer measure`."""
+
+    gaps: tuple[Gap, ...]
+    lost: int | None
+    """None if no server was asked."""
+    last_row: int
+    """The number of the last order that was compared."""
+    now: float
+
+
+async def open_shop(lab: Lab) -> None:
+    """Start the shop without its earlier orders, and wait for the first one; raises LabError."""
+    await run_command(get_client(lab), f"writer start --deadline {MAX_ORDER_SECONDS}", user="postgres")
+
+
+async def measure_shop(lab: Lab, since: float, server: str) -> Measurement:
+    """Return the gaps since a time, and the orders that a server lacks; raises LabError.
+
+    All times are those of this machine, because the nodes of a virtual machine have another clock.
+    """
+    client = get_client(lab)
+    seconds = time.time() - since + EARLIER_SECONDS
+    output = await run_command(client, f"writer measure {seconds:.1f} --host={server}", user="postgres")
+    now = time.time()
+    try:
+        measured: Measurement = from_json(Measurement, json.loads(output), MAX_NAME_CHARACTERS)
+    except ValueError as error:
+        raise LabError(f"The shop's figures cannot be read: {error}", node=client.name) from error
+    offset = now - measured.now
+    gaps = [replace(gap, begin=max(gap.begin + offset, since), end=gap.end + offset) for gap in measured.gaps]
+    return replace(measured, gaps=tuple(gap for gap in gaps if gap.end > since), now=now)
