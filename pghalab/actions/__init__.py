@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from pghalab.actions import classroom, console, night, presentation
+from pghalab.actions import classroom, console, night, play, presentation
 from pghalab.actions.models import Action, Place
 
 __all__ = ["ACTIONS", "PLACES", "Action", "overlap"]
 
-PLACES: dict[str, Place] = {**console.PLACES, **night.PLACES, **presentation.PLACES, **classroom.PLACES}
+PLACES: dict[str, Place] = {**console.PLACES, **night.PLACES, **play.PLACES, **presentation.PLACES, **classroom.PLACES}
 """The places, by the first part of their actions' ids."""
 
 ACTIONS: dict[str, Action] = {

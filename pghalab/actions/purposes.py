@@ -44,6 +44,21 @@ PURPOSES: Mapping[str, Purposes] = {
         "Act": {"live.shell": "Open a shell on a node", "app.repair": "Start what has stopped"},
         "Leave": {"live.back": "Back"},
     },
+    "play": {
+        "Ask": {
+            "play.try": "Cause the failure of the suggested question",
+            "play.guess": "Guess its result first",
+            "play.next-question": "Suggest another question",
+        },
+        "Break": {
+            "play.next": "Select the next machine",
+            "play.menu": "Break it, or bring it back",
+            "play.shell": "Open a shell on it",
+            "play.repair": "Repair everything",
+        },
+        "Read": {"play.earlier": "Scroll the story back"},
+        "Leave": {"play.leave": "Leave, and stop these nodes"},
+    },
     "time": {
         "Move": {
             "time.earlier": "Earlier; at the first moment, load more",
@@ -147,5 +162,5 @@ PURPOSES: Mapping[str, Purposes] = {
 }
 """The purposes of each screen, by its place."""
 
-PLACES_WITH_SHELL = ("lesson", "demo", "night")
+PLACES_WITH_SHELL = ("lesson", "demo", "night", "play")
 """The screens whose help also lists the keys of a shell, which are no bindings."""

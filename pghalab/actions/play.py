@@ -1,0 +1,44 @@
+"""The actions of “What if?” that have a key."""
+
+from __future__ import annotations
+
+from pghalab.actions.models import Action, Place
+
+PLACES: dict[str, Place] = {
+    "play": Place(
+        "What if?",
+        (),
+        # A presentation remote sends arrows, page keys, Enter, Space, F5, b and the full stop. They change nothing.
+        (
+            Action("previous", "left", "select(-1)", "Previous machine", in_footer=False, added=("left",)),
+            Action("next", "right", "select(1)", "Select", added=("right",)),
+            Action("menu", "enter", "open_menu", "Break", added=("enter",)),
+            Action("repair", "B", "repair", "Repair all", added=("B",)),
+            Action("try", "t", "try_question", "Try it", in_footer=False, added=("t",)),
+            Action("guess", "g", "guess", "Guess", in_footer=False, added=("g",)),
+            Action("next-question", "n", "turn(1)", "Next question", added=("n",)),
+            Action("previous-question", "p", "turn(-1)", "Previous question", in_footer=False, added=("p",)),
+            Action("synchronous", "y", "change('synchronous')", "Synchronous mode", in_footer=False, added=("y",)),
+            Action("failsafe", "f", "change('failsafe')", "Failsafe mode", in_footer=False, added=("f",)),
+            Action("ttl", "l", "change('ttl')", "Short or normal ttl", in_footer=False, added=("l",)),
+            Action("earlier", "up,pageup", "scroll_story(-1)", "Earlier", in_footer=False, added=("up", "pageup")),
+            Action("later", "down,pagedown", "scroll_story(1)", "Later", in_footer=False, added=("down", "pagedown")),
+            Action("shell", "s", "open_shell", "Shell", added=("s",)),
+            Action("leave", "escape,q", "leave", "Leave", added=("escape", "q")),
+            Action("help", "question_mark,f1", "app.help", "Help", added=("question_mark", "f1")),
+        ),
+    ),
+    "play-start": Place(
+        "The start of “What if?”",
+        (),
+        (Action("leave", "escape,q", "app.quit", "Leave", added=("escape", "q")),),
+    ),
+    "guess": Place(
+        "A guess",
+        (),
+        (
+            Action("save", "enter", "save", "Guess", priority=True, added=("enter",)),
+            Action("cancel", "escape", "dismiss", "Cancel", priority=True, added=("escape",)),
+        ),
+    ),
+}

@@ -1,0 +1,107 @@
+"""A machine's menu, and the field for a guess."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import ClassVar
+
+from textual import events, on
+from textual.app import ComposeResult
+from textual.binding import BindingType
+from textual.containers import Vertical
+from textual.screen import ModalScreen
+from textual.widgets import Button, Input, OptionList, Static
+from textual.widgets.option_list import Option
+
+from pghalab.play.moves import MOVES, Move
+from pghalab.play.questions import GUESS_PROMPTS, Question
+from pghalab.screens.dialogs import BOX_CSS, FormDialog
+from pghalab.widgets.keys import bindings, format_keys
+from pghalab.widgets.outline import Choices
+from pghalab.widgets.text import plain
+
+_MOVES_BY_DIGIT = dict(zip("1234567890", MOVES, strict=True))
+
+
+class MoveList(Choices):
+    """A list in which the page keys of a remote select nothing."""
+
+    def action_page_down(self) -> None:
+        """Ignore the key."""
+
+    def action_page_up(self) -> None:
+        """Ignore the key."""
+
+
+class MoveMenu(ModalScreen[Move | None]):
+    """Asks for a move. Nothing is selected at first, so a second Enter breaks nothing."""
+
+    DEFAULT_CSS = BOX_CSS
+    BINDINGS: ClassVar[list[BindingType]] = bindings("choose")
+
+    def __init__(self, node: str, obstacles: Mapping[Move, str], *, is_presenting: bool) -> None:
+        super().__init__()
+        self._node_name = node
+        self._obstacles = obstacles
+        self._is_presenting = is_presenting
+
+    def compose(self) -> ComposeResult:
+        """Create the list."""
+        choices = MoveList(*map(self._build_option, _MOVES_BY_DIGIT))
+        choices.highlighted = None
+        # Some remotes also send the arrows and Enter, so a presenter needs a digit or the mouse.
+        choices.can_focus = not self._is_presenting
+        with Vertical(classes="box") as box:
+            box.border_title = plain(self._node_name, "bold")
+            box.border_subtitle = plain(format_keys(self, "Press a digit, or {choose.cancel} to cancel"))
+            yield choices
+
+    def _build_option(self, digit: str) -> Option:
+        move = _MOVES_BY_DIGIT[digit]
+        obstacle = self._obstacles[move]
+        text = f"{digit}  {MOVES[move].label:30}{obstacle}"
+        return Option(plain(text), id=digit, disabled=bool(obstacle))
+
+    def on_key(self, event: events.Key) -> None:
+        """Choose the move of a digit."""
+        if event.key in _MOVES_BY_DIGIT:
+            event.stop()
+            self._choose(event.key)
+
+    def on_click(self, event: events.Click) -> None:
+        """Cancel after a click beside the menu."""
+        if event.widget is self and event.chain == 1:
+            self.dismiss(None)
+
+    @on(OptionList.OptionSelected)
+    def _selected(self, event: OptionList.OptionSelected) -> None:
+        self._choose(str(event.option.id))
+
+    def _choose(self, digit: str) -> None:
+        move = _MOVES_BY_DIGIT[digit]
+        if self.is_active and not self._obstacles[move]:
+            self.dismiss(move)
+
+
+class GuessDialog(FormDialog[int]):
+    """Asks for the figure of a question."""
+
+    BINDINGS: ClassVar[list[BindingType]] = bindings("guess")
+
+    def __init__(self, question: Question) -> None:
+        super().__init__()
+        self._question = question
+
+    def compose(self) -> ComposeResult:
+        """Create the question, a field and two buttons."""
+        with Vertical(classes="box"):
+            yield Static(plain(self._question.text, "bold"))
+            yield Static(plain(GUESS_PROMPTS[self._question.figure]))
+            yield Input(placeholder="a whole number", restrict="[0-9]{0,5}")
+            yield from self.compose_buttons("Guess", "guess.save")
+
+    @on(Button.Pressed, "#save")
+    def action_save(self) -> None:
+        """Return the number, or None for an empty field."""
+        text = self.query_one(Input).value
+        self.dismiss(int(text) if text else None)

@@ -1,0 +1,73 @@
+"""A shell on one node, beside the map."""
+
+from __future__ import annotations
+
+from typing import Any, cast
+
+from textual import on
+from textual.app import ComposeResult, SuspendNotSupported
+from textual.containers import Vertical
+from textual.message import Message
+
+from pghalab.lab.ssh.shell import run_shell
+from pghalab.lab.types import LabError, Node
+from pghalab.session.shells.lasting_shell import LastingShell, ShellDisplay
+from pghalab.widgets.keys import format_keys
+from pghalab.widgets.shell.terminal import TerminalView
+from pghalab.widgets.text import plain
+
+
+class NodeShell(Vertical):
+    """Keeps running while it is hidden."""
+
+    class Closed(Message):
+        """The user has left or ended the shell."""
+
+    def __init__(self, node: Node) -> None:
+        super().__init__()
+        self.node = node
+        self._shell = LastingShell(node)
+        self._view = TerminalView(lambda _, data: self._shell.write(data))
+
+    def compose(self) -> ComposeResult:
+        """Create the terminal."""
+        yield self._view
+
+    def on_mount(self) -> None:
+        """Open the shell after the layout, so that it begins with its size."""
+        self.border_title = plain(format_keys(self, f"{self.node.name} · {{shell.leave}} returns to the map"))
+        self._shell.connect(ShellDisplay(self._view.receive, self._leave))
+        self.call_after_refresh(self._start)
+
+    def _start(self) -> None:
+        self._shell.resize(*self._view.available_size)
+        self.run_worker(self._shell.run())
+
+    def enter(self) -> None:
+        """Show the shell, and give it the keys."""
+        self.display = True
+        self._shell.reopen()
+        self.screen.set_focus(self._view)
+
+    @on(TerminalView.Left)
+    def _leave(self) -> None:
+        if self.display:
+            self.post_message(self.Closed())
+
+    @on(TerminalView.Resized)
+    def _resized(self, event: TerminalView.Resized) -> None:
+        self._shell.resize(event.columns, event.rows)
+
+    @on(TerminalView.Copied)
+    def _copied(self, event: TerminalView.Copied) -> None:
+        self.app.copy_to_clipboard(event.text)
+
+    @on(TerminalView.FullScreenWanted)
+    async def _fill_with_shell(self) -> None:
+        """Without a terminal engine, run a shell in the whole terminal."""
+        try:
+            with self.app.suspend(), self.app.batch_update():
+                await run_shell(cast(Any, self.node), "postgres")
+        except (LabError, SuspendNotSupported) as error:
+            self.notify(str(error), severity="error", markup=False)
+        self._leave()
