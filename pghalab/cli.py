@@ -51,7 +51,7 @@ def parser(argv: list[str] | None = None) -> CommandParser:
         summary = command.summary
         command_parser = commands.add_parser(command.name, help=summary, summary=f"{summary[0].upper()}{summary[1:]}.")
         _load_function("arguments", f"define_{command.name}")(command_parser)
-        # `doctor`, `night` and `drill` have a --lab of their own.
+        # `doctor`, `play`, `night` and `drill` have a --lab of their own.
         with contextlib.suppress(argparse.ArgumentError):
             # Without a default, it keeps the name given before the command.
             command_parser.add_argument(

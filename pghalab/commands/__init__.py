@@ -55,6 +55,7 @@ COMMAND_GROUPS = {
         Command("goto", "run", "prepare the lab for a lesson or step", takes_course=True),
         Command("reset", "run", "restart a lesson or reset course progress", takes_course=True),
         Command("course", "courses", "list courses or create one", read_only=True, takes_course=True),
+        Command("play", "play", "break a cluster, and see why it reacts"),
         Command("night", "night", "play an incident at night", takes_course=True),
         Command("lint", "lint", "check lesson files", read_only=True, takes_course=True),
     ),

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import argparse
 
-from pghalab.advice import DRILL_LAB, NIGHT_LAB
+from pghalab.advice import DRILL_LAB, NIGHT_LAB, PLAY_LAB
 from pghalab.commands.parser import CommandParser
 
 DEGRADED, BROKEN, UNKNOWN, EMPTY = 3, 4, 5, 6
@@ -269,6 +269,21 @@ def _parse_limit(text: str) -> int:
     if not text.isdecimal() or len(text) > 6:
         raise argparse.ArgumentTypeError("must be a whole number from 0 to 999999")
     return int(text)
+
+
+def define_play(parser: CommandParser) -> None:
+    parser.describe(
+        "Opens the map of a real cluster, with the shop running. Select a machine, cause a failure, and read why each "
+        f"node acts as it does. It always uses a lab of its own, `{PLAY_LAB}`, and stops its nodes at the end. "
+        "The first start builds the cluster.",
+        example="pghalab play",
+        exit_statuses={0: "you have left it", 1: "it could not begin, or its lab has failed"},
+    )
+    # Accepted as by every command, but without an effect.
+    parser.add_argument("--lab", default=argparse.SUPPRESS, help=argparse.SUPPRESS)
+    # A presentation passes these to its child process.
+    parser.add_argument("--presentation-socket", type=int, help=argparse.SUPPRESS)
+    parser.add_argument("--background", choices=("dark", "light"), default="dark", help=argparse.SUPPRESS)
 
 
 def define_night(parser: CommandParser) -> None:

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from pghalab.app import PghalabApp
     from pghalab.cluster.models import ClusterState
     from pghalab.course.models import Course, Lesson
+    from pghalab.screens.own_lab_app import OwnLabApp
     from pghalab.session.backend import Connect, RecordingInfo
 
 
@@ -55,6 +56,8 @@ def console(
         return app.return_code
     if app.next_night:
         return _play_night(lab, app.next_night)
+    if app.next_console == "play":
+        return _play(lab)
     if app.next_course:
         with use_course(app.next_course), advice.use_lab(lab, advice.find_program(), app.next_course):
             return console(lab)
@@ -95,14 +98,28 @@ def describe_leaving(cluster: ClusterState, demo: str = "") -> str:
     return "\n".join(lines)
 
 
+def _play(lab: str) -> int:
+    """Open "What if?", and return to the console of a lab."""
+    from pghalab.commands.play_access import run_play_screen
+
+    # The console may have been closed before it turned this on.
+    gc.enable()
+    return _return_to_console(lab, run_play_screen())
+
+
 def _play_night(lab: str, name: str) -> int:
-    """Play a night, and return to the console of a lab, which shows why the night has failed, if it has."""
+    """Play a night, and return to the console of a lab."""
     from pghalab.commands.night_access import find_night, run_night_screen, use_nights
 
     # The console may have been closed before it turned this on.
     gc.enable()
     with use_nights() as course:
         app = run_night_screen(course, find_night(course, name))
+    return _return_to_console(lab, app)
+
+
+def _return_to_console(lab: str, app: OwnLabApp) -> int:
+    """Open the console with the error of a closed app, if it has one. After a signal or a crash, return its status."""
     if app.return_code:
         return app.return_code
     if app.error is not None and not isinstance(app.error, LabError):

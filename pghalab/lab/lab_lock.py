@@ -43,6 +43,8 @@ COURSE = "runs the course"
 """Activity of `pghalab run`, for which other processes do not wait. Processes compare it: do not change it."""
 NIGHT = "plays a night"
 """Activity of `pghalab night`, during which other programs hide the lab. Processes compare it too."""
+WHAT_IF = "has What if open"
+"""Activity of `pghalab play`. Processes compare it too."""
 WAIT = 90.0
 """Seconds to wait for another program's change."""
 POLL = 0.5
@@ -200,6 +202,9 @@ def _lab_controlled_error(lab: str, holder: ProcessIdentity, todo: str) -> LabEr
     if holder.doing == NIGHT:
         what = f"A night is being played in this lab: {holder}."
         todo = "Finish or leave that night first."
+    elif holder.doing == WHAT_IF:
+        what = f"“What if?” is already open: {holder}."
+        todo = "Leave it there first."
     if may_be_stale(lab, holder):
         todo += f" {UNLOCK_ADVICE} {format_unlock_command(lab)}"
     return LabError(what, todo=todo, kind="controlled")

@@ -139,9 +139,13 @@ class LocalLab:
             await self.engine()
         if link:
             await (self._snapshots.report_on_open() if self._read_only else self._snapshots.repair_on_open())
-            self._nodes.start()
-            following = follow_engine_events(self.name, self.engine, self._containers.publish)
-            self._following = asyncio.create_task(following, name=f"engine of {self.name}")
+            self.link()
+
+    def link(self) -> None:
+        """Follow the engine's events and keep SSH connections to the nodes, in a lab that was opened without `link`."""
+        self._nodes.start()
+        following = follow_engine_events(self.name, self.engine, self._containers.publish)
+        self._following = asyncio.create_task(following, name=f"engine of {self.name}")
 
     async def close(self) -> None:
         """Close the connections to the nodes and the engine; the lab keeps running."""

@@ -15,6 +15,7 @@ from textual.events import Event, Key, MouseDown, Paste
 from textual.message import Message
 from textual.screen import ModalScreen, Screen
 
+from pghalab.advice import NIGHT_LAB, PLAY_LAB
 from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Lesson
 from pghalab.course.reading.selection import read_setting
@@ -73,7 +74,7 @@ class BaseApp(RootApp):
         """What this console may do."""
         self.recorded = recorded
         """The recording that `connect` opens; None for a real lab."""
-        self.next_console: Literal["", "replay"] = ""
+        self.next_console: Literal["", "replay", "play"] = ""
         """What to open after this console is closed."""
         self.next_step = ""
         """The step at which `next_console` opens; empty for its home screen."""
@@ -235,6 +236,12 @@ class BaseApp(RootApp):
                 then()
 
         self.push_screen(Confirm(question, yes, danger=danger), answered)
+
+    @property
+    def offers_play(self) -> bool:
+        """Whether the user can open "What if?", which needs a terminal and a further lab on the user's machine."""
+        is_own_lab = self.recorded is None and self.session.state.lab_name not in (NIGHT_LAB, PLAY_LAB)
+        return is_own_lab and self.policy.own_machine and not self.is_web
 
     @property
     def offers_recording(self) -> bool:

@@ -36,6 +36,7 @@ def test_every_lab_command_is_recognised():
         "keys",
         "lint",
         "night",
+        "play",
         "replay",
     }
 

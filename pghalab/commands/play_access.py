@@ -1,0 +1,54 @@
+"""Open the lab and the screen of "What if?", for `pghalab play` and for the console."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import AsyncGenerator, Iterator
+from contextlib import asynccontextmanager, contextmanager
+from typing import TYPE_CHECKING
+
+from pghalab.advice import PLAY_LAB, find_program, use_lab
+from pghalab.commands.lab_access import open_lab, stop_afterwards
+from pghalab.course.reading.loader import LESSONS_FOLDER
+from pghalab.course.reading.selection import use_course
+from pghalab.lab.lab_lock import WHAT_IF, LabLock
+from pghalab.lab.local_lab import LocalLab
+from pghalab.session.scratch_lab import PLAY
+
+if TYPE_CHECKING:
+    from pghalab.screens.own_lab_app import OwnLabApp
+
+log = logging.getLogger(__name__)
+
+
+@contextmanager
+def use_play_lab() -> Iterator[None]:
+    """Let messages name the lab of play, and choose the built-in course, because another could ask for other nodes."""
+    with use_lab(PLAY_LAB, find_program()), use_course(str(LESSONS_FOLDER)):
+        yield
+
+
+@asynccontextmanager
+async def open_play_lab() -> AsyncGenerator[LocalLab]:
+    """Lock, open and claim the lab of play, and stop its nodes at the exit; raises LabError."""
+    # Each change takes its own lock. One for the whole time would block a repair that runs in another task.
+    with LabLock(PLAY_LAB, doing=WHAT_IF):
+        # A printed notice would be drawn over the screen.
+        async with (
+            open_lab(PLAY_LAB, creates=True, notify=log.warning) as lab,
+            PLAY.claim(lab),
+            stop_afterwards(lab),
+        ):
+            # Opened with `link`, the lab would first finish an interrupted restore, which the next one replaces.
+            lab.link()
+            yield lab
+
+
+def run_play_screen() -> OwnLabApp:
+    """Show the screen, and return the app when it is closed and the nodes have stopped."""
+    from pghalab.screens.play.app import PlayApp
+
+    with use_play_lab():
+        app = PlayApp(open_play_lab)
+        app.run()
+    return app
