@@ -284,6 +284,18 @@ class PghalabApp(PresentingApp):
 
         self.confirm(f"Open the course “{title}”? Your progress in this one is saved.", "Open", leave)
 
+    def action_play(self) -> None:
+        """Leave the console for "What if?", after confirmation if a command is running."""
+
+        def leave() -> None:
+            self.next_console = "play"
+            self._leave(0)
+
+        if self.session.task_runner.busy:
+            self.confirm("Leave the console? Your running command is stopped.", "Leave", leave, danger=True)
+        else:
+            leave()
+
     def action_play_night(self, name: str) -> None:
         """Leave the console for a night, after confirmation."""
 
@@ -318,6 +330,7 @@ class PghalabApp(PresentingApp):
 
     @work(group="leave", exit_on_error=False)
     async def _close_and_exit(self, code: int) -> None:
+        await self.play_process.stop()
         limit = STOP_SECONDS if self.session.task_runner.busy else CLOSE_SECONDS
         closing = asyncio.create_task(self.session.close(), name="closing the session")
         await asyncio.wait({closing}, timeout=limit)

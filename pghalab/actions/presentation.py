@@ -29,6 +29,7 @@ PLACES: dict[str, Place] = {
             Action("by-keys", "K,f10", "by_keys", "Type with any key"),
             Action("show-keys", "k", "show_keys", "Show the keys"),
             Action("why", "w", "why", "Show the problem"),
+            Action("play", "i", "app.present_play", "What if?", added=("i",)),
             Action("room", "V", "app.share", "Share the lesson"),
             Action("help", "question_mark,f1", "app.help", "Help"),
             Action("quit", "ctrl+q", "app.quit", "Quit"),

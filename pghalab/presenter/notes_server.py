@@ -82,7 +82,7 @@ class NotesServer:
     def _run_order(self, message: Any) -> None:
         match message:
             case {"do": str(order)} if order in ORDERS:
-                if self._presentation is not None:
+                if self._presentation is not None and not self._presentation.is_away:
                     getattr(self._presentation, ORDERS[order])()
             case _:
                 raise ValueError(f"not a command for the presentation: {message!r:.80}")

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from random import Random
 
 from pghalab.course.events import SUCCESSFUL
@@ -45,6 +46,7 @@ OUTCOME_INTERVAL = 0.1
 RESTART_SECONDS = 30.0
 """Seconds after which a repeated, unattended presentation restarts after a failed step."""
 CONTINUED = "Continued where the last presentation of these lessons ended. You can restart it."
+AWAY = "“What if?” is on the projector. Leave it there to continue."
 
 
 class Presentation(PresentationSwitches):
@@ -297,6 +299,17 @@ class Presentation(PresentationSwitches):
         self.player.type_next(1)
         self._publish_change()
         return True
+
+    @contextmanager
+    def step_away(self) -> Iterator[None]:
+        """Stay at the current page while another program has the projector. A running step continues."""
+        self.is_away = True
+        self.notices.add(AWAY, lambda: self.is_away)
+        try:
+            yield
+        finally:
+            self.is_away = False
+            self._publish_change()
 
     def return_from_shell(self, *, touched: bool) -> None:
         """Return the keys to the presentation.

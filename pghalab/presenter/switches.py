@@ -21,6 +21,8 @@ class PresentationSwitches(ABC):
         """The audience sees the live panes instead of the step."""
         self.own_shell = False
         """The presenter is typing in a shell."""
+        self.is_away = False
+        """Another program has the projector."""
         self.by_keys = False
         """Each key press types one character of the command."""
         self.history = PresentationHistory()
@@ -32,7 +34,8 @@ class PresentationSwitches(ABC):
     @property
     def is_suspended(self) -> bool:
         """Nothing continues automatically now."""
-        return self.paused or self.black or self.cluster or self.own_shell or self.history.back is not None
+        is_covered = self.black or self.cluster or self.own_shell or self.is_away
+        return self.paused or is_covered or self.history.back is not None
 
     def pause(self) -> None:
         """Pause or continue."""

@@ -158,6 +158,7 @@ class HomeScreen(ConsoleScreen):
         sections = menu.list_sections(
             is_new=self._is_new,
             has_routes=self.console.policy.allows("home.route"),
+            has_play=self.console.offers_play,
             nights=self._nights,
             other_courses=self._other_courses,
         )
@@ -355,6 +356,8 @@ class HomeScreen(ConsoleScreen):
             self._open_lesson(key)
         elif kind == "retake":
             self._ask_to_retake(key)
+        elif kind == "play":
+            self.call_later(self.run_action, "app.play")
         elif kind == "night":
             self.call_later(self.run_action, f"app.play_night({key!r})")
         elif kind == "course":

@@ -89,7 +89,7 @@ async def test_lesson_can_be_selected_before_the_course_is_read(folder):
     console = Console(folder)
     read, console.app.session.read_course = held_back(console.app.session.read_course)
     async with console.app.run_test(size=(100, 30)) as pilot:
-        assert len(list_lines(console)) == 4 and "First things" in list_lines(console)[1]
+        assert len(list_lines(console)) == 5 and "First things" in list_lines(console)[1]
         await pilot.press("down", "j", "enter")
         assert isinstance(console.app.screen, HomeScreen)
         read.set()
@@ -127,7 +127,8 @@ async def test_lessons_are_listed_by_part(folder, tmp_path):
         await opened(console, pilot)
         assert list_lines(console)[1:3] == ["Build it › 3 min 1 lesson", "Break it › 5 min 1 lesson"]
         lines = console.app.screen.query_one(HomeList)
-        for key, title in (("G", "Ask a question"), ("k", "Break it"), ("tab", "Start"), ("o", "Break it")):
+        moves = (("G", "Ask a question"), ("k", "What if?"), ("k", "Break it"), ("tab", "Start"), ("o", "Break it"))
+        for key, title in moves:
             await pilot.press(key)
             await until(pilot, lambda title=title: lines.selected.title == title)
             assert [str(option.prompt).startswith(" ▸") for option in lines.options].count(True) == 1
@@ -281,7 +282,17 @@ async def test_new_user_sees_the_ways_into_the_course(folder):
     async with console.app.run_test(size=(80, 24)) as pilot:
         await opened(console, pilot)
         await select(console, pilot, "A night on call")
-        titles = ["See a failover", "Build it yourself", "One evening", "I inherit", "I teach", "A night", "All", "Ask"]
+        titles = [
+            "See a failover",
+            "Build it yourself",
+            "One evening",
+            "I inherit",
+            "I teach",
+            "A night",
+            "All",
+            "What if?",
+            "Ask",
+        ]
         assert all(line.startswith(title) for line, title in zip(list_lines(console), titles, strict=True))
         assert f"{sum(lesson.minutes for lesson in evening)} min The lessons that matter most" in list_lines(console)[2]
         lines = console.app.screen.query_one(HomeList)

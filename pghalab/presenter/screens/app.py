@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import signal
 from collections.abc import Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING
@@ -11,8 +12,10 @@ from textual.filter import LineFilter
 from textual.notifications import SeverityLevel
 
 from pghalab.course.models import Lesson, Step
+from pghalab.out import clear, say
 from pghalab.presenter import settings
 from pghalab.presenter.audience.process import PageProcess
+from pghalab.presenter.play_process import PlayProcess
 from pghalab.presenter.playlist import Playlist, playlist_from
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.screens.base_app import BaseApp
@@ -47,6 +50,11 @@ class PresentingApp(BaseApp):
     def page_process(self) -> PageProcess:
         """Runs `pghalab serve`."""
         return PageProcess(self.session.state.lab_name)
+
+    @cached_property
+    def play_process(self) -> PlayProcess:
+        """Runs `pghalab play` during a presentation."""
+        return PlayProcess()
 
     # The first screen does not wait for the modules of these two.
 
@@ -85,6 +93,23 @@ class PresentingApp(BaseApp):
         from pghalab.presenter.screens.audience_page import control_page
 
         await control_page(self)
+
+    @work(group="play", exit_on_error=False)
+    async def action_present_play(self) -> None:
+        """Give the terminal to "What if?", and hold the presentation at its page meanwhile."""
+        presentation = self.presentation
+        if presentation is None or presentation.is_away:
+            return
+        # Until the child has set the terminal up, Ctrl+C is a signal for both processes.
+        handler = signal.signal(signal.SIGINT, lambda *_: None)
+        try:
+            with presentation.step_away(), self.suspend(), self.batch_update():
+                # The audience would see the presenter's earlier commands.
+                clear()
+                say("What if?")
+                await self.play_process.run(self.presenter_settings.background)
+        finally:
+            signal.signal(signal.SIGINT, handler)
 
     def present(
         self, playlist: Playlist, typing_speed: TypingSpeed | None = None, *, start: Step | None = None, **how: bool
@@ -141,5 +166,7 @@ class PresentingApp(BaseApp):
             self.presentation.notices.add(message)
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        """Disable the command palette during a presentation."""
+        """Disable the command palette during a presentation, and "What if?" where it is not offered."""
+        if action in ("play", "present_play"):
+            return self.offers_play
         return action != "command_palette" or self.presentation is None

@@ -59,6 +59,13 @@ class ListedNight:
 _ABOUT_NIGHTS = (
     "The cluster is broken, and you have only a shell. A night has nodes of its own: your lab does not change."
 )
+_PLAY = Entry(
+    "play:",
+    "What if?",
+    summary="Break a cluster, and see why it reacts",
+    about="Crash, freeze or cut off a machine while the shop is taking orders. "
+    "This cluster has nodes of its own: your lab does not change.",
+)
 _SEARCH = Entry("search:", "Ask a question", summary="Or paste an error message")
 
 
@@ -85,12 +92,20 @@ class HomeMenu:
         self._steps, self._skipped = state.steps, state.skipped
 
     def list_sections(
-        self, *, is_new: bool, has_routes: bool, nights: Sequence[ListedNight], other_courses: Mapping[str, str]
+        self,
+        *,
+        is_new: bool,
+        has_routes: bool,
+        has_play: bool,
+        nights: Sequence[ListedNight],
+        other_courses: Mapping[str, str],
     ) -> list[list[Entry]]:
         """Return the lines in sections. Without `has_routes`, the user cannot choose a way through the course."""
         course = self._course
         ways = self._list_ways() if has_routes else []
         on_call = [_describe_nights(nights)] if nights else []
+        # Its results refer to the built-in lessons.
+        play = [_PLAY] if has_play and course.definition.id == BUILTIN else []
         others = [Entry(f"course:{name}", title, summary="Another course") for name, title in other_courses.items()]
         if is_new and has_routes and begins_with_failure(course):
             everything = Entry(
@@ -100,7 +115,7 @@ class HomeMenu:
                 format_count(len(course.lessons), "lesson"),
                 contents=tuple(self._list_parts()),
             )
-            return [[replace(ways[0], key=START), *ways[1:], *on_call], [everything, _SEARCH, *others]]
+            return [[replace(ways[0], key=START), *ways[1:], *on_call], [everything, *play, _SEARCH, *others]]
         start, route = [self._describe_start(is_new=is_new)], []
         if (chosen := course.definition.routes.get(self._state.route)) is not None:
             group = self._describe_lessons("group:route", chosen.title, course.find_route(self._state.route))
@@ -112,7 +127,7 @@ class HomeMenu:
         parts = self._list_parts(without=course.first_failure if ways else None)
         if ways and not is_new:
             ways = [Entry("group:routes", "Routes", summary="Other ways through the course", contents=tuple(ways))]
-        return [start, route, parts, [*ways, *on_call, _SEARCH, *others]]
+        return [start, route, parts, [*ways, *on_call, *play, _SEARCH, *others]]
 
     def describe_retakes(self, exercises: Sequence[Step]) -> Entry:
         """Return the line that offers some exercises once more."""
