@@ -10,6 +10,7 @@ import pytest
 from pghalab import cli
 from pghalab.commands import drill
 from pghalab.drill.models import DrillResult, Outcome
+from pghalab.failures import DRILL_FAILURES
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.types import LabError
@@ -111,3 +112,10 @@ def test_output_of_a_running_drill_stays(monkeypatch):
     with LabLock("pgdr"):
         assert cli.main(["drill"]) == 1
     assert output.read_text() == "running"
+
+
+def test_only_offers_the_failures_of_the_table(capsys):
+    # The arguments repeat the names, because the help imports no other module.
+    with pytest.raises(SystemExit):
+        cli.parser().parse_args(["drill", "--help"])
+    assert f"onlythis:{','.join(DRILL_FAILURES)}--" in "".join(capsys.readouterr().out.split())
