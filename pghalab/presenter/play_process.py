@@ -14,7 +14,7 @@ from pghalab.lab.types import LabError
 
 COMMAND = (sys.executable, "-m", "pghalab", "play")
 MAX_READ_BYTES = 4096
-_LEFT_BY_USER = (0, 128 + signal.SIGINT, -signal.SIGINT)
+_LEFT_BY_USER = (0, 128 + signal.SIGHUP, 128 + signal.SIGINT, -signal.SIGINT)
 
 
 class PlayProcess:
