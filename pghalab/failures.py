@@ -91,7 +91,8 @@ FAILURES: dict[Failure, FailureKind] = {
         in_drill=True,
         is_default=True,
     ),
-    "cut-etcd": FailureKind("sudo iptables -I OUTPUT -p tcp --dport 2379 -j DROP", undo=(RECONNECT,)),
+    # The node's own member keeps working. The map asks it on 127.0.0.1, which Patroni does not use.
+    "cut-etcd": FailureKind("sudo iptables -I OUTPUT -p tcp --dport 2379 ! -d 127.0.0.1 -j DROP", undo=(RECONNECT,)),
     "cut-replicas": FailureKind("sudo iptables -I OUTPUT -p tcp --sport 5432 -d {others} -j DROP", undo=(RECONNECT,)),
     "stop-etcd": FailureKind("pkill -9 -x etcd", undo=(START_ETCD,)),
     # `stop-etcd` on a majority of the members.

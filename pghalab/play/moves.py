@@ -32,7 +32,7 @@ class MoveTexts:
 MOVES: Final[dict[Move, MoveTexts]] = {
     "crash": MoveTexts("Crash Patroni and PostgreSQL", "crashed {node}.", 15, "crashed"),
     "kill-postgres": MoveTexts("Kill only PostgreSQL", "killed PostgreSQL on {node}.", 15),
-    "kill-patroni": MoveTexts("Kill only Patroni", "killed Patroni on {node}.", 19, "no Patroni"),
+    "kill-patroni": MoveTexts("Kill only Patroni", "killed Patroni on {node}.", 19, "Patroni dead"),
     "power-cut": MoveTexts("Cut the power", "cut the power of {node}.", 15, "power off"),
     "freeze": MoveTexts("Freeze it", "froze {node}.", 33, "frozen"),
     "cut-etcd": MoveTexts("Cut it off from etcd", "cut {node} off from etcd.", 20, "no etcd link"),

@@ -172,6 +172,7 @@ class Playground:
             await self.open_shop()
         roles = {node: role for role, nodes in list_nodes_by_role(self.cluster).items() for node in nodes}
         self.story_since = time.time()
+        self.actions = ()
         self.measuring_error = ""
         self.experiment = Experiment(self.story_since, self.settings, roles, observe(self.cluster))
         return self.experiment

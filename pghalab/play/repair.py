@@ -41,10 +41,12 @@ async def wait_until_healthy(lab: Lab, get_cluster: Callable[[], ClusterState]) 
     deadline = Deadline(MAX_REPAIR_SECONDS, lab.speed)
     unhealthy_at = time.monotonic()
     has_resumed = False
-    while time.monotonic() < unhealthy_at + STEADY_SECONDS:
+    while True:
         await asyncio.sleep(POLL_SECONDS)
         cluster = get_cluster()
         if is_healthy(cluster):
+            if time.monotonic() >= unhealthy_at + STEADY_SECONDS:
+                return
             continue
         if await deadline.is_over():
             raise LabError(f"After {deadline.seconds:.0f} s, {_describe_problem(cluster)}.")

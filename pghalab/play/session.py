@@ -9,9 +9,10 @@ from functools import partial
 from typing import Literal
 
 from pghalab.lab.local_lab import LocalLab
-from pghalab.lab.types import CauseText, LabError, ProgressText, report_nothing
+from pghalab.lab.types import CauseText, ProgressText, report_nothing
 from pghalab.play.jobs import Jobs
 from pghalab.play.playground import Playground
+from pghalab.session.lesson_start import explain_failed_start
 from pghalab.session.overall_progress import OverallProgress
 from pghalab.session.scratch_lab import PLAY
 
@@ -70,10 +71,12 @@ class PlaySession:
         try:
             async with asyncio.TaskGroup() as group:
                 group.create_task(self.playground.watch())
-                await self.playground.open_shop()
+                with explain_failed_start(PLAY.subject, PLAY.retry_advice):
+                    await self.playground.open_shop()
                 self.phase = "ready"
                 await self.jobs.run()
-        except* LabError as errors:
+        except ExceptionGroup as errors:
+            # The first error has cancelled the other task. The user gets its message only outside a group.
             raise errors.exceptions[0] from None
 
     def _note_progress(self, text: str) -> None:

@@ -69,8 +69,9 @@ class MoveMenu(ModalScreen[Move | None]):
             self._choose(event.key)
 
     def on_click(self, event: events.Click) -> None:
-        """Cancel after a click beside the menu."""
-        if event.widget is self and event.chain == 1:
+        """Cancel after a click beside the menu, unless it is the rest of the double click that opened it."""
+        is_inside = self.query_one(".box").region.contains_point(event.screen_offset)
+        if self.is_active and not is_inside and event.chain == 1:
             self.dismiss(None)
 
     @on(OptionList.OptionSelected)

@@ -55,8 +55,8 @@ class PlaygroundScreen(Screen[None]):
 
     @property
     def active_bindings(self) -> dict[str, ActiveBinding]:
-        """The active bindings in the order of `actions`."""
-        return sort_bindings(super().active_bindings)
+        """The active bindings in the order of `actions`; none while a shell has the focus, and gets every key."""
+        return sort_bindings(super().active_bindings) if self.focused is None else {}
 
     def compose(self) -> ComposeResult:
         """Create the parts."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from itertools import cycle
 
-from pghalab.cluster.tables import Cell, Line, Tone
+from pghalab.cluster.tables import Cell, Line, Tone, measure_line
 from pghalab.play.experiment import Experiment
 from pghalab.play.notebook import Notebook, find_answered_question
 from pghalab.play.results import Result, describe_cost, describe_guess, describe_leader, summarize
@@ -26,12 +26,20 @@ def draw_result(experiment: Experiment, result: Result, notebook: Notebook, widt
             guess = f"{describe_guess(question.figure, notebook.guesses[question])} "
     is_bad = result.is_down or result.is_split or result.measurement.lost
     verdict = Cell(f"{describe_leader(result)} {describe_cost(result)}", "bad" if is_bad else "", bold=True)
-    lines: list[Line] = [(Cell(guess), verdict, Cell(f" Lesson {lesson} goes deeper.", "quiet"))]
+    lines = _append_sentence((Cell(guess), verdict), Cell(f"Lesson {lesson} goes deeper.", "quiet"), width)
     if bar := draw_bar(result.phases, width):
         lines.append(bar)
     if (earlier := notebook.find_comparison(experiment)) is not None:
         lines.append((*_draw_summary(earlier, result), Cell("  │  ", "quiet"), *_draw_summary(result, earlier)))
     return lines
+
+
+def _append_sentence(line: Line, sentence: Cell, width: int) -> list[Line]:
+    """Return a line and a sentence, which gets its own line instead of being split."""
+    joined = (*line, Cell(" "), sentence)
+    if measure_line(line) <= width < measure_line(joined):
+        return [line, (sentence,)]
+    return [joined]
 
 
 def _draw_summary(result: Result, other: Result) -> Line:
