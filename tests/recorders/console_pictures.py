@@ -1,26 +1,21 @@
 """The manual's pictures of the console. Each function takes a lab's name, and returns files by their names."""
 
-import asyncio
-import time
 from dataclasses import replace
-from itertools import pairwise
 
 from pghalab.app import PghalabApp
 from pghalab.lab.host.paths import state_root
 from pghalab.screens.lesson import LessonScreen
 from tests.bench.console import open_console
-from tests.recorders.drawing import to_gif, to_png
-from tests.recorders.labs import RecordingFailed, run_pghalab
+from tests.recorders.drawing import to_png
+from tests.recorders.labs import run_pghalab
 from tests.recorders.screens import PATIENCE, enter_command, export_screen, settle
 from tests.ui.night import see
 from tests.waiting import until
 
-LESSON, KILL = "first-failure", "first-kill"
-HOME_SIZE, CONSOLE_SIZE, FILM_SIZE, DOCTOR_SIZE = (100, 24), (120, 40), (120, 33), (120, 22)
-FRAME_SECONDS = 1.0
-FRAMES_BEFORE, FRAMES_AFTER = 3, 6
-LAST_FRAME = 4.0
-"""Seconds for which the last frame stays."""
+KILL = "first-kill"
+HOME_SIZE = (100, 24)
+CONSOLE_SIZE = (120, 40)
+DOCTOR_SIZE = (120, 22)
 WRITTEN_FOR = 30
 """Seconds for which the shop has written before a picture, so that its bar is filled."""
 DEFAULT_STATE_ROOT = "~/.local/state/pghalab"
@@ -60,34 +55,6 @@ async def take_console(lab):
         await settle(app)
         screen = export_screen(app, lab)
     return {"console.png": await to_png(screen)}
-
-
-async def film_failover(lab):
-    """A failover in real time, from the healthy cluster until the shop writes again."""
-    await run_pghalab(lab, "goto", KILL)
-    taken = []
-    async with open_console(lab, FILM_SIZE) as (app, _):
-        runner = app.session.task_runner
-
-        async def take_frame():
-            taken.append((export_screen(app, lab), time.monotonic()))
-            await asyncio.sleep(FRAME_SECONDS - time.monotonic() % FRAME_SECONDS)
-
-        await open_kill_step(app)
-        await settle(app)
-        for _ in range(FRAMES_BEFORE):
-            await take_frame()
-        if not runner.run_step(KILL):
-            raise RecordingFailed(f"Cannot run `{KILL}`: {runner.refusal()}")
-        while runner.busy:
-            await take_frame()
-        if runner.runs[KILL].outcome != "done":
-            raise RecordingFailed(f"`{KILL}` was not done: {runner.runs[KILL].reason}")
-        for _ in range(FRAMES_AFTER):
-            await take_frame()
-    await run_pghalab(lab, "reset", LESSON, "--yes")
-    frames = [(screen, following - at) for (screen, at), (_, following) in pairwise(taken)]
-    return {"failover.gif": await to_gif([*frames, (taken[-1][0], LAST_FRAME)])}
 
 
 def hide_state_root(session):

@@ -4,10 +4,11 @@ import time
 
 from pghalab.advice import DEFAULT_LAB
 from tests.recorders.class_pictures import take_board, take_participant
-from tests.recorders.console_pictures import film_failover, take_console, take_doctor, take_home
+from tests.recorders.console_pictures import take_console, take_doctor, take_home
 from tests.recorders.labs import Labs
 from tests.recorders.map_picture import take_map
 from tests.recorders.night_picture import take_night
+from tests.recorders.play_film import film_failover
 from tests.recorders.presentation_pictures import take_presentation
 
 PICTURES = {
