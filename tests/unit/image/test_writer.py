@@ -84,3 +84,15 @@ def test_report_saves_the_figures_of_its_lines(tmp_path, monkeypatch):
     assert lines == ["confirmed rows  3", "lost rows       1 (2)", "longest gap     25.4 s, T to T, pgha1 to pgha2"]
     saved = json.loads((tmp_path / "figures").read_text())
     assert [saved[line] for line in lines] == [{}, {"lost": 1}, {"outage": 25.4}]
+
+
+def test_failed_row_and_lasting_silence_are_interruptions():
+    rows = [ledger.Row(number, at, "pgha1") for number, at in ((1, 10.0), (2, 11.0), (5, 11.5), (6, 11.6))]
+    gaps = program.find_interruptions(rows, 20.0)
+    assert [(gap.begin, gap.end, gap.new_server) for gap in gaps] == [(11.0, 11.5, "pgha1"), (11.6, 20.0, "")]
+
+
+def test_deadline_interrupts_a_wait():
+    script = f"import signal, {program.__name__} as writer\nwith writer.limit_time(1): signal.pause()"
+    done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, timeout=60)
+    assert "psycopg.OperationalError: no answer within 1 s" in done.stderr

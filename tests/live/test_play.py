@@ -1,0 +1,157 @@
+"""The story, the results and the repair of “What if?” agree with the servers."""
+
+import asyncio
+import random
+import time
+from contextlib import nullcontext
+
+import pytest
+
+from pghalab.lab.types import LabError
+from pghalab.play import repair
+from pghalab.play.moves import BRING_BACK, MOVES
+from pghalab.play.nodes import list_servers, run_command
+from pghalab.play.observation import find_leader, observe
+from pghalab.play.results import describe_cost, describe_leader
+from pghalab.play.session import PlaySession
+from pghalab.play.settings import NORMAL_TTL, SHORT_TTL, Settings
+from pghalab.text import format_count
+from tests.live.playground import (
+    MAX_SETTLING_SECONDS,
+    list_missing,
+    list_promotions,
+    list_writable,
+    open_playground,
+    run_status,
+)
+from tests.waiting import until
+
+CLUSTERS = 5
+PAIRS_PER_CLUSTER = 5
+PAUSE_SECONDS = (0, 3, 15, 35)
+"""Between two failures: together, before Patroni notices the first, while the key expires, and after a failover."""
+LEADER_WEIGHT = 5
+
+
+async def check_status(lab):
+    before = await list_writable(lab)
+    status, output = await run_status(lab)
+    after = await list_writable(lab)
+    # The cluster can recover or fail while `status` is running.
+    assert status != 0 or 1 in (len(before), len(after)), f"{before} and {after} accept writes:\n{output}"
+
+
+async def check_result(playground):
+    """Wait for the result, compare it with the servers, and return it."""
+    lab = playground.lab
+    experiment = playground.experiment
+    await check_status(lab)
+    await until(lambda: experiment.result, MAX_SETTLING_SECONDS)
+    result = experiment.result
+    print(f"  {describe_leader(result)} {describe_cost(result)} {result.phases}", flush=True)
+    if result.measurement.lost is not None:
+        missing = await list_missing(lab, result.observation.survivor)
+        assert result.measurement.lost == sum(number <= result.measurement.last_row for number in missing)
+    writable = await list_writable(lab)
+    await check_status(lab)
+    # A result is withdrawn if the cluster changes after all.
+    if experiment.changed_at < result.measurement.now:
+        assert writable == list(result.observation.writable)
+    return result
+
+
+async def check_repair(playground):
+    lab = playground.lab
+    was_over = playground.experiment.is_over
+    began = time.monotonic()
+    await playground.repair()
+    summary = playground.actions[-1].text
+    print(f"  After {time.monotonic() - began:.0f} s: {summary}", flush=True)
+    status, output = await run_status(lab)
+    assert status == 0, output
+    (leader,) = await list_writable(lab)
+    lost = len(await list_missing(lab, leader))
+    assert was_over or f"lost {format_count(lost, 'order') if lost else 'no orders'}." in summary
+    told = [event.node for event in playground.cluster.events if event.decision == "promoted"]
+    assert told == await list_promotions(lab)
+
+
+async def test_lost_orders_are_counted_and_the_old_leader_rejoins(runner):
+    async with open_playground(runner.lab) as playground:
+        await playground.change_settings(Settings(ttl=SHORT_TTL))
+        leader = find_leader(playground.cluster)
+        await playground.make_move("cut-replicas", leader)
+        await until(lambda: any(row.stalled for row in playground.cluster.nodes.value), MAX_SETTLING_SECONDS)
+        await playground.make_move("power-cut", leader)
+        result = await check_result(playground)
+        assert result.measurement.lost > 0
+        assert result.observation.survivor not in ("", leader)
+        assert "waiting for the key" in result.phases
+        await check_repair(playground)
+        assert any(event.node == leader and "pg_rewind" in event.evidence for event in playground.cluster.events)
+
+
+@pytest.mark.nodes(5)
+async def test_failed_repair_restores_the_snapshot(lab, monkeypatch):
+    session = PlaySession(lambda: nullcontext(lab))
+    async with asyncio.TaskGroup() as group:
+        group.create_task(session.run())
+        await until(lambda: session.phase == "ready", 900)
+        playground = session.playground
+        await playground.change_settings(Settings(failsafe=True))
+        replica = list_servers(lab)[-1]
+        await playground.make_move("crash", replica.name)
+        await run_command(replica, "sed -i 's/:2379/:2378/' /pgha/config/patroni.yaml")
+        with monkeypatch.context() as patch:
+            patch.setattr(repair, "MAX_REPAIR_SECONDS", 10)
+            session.jobs.repair()
+            await until(lambda: "snapshot is being restored" in playground.actions[-1].text, MAX_SETTLING_SECONDS)
+        await until(lambda: not playground.is_busy, MAX_SETTLING_SECONDS)
+        assert "The cluster is healthy" in playground.actions[-1].text
+        assert playground.settings == Settings()
+        assert observe(playground.cluster).is_selling
+        status, output = await run_status(lab)
+        assert status == 0, output
+        session.leave()
+
+
+async def cause_random_failure(playground, chance):
+    leader = find_leader(playground.cluster)
+    nodes = [*playground.lab.nodes, *[leader] * (LEADER_WEIGHT - 1)]
+    choices = [(move, node) for move in MOVES for node in nodes if move != BRING_BACK]
+    chance.shuffle(choices)
+    for move, node in choices:
+        if playground.find_obstacle(move, node):
+            continue
+        print(f"  {move} on {node}{', the leader' if node == leader else ''}", flush=True)
+        try:
+            await playground.make_move(move, node)
+        except LabError as error:
+            # A broken cluster can refuse a switchover, and the first failure can have ended a process.
+            if playground.experiment is None:
+                raise
+            print(f"  refused: {error}", flush=True)
+        else:
+            return
+    pytest.fail("No failure is possible.")
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("part", range(CLUSTERS))
+async def test_random_pairs_of_failures(runner, chance, part):
+    chance = random.Random(chance.getrandbits(32) + part)
+    async with open_playground(runner.lab) as playground:
+        for _ in range(PAIRS_PER_CLUSTER):
+            settings = Settings(chance.random() < 0.5, chance.random() < 0.5, chance.choice([SHORT_TTL, NORMAL_TTL]))
+            pause = chance.choice(PAUSE_SECONDS)
+            print(f"{settings}, {pause} s between the failures", flush=True)
+            await playground.change_settings(settings)
+            # Without the earlier orders, every missing one belongs to this pair.
+            await playground.open_shop()
+            playground.is_busy = True
+            await cause_random_failure(playground, chance)
+            await asyncio.sleep(pause)
+            await cause_random_failure(playground, chance)
+            playground.is_busy = False
+            await check_result(playground)
+            await check_repair(playground)
