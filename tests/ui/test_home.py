@@ -133,7 +133,7 @@ async def test_lessons_are_listed_by_part(folder, tmp_path):
             await until(pilot, lambda title=title: lines.selected.title == title)
             assert [str(option.prompt).startswith(" ▸") for option in lines.options].count(True) == 1
             assert str(lines.highlighted_option.prompt).startswith(" ▸")
-        for count in (5, 4, 5):
+        for count in (6, 5, 6):
             await pilot.press("enter")
             await until(pilot, lambda count=count: len(list_lines(console)) == count)
         await pilot.click(lines, offset=(8, 4))
