@@ -8,10 +8,10 @@ import statistics
 import sys
 import tempfile
 
-from tests.bench import classroom, console, failover_report
+from tests.bench import classroom, console, failover_report, play
 from tests.bench.lab import bench_lab
 
-PARTS = ("start", "goto", "restore", "idle", "keys", "leader", "class", "report")
+PARTS = ("start", "goto", "restore", "idle", "keys", "leader", "class", "report", "play")
 LAB_PARTS = {"goto", "restore", "idle", "keys", "leader"}
 
 
@@ -31,6 +31,8 @@ def measure(parts):
             details = f"{seconds:.1f} s / {baseline:.1f} s of processor time for {size / 1e9:.2f} GB"
             yield "failover-report / sort -m with grep", seconds / baseline, "x", 5, details
             yield "failover-report, memory", memory / 1e6, "MB", 100, ""
+        if "play" in parts:
+            yield play.measure_start()
         if not LAB_PARTS & set(parts):
             return
         with bench_lab(folder) as lab:

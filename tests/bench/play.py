@@ -1,0 +1,53 @@
+"""The second start of `pghalab play`, compared with a restore of the same snapshot."""
+
+import asyncio
+import os
+import signal
+import statistics
+
+from pghalab.commands.lab_access import open_lab
+from pghalab.session.lesson_start import mark_data_as_prepared
+from pghalab.session.scratch_lab import PLAY
+from tests.bench.lab import bench_lab
+from tests.play_lab import SHOP_IS_RUNNING, build_command
+from tests.terminal import Terminal
+
+ROUNDS = 3
+MAX_START_SECONDS = 600
+MAX_RATIO = 1.5
+
+
+def measure_start():
+    """Return the figure. Starts and restores alternate, so that a change of the machine's load affects both."""
+    starts = []
+    restores = []
+    with bench_lab(os.environ["PGHALAB_STATE_DIR"]) as lab:
+        _start(lab)
+        for _ in range(ROUNDS):
+            starts.append(_start(lab))
+            restores.append(_restore(lab))
+    start = statistics.median(starts)
+    restore = statistics.median(restores)
+    return "second start of play / restore", start / restore, "x", MAX_RATIO, f"{start:.1f} s / {restore:.1f} s"
+
+
+def _start(lab):
+    """Return the seconds until the map shows the shop's orders."""
+    with Terminal([*build_command(lab.name), "play"]) as terminal:
+        seconds = terminal.wait_for(SHOP_IS_RUNNING, MAX_START_SECONDS)
+        terminal.signal(signal.SIGTERM)
+    return seconds
+
+
+def _restore(lab):
+    """Return the seconds of `pghalab restore`. Like a start, it begins and ends with stopped nodes."""
+    seconds = lab.pghalab("restore", PLAY.start.snapshot)
+    lab.pghalab("stop")
+    asyncio.run(_return_to_play(lab.name))
+    return seconds
+
+
+async def _return_to_play(name):
+    """A restore changes the date of the data, so play would take it for the user's."""
+    async with open_lab(name) as lab:
+        await mark_data_as_prepared(lab)
