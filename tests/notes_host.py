@@ -18,6 +18,7 @@ class FakePresentation:
 
     def __init__(self):
         self.done = []
+        self.is_away = False
 
     def __getattr__(self, name):
         if name not in ORDERS.values():
