@@ -60,6 +60,7 @@ class Playground:
         self._monitor = Monitor(lab, self._note_cluster)
         self._config_changed = asyncio.Event()
         self._shop_opened_at = 0.0
+        self._clock_offset = 0.0
 
     @property
     def is_intact(self) -> bool:
@@ -159,7 +160,7 @@ class Playground:
 
     async def _describe_final_cost(self, experiment: Experiment) -> str:
         try:
-            measurement = await shop.measure_shop(self.lab, experiment.began, experiment.observation.survivor)
+            measurement = await self._measure_shop(experiment)
         except LabError as error:
             return f"The outage could not be measured. {self._describe_error(error)}"
         return describe_cost(experiment.build_result(measurement))
@@ -170,6 +171,7 @@ class Playground:
     async def _begin_experiment(self) -> Experiment:
         if find_shop(self.cluster) is None or time.time() > self._shop_opened_at + MAX_SHOP_AGE_SECONDS:
             await self.open_shop()
+        self._clock_offset = await shop.fetch_clock_offset(self.lab)
         roles = {node: role for role, nodes in list_nodes_by_role(self.cluster).items() for node in nodes}
         self.story_since = time.time()
         self.actions = ()
@@ -222,13 +224,16 @@ class Playground:
 
     async def _measure(self, experiment: Experiment) -> None:
         changed_at = experiment.changed_at
-        measurement = await shop.measure_shop(self.lab, experiment.began, experiment.observation.survivor)
+        measurement = await self._measure_shop(experiment)
         self.measuring_error = ""
         if self.is_busy or experiment.is_over or experiment.changed_at != changed_at:
             return
         experiment.result = experiment.build_result(measurement)
         experiment.is_over = experiment.has_recovered(time.time())
         self.notebook.add(experiment, experiment.result)
+
+    async def _measure_shop(self, experiment: Experiment) -> shop.Measurement:
+        return await shop.measure_shop(self.lab, experiment.began, self._clock_offset, experiment.observation.survivor)
 
     async def _wait_until(self, condition: Callable[[], bool], problem: str) -> None:
         deadline = Deadline(MAX_WAIT_SECONDS, self.lab.speed)

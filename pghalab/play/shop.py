@@ -44,19 +44,27 @@ async def open_shop(lab: Lab) -> None:
     await run_command(get_client(lab), f"writer start --deadline {MAX_ORDER_SECONDS}", user="postgres")
 
 
-async def measure_shop(lab: Lab, since: float, server: str) -> Measurement:
+async def fetch_clock_offset(lab: Lab) -> float:
+    """Return the seconds by which this machine is ahead of the nodes, as those of a VM can lag; raises LabError."""
+    client = get_client(lab)
+    output = await run_command(client, "echo $EPOCHREALTIME")
+    try:
+        return time.time() - float(output)
+    except ValueError as error:
+        raise LabError(f"Its clock cannot be read: {error}", node=client.name) from error
+
+
+async def measure_shop(lab: Lab, since: float, offset: float, server: str) -> Measurement:
     """Return the gaps since a time, and the orders that a server lacks; raises LabError.
 
-    All times are those of this machine, because the nodes of a virtual machine have another clock.
+    All times are those of this machine. `offset` is the result of `fetch_clock_offset`.
     """
     client = get_client(lab)
-    seconds = time.time() - since + EARLIER_SECONDS
-    output = await run_command(client, f"writer measure {seconds:.1f} --host={server}", user="postgres")
-    now = time.time()
+    command = f"writer measure {since - offset - EARLIER_SECONDS:.3f} --host={server}"
+    output = await run_command(client, command, user="postgres")
     try:
         measured: Measurement = from_json(Measurement, json.loads(output), MAX_NAME_CHARACTERS)
     except ValueError as error:
         raise LabError(f"The shop's figures cannot be read: {error}", node=client.name) from error
-    offset = now - measured.now
     gaps = [replace(gap, begin=max(gap.begin + offset, since), end=gap.end + offset) for gap in measured.gaps]
-    return replace(measured, gaps=tuple(gap for gap in gaps if gap.end > since), now=now)
+    return replace(measured, gaps=tuple(gap for gap in gaps if gap.end > since), now=measured.now + offset)

@@ -56,9 +56,11 @@ class FakeWorld:
 
     def set_figures(self, *, lost, outage=0):
         """Set the answer of `writer measure`, on a node whose clock differs from this machine's."""
+        self.client.answers["EPOCHREALTIME"] = "940.0\n"
         gaps = [{"begin": 990.0 - outage, "end": 990.0, "new_server": self.leader}] if outage else []
         self.client.answers["writer measure"] = json.dumps({"gaps": gaps, "lost": lost, "last_row": 9, "now": 1000.0})
 
     def list_commands(self):
         """Return the commands on all nodes, except those of the shop."""
-        return [command for node in self.lab.nodes.values() for command in node.ran if "writer" not in command]
+        commands = [command for node in self.lab.nodes.values() for command in node.ran]
+        return [command for command in commands if not command.startswith(("writer", "echo"))]

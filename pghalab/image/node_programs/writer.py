@@ -358,15 +358,14 @@ def find_interruptions(rows: Sequence[Row], now: float) -> list[Gap]:
     return interruptions
 
 
-def measure(name: str, seconds: float, host: str) -> Figures:
-    """Return the interruptions of the last seconds, and how many of their rows a server lacks; None without one."""
+def measure(name: str, since: float, host: str) -> Figures:
+    """Return the interruptions since a time, and how many of the later rows a server lacks; None without one."""
     if not read_pid(name):
         raise SystemExit("writer: not running; run: writer start")
     now = time.time()
     rows = read_rows(name)
     if not rows:
         raise SystemExit("writer: no row was confirmed yet")
-    since = now - seconds
     lost = None
     if host:
         try:
@@ -375,7 +374,7 @@ def measure(name: str, seconds: float, host: str) -> Figures:
         except psycopg.Error as error:
             raise SystemExit(f"writer: cannot count the rows on {host}: {error}") from None
     gaps = [asdict(gap) for gap in find_interruptions(rows, now) if gap.end > since]
-    return {"gaps": gaps, "lost": lost, "last_row": rows[-1].number, "now": time.time()}
+    return {"gaps": gaps, "lost": lost, "last_row": rows[-1].number, "now": now}
 
 
 def main() -> None:
@@ -398,7 +397,7 @@ def main() -> None:
             command.add_argument("--port", type=int, default=5432)
             command.add_argument("--deadline", type=parse_positive, default=0, help="seconds to wait for an answer")
         if name == "measure":
-            command.add_argument("seconds", type=float, help="how far to look back")
+            command.add_argument("since", type=float, help="seconds since 1970, as `date +%%s` prints")
             command.add_argument("--host", default="", help="the server on which lost rows are counted")
         if name == "report":
             command.add_argument("--wait", action="store_true", help="wait until rows are confirmed again")
@@ -420,6 +419,6 @@ def main() -> None:
     elif arguments.command == "outage":
         print(wait_for_outage(arguments.name))
     elif arguments.command == "measure":
-        print(json.dumps(measure(arguments.name, arguments.seconds, arguments.host)))
+        print(json.dumps(measure(arguments.name, arguments.since, arguments.host)))
     else:
         print(report(arguments))
