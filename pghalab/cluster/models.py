@@ -432,8 +432,8 @@ SOURCES: Final[tuple[Source, ...]] = get_args(Source)
 """The sources of the cluster's state, as stored in the journal and printed by `pghalab status --json`."""
 NOT_READ: Final[Reading[Any]] = Reading(None, None, taken_at=0.0, at=0.0)
 """The reading of a source that was not polled yet."""
-EVENTS_KEPT: Final = 500
-"""The number of events to keep."""
+EVENTS_KEPT: Final = 1000
+"""The number of events to keep. About half of them are decisions."""
 
 
 @dataclass(frozen=True, slots=True)

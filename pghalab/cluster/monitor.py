@@ -577,9 +577,17 @@ class Monitor:
 
     def _line_logged(self, line: LogLine) -> None:
         if line.node not in self._narrators:
-            self._narrators[line.node] = Narrator(Secrets([self._lab.password]), self._publish_event)
+            self._narrators[line.node] = Narrator(Secrets([self._lab.password]), self._decision_found)
         self._narrators[line.node].read(line, self._cluster)
         self._patroni.without_etcd = {name for name, narrator in self._narrators.items() if narrator.has_lost_etcd}
+
+    def _decision_found(self, event: ClusterEvent) -> None:
+        self._publish_event(event)
+        # The map and the present state must not contradict the decision until their next poll.
+        self._patroni_poller.refresh(event.node)
+        self._postgres_poller.refresh(event.node)
+        if self._patroni.error is not None:
+            self._etcd_poller.refresh()
 
     # Data, disks and firewall of the nodes
 

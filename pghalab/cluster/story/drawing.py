@@ -59,6 +59,9 @@ def _format_time(at: float, since: float | None) -> str:
 def _draw_entry(entry: Entry, head: Line, width: int) -> Block:
     event = entry.event
     text = event.text
+    if event.kind == "leader":
+        # The rest of the text is that the cluster has no leader, which is wrong in failsafe mode.
+        text = f"{text.partition(':')[0]}."
     if entry.others:
         names = join_words([event.node, *entry.others])
         head = (head[0], Cell(f"{one_line(names)} ", bold=True))

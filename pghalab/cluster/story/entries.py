@@ -6,7 +6,10 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
+from pghalab.cluster.health.verdict import get_current_view
 from pghalab.cluster.models import ClusterEvent, ClusterState
+from pghalab.cluster.primaries import find_writers
+from pghalab.cluster.story.situation import is_failing
 
 MAX_MERGE_SECONDS: Final = 12.0
 """Two nodes come to the same decision within one of Patroni's cycles."""
@@ -22,7 +25,6 @@ _SHARED: Final = frozenset(
         "nofailover",
         "declined",
         "not-synchronous",
-        "failsafe-replica",
         "etcd-retry",
         "no-etcd",
         "following",
@@ -43,20 +45,28 @@ class Entry:
 def list_entries(cluster: ClusterState, since: float | None = None, own: Sequence[ClusterEvent] = ()) -> list[Entry]:
     """Return the story, oldest first: from `since`, or else from its last long pause. All of `own` are in it."""
     events = sorted(filter(_is_in_story, cluster.events), key=lambda event: event.at)
+    if since is None and is_failing(cluster) and _has_single_leader(cluster) and not has_recent_entry(cluster):
+        # The failure is too new for any decision, and those of an earlier one would seem to explain it.
+        events = []
     start = _find_start(events) if since is None else since
     told = [event for event in events if event.at >= start]
     return _merge(sorted([*own, *told], key=lambda event: event.at))
 
 
-def has_recent_entry(cluster: ClusterState) -> bool:
-    """Return whether the latest story may still continue."""
+def has_recent_entry(cluster: ClusterState, seconds: float = MAX_PAUSE_SECONDS) -> bool:
+    """Return whether the story has an entry of at most this age; by default, whether it may still continue."""
     now = max(reading.at for reading in cluster.readings.values())
-    return any(now - event.at <= MAX_PAUSE_SECONDS and _is_in_story(event) for event in reversed(cluster.events))
+    return any(now - event.at <= seconds and _is_in_story(event) for event in reversed(cluster.events))
+
+
+def _has_single_leader(cluster: ClusterState) -> bool:
+    view = get_current_view(cluster)
+    return view is not None and view.leader is not None and len(find_writers(cluster.nodes.value or ())) < 2
 
 
 def _is_in_story(event: ClusterEvent) -> bool:
     # No log has the end of the key or of the quorum. Other changes are polled, and can be noticed far too late.
-    return event.kind in ("decision", "quorum") or (event.kind == "leader" and not event.good)
+    return event.kind == "decision" or (event.kind in ("leader", "quorum") and not event.good)
 
 
 def _find_start(events: Sequence[ClusterEvent]) -> float:

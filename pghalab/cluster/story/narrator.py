@@ -46,7 +46,6 @@ _EXPLAINED_BY: Final = {
         "not-chosen",
         "switchover",
         "not-synchronous",
-        "failsafe-replica",
     },
     "no-etcd": {"demoted-no-etcd"},
 }
@@ -75,7 +74,7 @@ class Narrator:
     @property
     def has_lost_etcd(self) -> bool:
         """Whether the node has given up on etcd, and has had no ordinary cycle since."""
-        return self._promotion is None and any(decision.id in _WITHOUT_ETCD for decision in self._decided_at)
+        return any(decision.id in _WITHOUT_ETCD for decision in self._decided_at)
 
     def read(self, line: LogLine, cluster: ClusterState) -> None:
         """Publish the decision in a line, unless it is routine or a repetition."""
@@ -121,6 +120,9 @@ class Narrator:
         if decision.id == "etcd-retry":
             self._tell_noise(line, decision, decision.id)
             return
+        if decision.id in ("promoting", "key-retaken") and self.has_lost_etcd:
+            self._decided_at.clear()
+            decision = replace(decision, text=f"reached etcd again. It {decision.text}")
         if decision.id == "promoting":
             self._promotion = line
         elif decision.id in _OF_A_PRIMARY and self._promotion is not None:

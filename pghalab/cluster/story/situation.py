@@ -9,6 +9,7 @@ from pghalab.cluster.health.verdict import get_current_view
 from pghalab.cluster.models import ClusterEvent, ClusterState, NodeHealth, PatroniMember, PatroniView
 from pghalab.cluster.primaries import find_writers
 from pghalab.cluster.story.reasons import is_patroni_down
+from pghalab.cluster.write_status import judge_writes
 from pghalab.text import join_words
 
 
@@ -43,6 +44,12 @@ def explain_situation(cluster: ClusterState) -> Situation | None:
     return _explain_held_key(cluster, view, view.leader)
 
 
+def is_failing(cluster: ClusterState) -> bool:
+    """Return whether the cluster lacks a working leader, or is about to."""
+    situation = explain_situation(cluster)
+    return situation is not None and situation.is_failure
+
+
 def _explain_writers(cluster: ClusterState, writers: Sequence[str]) -> Situation:
     text = f"{join_words(writers)} {'both' if len(writers) == 2 else 'all'} accept writes"
     if unmanaged := [name for name in writers if is_patroni_down(name, cluster)]:
@@ -53,7 +60,7 @@ def _explain_writers(cluster: ClusterState, writers: Sequence[str]) -> Situation
 def _explain_lost_quorum(cluster: ClusterState, writers: Sequence[str]) -> Situation:
     if not writers:
         return Situation("etcd has no quorum, so no server can take or renew the leader key.")
-    if is_in_failsafe(cluster, writers[0]):
+    if _is_in_failsafe(cluster, writers[0]):
         return Situation(f"etcd has no quorum, but failsafe mode keeps {writers[0]} the leader.")
     return Situation(f"etcd has no quorum. {writers[0]} still accepts writes, but cannot renew its key.")
 
@@ -61,7 +68,7 @@ def _explain_lost_quorum(cluster: ClusterState, writers: Sequence[str]) -> Situa
 def _explain_free_key(cluster: ClusterState, view: PatroniView, writers: Sequence[str]) -> Situation:
     if view.paused:
         return Situation("The leader key is free, but maintenance mode prevents a failover.", inferred=True)
-    if writers and is_in_failsafe(cluster, writers[0]):
+    if writers and _is_in_failsafe(cluster, writers[0]):
         return Situation(f"The key has expired, but failsafe mode keeps {writers[0]} the leader.")
     candidates = [member for member in view.members if member.answers]
     if not candidates:
@@ -102,7 +109,7 @@ def _explain_held_key(cluster: ClusterState, view: PatroniView, leader: str) -> 
     row = cluster.get_node(leader)
     if row is None:
         return None
-    if is_in_failsafe(cluster, leader) and row.writes:
+    if _is_in_failsafe(cluster, leader) and row.writes:
         return Situation(f"{leader} cannot reach etcd, but failsafe mode keeps it the leader.")
     if is_patroni_down(leader, cluster) or view.lease_left is not None:
         return _explain_expiring_key(view, row)
@@ -115,7 +122,7 @@ def _explain_held_key(cluster: ClusterState, view: PatroniView, leader: str) -> 
     if row.writes is None:
         return Situation(f"{leader} holds the leader key. Its state is not known.", is_failure=False)
     if not row.accepts_writes:
-        return Situation(f"{leader} holds the leader key, but is read-only.")
+        return Situation(f"{leader} holds the leader key, but does not accept writes.")
     return _explain_replication(cluster, view, row)
 
 
@@ -142,6 +149,9 @@ def _explain_replication(cluster: ClusterState, view: PatroniView, leader: NodeH
         return Situation(f"Commits on {leader.name} are waiting for a synchronous standby.")
     if stalled:
         return Situation(f"{leader.name} accepts writes, but they do not reach {join_words(stalled, 'or')}.")
+    writes = judge_writes(cluster)
+    if writes is not None and writes.state == "stranded":
+        return Situation(f"{leader.name} accepts writes, but the application is not using it yet.", is_failure=False)
     etcd = cluster.etcd.value
     if etcd is not None and etcd.has_quorum and not etcd.can_lose and etcd.alive < etcd.members:
         text = f"{leader.name} is the leader: {etcd.alive} of {etcd.members} etcd members are still a quorum."
@@ -152,7 +162,7 @@ def _explain_replication(cluster: ClusterState, view: PatroniView, leader: NodeH
     )
 
 
-def is_in_failsafe(cluster: ClusterState, name: str) -> bool:
+def _is_in_failsafe(cluster: ClusterState, name: str) -> bool:
     """Return whether a node's last decision was to stay the leader without etcd."""
     decisions = _list_decisions(cluster, name)
     return bool(decisions) and decisions[0].decision == "failsafe" and not is_patroni_down(name, cluster)
