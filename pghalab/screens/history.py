@@ -21,7 +21,7 @@ from pghalab.course.run import Run
 from pghalab.course.steps import EVERY_NODE
 from pghalab.screens.base import ConsoleScreen
 from pghalab.screens.text_viewer import LogScreen
-from pghalab.session.steps.fault_concealment import hide_causes
+from pghalab.session.steps.fault_concealment import hide_causes, hide_story
 from pghalab.text import clean, one_line, shorten
 from pghalab.theme import BAD, OK, QUIET, WARN
 from pghalab.widgets.common import StableStatic
@@ -144,7 +144,11 @@ class HistoryScreen(ConsoleScreen):
         at = history.moments[place]
         state = self.console.session.state
         cluster = replace(history.timeline.at(at), taught=state.cluster.taught, data_nodes=state.cluster.data_nodes)
-        self.query_one(PaneColumn).show(hide_causes(cluster) if state.in_exercise else cluster)
+        if state.in_exercise:
+            cluster = hide_causes(cluster)
+        elif state.cluster.hides_story:
+            cluster = hide_story(cluster)
+        self.query_one(PaneColumn).show(cluster)
         self._show_when(history, at)
         self._show_command()
 

@@ -12,6 +12,7 @@ from textual.content import Content
 from textual.widget import Widget
 from textual.widgets import OptionList
 
+from pghalab.cluster.models import ClusterState
 from pghalab.course.goals import list_goals, list_other_failures
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.course_progress import describe_place
@@ -46,6 +47,7 @@ from pghalab.session.repair import SETTLE_SECONDS
 from pghalab.session.steps.exercise_log import list_own_commands
 from pghalab.session.steps.recall import ask_for_known, save_typed
 from pghalab.session.steps.step_command import StepCommand
+from pghalab.session.steps.story_visibility import is_failure_under_way
 from pghalab.theme import OK, QUIET, WARN
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import KeyLine, bindings
@@ -155,6 +157,7 @@ class LessonScreen(PaneScreen):
             offer_own_cluster(self.console, step)
         self._names = self._render_names()
         self.query_one(PaneColumn).put_first(step.watch)
+        self.query_one(LessonHead).set_class(step.disrupts, "-disrupts")
         place = describe_place(self.course, session.state.route, self.lesson)
         await self.step_view.show(self.lesson, step, session.state.text, place)
         self._rows_seen = 0.0
@@ -293,6 +296,10 @@ class LessonScreen(PaneScreen):
         if self._was_busy != busy:
             self._was_busy = busy
             self.refresh_bindings()
+
+    def has_story(self, cluster: ClusterState) -> bool:
+        """Return whether a failure is under way."""
+        return is_failure_under_way(self.console.session.state, cluster)
 
     def _show_head(self) -> None:
         session = self.console.session

@@ -24,6 +24,7 @@ from pghalab.widgets.lesson.step import StepView
 from pghalab.widgets.live_pane import PaneColumn
 from pghalab.widgets.shell.shell_pane import ShellPane
 from pghalab.widgets.shell.terminal import TerminalView
+from pghalab.widgets.story import StoryView
 from pghalab.widgets.text import plain
 
 TABS = {
@@ -41,6 +42,7 @@ class LessonHead(Vertical):
         """Create the lines."""
         yield Headline(id="top")
         yield MapStrip()
+        yield StoryView(id="short-story")
         yield Static("", id="tabs")
         yield StableStatic("", id="banner")
         yield StableStatic("", id="place")

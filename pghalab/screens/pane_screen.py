@@ -7,11 +7,17 @@ from typing import ClassVar
 from textual.widget import Widget
 
 from pghalab.cluster.models import ClusterState
+from pghalab.cluster.story.entries import has_recent_entry
+from pghalab.cluster.story.situation import is_failing
 from pghalab.screens.base import ConsoleScreen, SessionMessage, on_session_event
 from pghalab.session.events import ClusterSeen
 from pghalab.widgets.cluster_map import MapStrip
 from pghalab.widgets.live_pane import LivePane, PaneColumn
 from pghalab.widgets.outline import Outline
+from pghalab.widgets.story import StoryView
+
+MAX_STORY_AGE_SECONDS = 600.0
+"""After this time, a story gives its rows back to the tables. The events still have it."""
 
 
 class PaneScreen(ConsoleScreen):
@@ -42,7 +48,8 @@ class PaneScreen(ConsoleScreen):
     def _update_panes(self, cluster: ClusterState) -> None:
         paused = self.console.session.state.paused
         self.query_one(PaneColumn).pause(paused)
-        if not paused:
+        # A pause must not keep a story on the screen that has become a secret.
+        if not paused or (cluster.hides_story and not self.query_one(LivePane).cluster.hides_story):
             self._show_panes(cluster)
 
     def _show_panes(self, cluster: ClusterState) -> None:
@@ -50,6 +57,19 @@ class PaneScreen(ConsoleScreen):
         for strip in self.query(MapStrip):
             strip.show(cluster)
         self.set_class(cluster.nodes.value is not None, "-live")
+        self._show_story(cluster)
+
+    def _show_story(self, cluster: ClusterState) -> None:
+        """Show the story below the map, while there is one."""
+        has_story = not cluster.hides_story and self.has_story(cluster)
+        for story in self.query(StoryView):
+            story.set_class(has_story, "-some")
+            if has_story:
+                story.show(cluster)
+
+    def has_story(self, cluster: ClusterState) -> bool:
+        """Return whether the story is worth its rows on this screen."""
+        return is_failing(cluster) or has_recent_entry(cluster, MAX_STORY_AGE_SECONDS)
 
     def action_pause(self) -> None:
         """Pause or resume the panes."""

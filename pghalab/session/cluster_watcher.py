@@ -7,13 +7,14 @@ from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
 
-from pghalab.cluster.models import Change, ClusterState
+from pghalab.cluster.models import Change, ClusterEvent, ClusterState
 from pghalab.cluster.polling import SERVICES
 from pghalab.session.backend import Backend, Watcher
-from pghalab.session.events import ClusterSeen
+from pghalab.session.events import ClusterSeen, QuestionHidden, QuestionShown, SessionEvent, StatesChanged, StepOpened
 from pghalab.session.state import SessionState
-from pghalab.session.steps.fault_concealment import hide_causes
+from pghalab.session.steps.fault_concealment import hide_causes, hide_story
 from pghalab.session.steps.lesson_writers import hide_other_writers
+from pghalab.session.steps.story_visibility import is_story_secret
 
 
 class ClusterWatcher:
@@ -22,6 +23,10 @@ class ClusterWatcher:
     def __init__(self, state: SessionState) -> None:
         self._state = state
         self._monitor: Watcher | None = None
+        self._observed: ClusterState | None = None
+        """The last state of the cluster, with nothing hidden."""
+        self._is_audience_asked = False
+        state.bus.listen(self._update_concealment)
 
     async def run(self, backend: Backend) -> None:
         """Watch until cancelled; earlier events come from the journal."""
@@ -29,12 +34,14 @@ class ClusterWatcher:
         from pghalab.course.journal.reader import read_recent_events
 
         state = self._state
-        if not state.cluster.events:
+        cluster = self._observed or state.cluster
+        if not cluster.events:
             earlier = await asyncio.to_thread(read_recent_events, backend.runner.journal)
-            state.cluster = replace(state.cluster, events=earlier)
+            cluster = replace(cluster, events=earlier)
         definition = backend.runner.course.definition
-        state.cluster = replace(state.cluster, taught=definition.has_builtin_lessons, data_nodes=definition.data_nodes)
-        self._monitor = backend.monitor(partial(self._publish, backend), state.cluster)
+        cluster = replace(cluster, taught=definition.has_builtin_lessons, data_nodes=definition.data_nodes)
+        self._store(backend, cluster)
+        self._monitor = backend.monitor(partial(self._publish, backend), cluster)
         self._monitor.pause(state.paused)
         backend.runner.evaluator.on_processes = self._processes_listed
         await self._monitor.run()
@@ -59,11 +66,38 @@ class ClusterWatcher:
 
     def _publish(self, backend: Backend, cluster: ClusterState, change: Change) -> None:
         backend.runner.journal.record(cluster, change)
+        self._store(backend, cluster)
+        shown = self._state.cluster
+        if shown.hides_story and isinstance(change, ClusterEvent) and change.kind == "decision":
+            return
+        self._state.publish_notices()
+        self._state.bus.publish(ClusterSeen(shown, change))
+
+    def _store(self, backend: Backend, cluster: ClusterState) -> None:
+        """Give the session the part of the cluster's state that the user may see."""
+        self._observed = cluster
         if self._state.in_exercise:
             cluster = hide_causes(cluster)
-        course, step = self._state.course, self._state.current_step
+        elif self._is_story_secret:
+            cluster = hide_story(cluster)
+        course = self._state.course
+        step = self._state.current_step
         if course is not None and step:
             cluster = hide_other_writers(cluster, course, backend.runner.progress, course.step(step))
         self._state.cluster = cluster
-        self._state.publish_notices()
-        self._state.bus.publish(ClusterSeen(cluster, change))
+
+    @property
+    def _is_story_secret(self) -> bool:
+        return self._is_audience_asked or is_story_secret(self._state)
+
+    def _update_concealment(self, event: SessionEvent) -> None:
+        """Hide or show the story at once. The next reading can be seconds away, and a replay has none."""
+        if isinstance(event, (QuestionShown, QuestionHidden)):
+            self._is_audience_asked = isinstance(event, QuestionShown)
+        elif not isinstance(event, (StepOpened, StatesChanged)):
+            return
+        state = self._state
+        if state.backend is None or self._observed is None or self._is_story_secret == state.cluster.hides_story:
+            return
+        self._store(state.backend, self._observed)
+        state.bus.publish(ClusterSeen(state.cluster, None))

@@ -22,6 +22,7 @@ from pghalab.session.layout import ON_REQUEST
 from pghalab.widgets.cluster_map import MapView
 from pghalab.widgets.common import KeyScroll
 from pghalab.widgets.keys import bindings, key
+from pghalab.widgets.story import StoryView
 from pghalab.widgets.table import Table
 
 STALE_AFTER = 10.0
@@ -190,13 +191,16 @@ class MapPane(LivePane):
     DEFAULT_CSS = """
     MapPane.-stale > MapView { text-opacity: 50%; }
     MapPane.-maximized > MapView { height: 1fr; }
+    MapPane > StoryView { display: none; max-height: 30vh; margin: 1 0 0 0; }
+    MapPane > StoryView.-some { display: block; }
     """
     TITLE = "Map"
 
     def compose(self) -> ComposeResult:
-        """Create the title and the map."""
+        """Create the title, the map and the story, which the screen fills."""
         yield Static(f"{self.key_label}{self.TITLE}", classes="pane-title", markup=False)
         yield MapView()
+        yield StoryView()
 
     @property
     def reading(self) -> Reading[Any]:

@@ -32,11 +32,6 @@ class StoryView(Widget, can_focus=False):
         self._end: int | None = None
         """The number of blocks up to the last visible one, while the user has scrolled back."""
 
-    @property
-    def has_story(self) -> bool:
-        """Whether something has happened, or is happening."""
-        return bool(self._entries) or (self._now is not None and self._now.is_failure)
-
     def show(self, cluster: ClusterState, *, since: float | None = None, own: Sequence[ClusterEvent] = ()) -> None:
         """Show the story from `since`, in seconds, or else the latest one. `own` are more events, merged by time.
 

@@ -163,7 +163,9 @@ def _read_cluster_entries(
             continue
         try:
             if entry.get("event") == "Happened":
-                events.append(from_json(ClusterEvent, entry, LONGEST))
+                # An export can be made during an exercise, whose fault Patroni's decisions would name.
+                if entry.get("kind") != "decision":
+                    events.append(from_json(ClusterEvent, entry, LONGEST))
             elif entry.get("event") == "Versions":
                 versions = from_json(Versions, entry, LONGEST)
             elif states.apply(entry, at) and _has_no_nodes(states):

@@ -32,7 +32,7 @@ def to_markdown(export: JournalExport) -> Iterator[str]:
     for entry in export.entries:
         if isinstance(entry, ClusterEvent):
             mark = "" if entry.good else "**!** "
-            yield f"{format_time(entry.at, '%H:%M:%S')} {mark}{escape_markdown(export.text(entry.sentence))}\n\n"
+            yield f"{format_time(entry.at, '%H:%M:%S')} {mark}{escape_markdown(export.text(entry.text))}\n\n"
             continue
         if isinstance(entry, LabCommandRun):
             description = _describe_lab_command(export.text(entry.title), entry.well)

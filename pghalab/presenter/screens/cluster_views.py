@@ -19,10 +19,12 @@ from pghalab.presenter.screens.map_layout import (
     fit_tables,
     list_map_heights,
     plan_rows,
+    plan_rows_with_story,
 )
 from pghalab.presenter.shown_cluster import hide_countdown
 from pghalab.widgets.cluster_map import MapView
 from pghalab.widgets.live_pane import PANE_ORDER, STALE_AFTER, LivePane, PaneColumn
+from pghalab.widgets.story import StoryView
 
 BROAD = 160
 """The columns from which tables are beside the step."""
@@ -32,6 +34,9 @@ _OVERVIEW = ("patroni", "etcd", "events")
 """The tables that the view of the whole cluster has below the map."""
 _OVERVIEW_ROWS = StepRows(wanted=19, least=14)
 """The member list and etcd's status, with and without some events."""
+_MEMBER_ROWS = StepRows(wanted=7, least=7)
+"""The member list alone, which is all that must stay visible below a story."""
+_NO_ROWS = StepRows(wanted=0, least=0, grows=False)
 _MAX_EVENTS = 5
 """The events below a step."""
 
@@ -54,32 +59,41 @@ class ClusterViews(Vertical):
     """A state, a width, and the heights of their map."""
 
     def compose(self) -> ComposeResult:
-        """Create the map and the tables."""
+        """Create the map, the story and the tables."""
         yield MapView(id="large-map")
+        yield StoryView(id="story")
         yield PaneColumn(id="live")
 
-    def show_with_step(self, cluster: ClusterState, height: int, views: StepViews) -> None:
+    def show_with_step(self, cluster: ClusterState, height: int, views: StepViews, *, has_story: bool) -> None:
         """Show the views that fit into a height together with a step."""
         width = self.screen.size.width
         is_beside = width >= BROAD and bool(views.tables)
         tables = {} if is_beside else {name: self._count_table_rows(name, cluster) for name in views.tables}
         if views.has_map:
             heights = self._list_map_heights(cluster, width - SIDE_COLUMNS if is_beside else width)
-            plan = plan_rows(height, views.rows, heights, tables)
+            if has_story:
+                plan = plan_rows_with_story(height, views.rows, heights, tables)
+            else:
+                plan = plan_rows(height, views.rows, heights, tables)
         else:
             plan = RowPlan(0, fit_tables(max(height - views.rows.wanted, height // 2), tables))
-        self._show(cluster, plan.map_rows, views.tables if is_beside else plan.tables)
+        self._show(cluster, plan.map_rows, views.tables if is_beside else plan.tables, plan.story_rows)
         panes = self.query_one(PaneColumn)
         panes.add_class("-with-step")
         # A table that grows must not take rows from the step.
         panes.styles.height = sum(tables[name] for name in plan.tables) or None
 
-    def show_alone(self, cluster: ClusterState, height: int, name: str) -> None:
+    def show_alone(self, cluster: ClusterState, height: int, name: str, *, has_story: bool) -> None:
         """Fill a height with one pane; without a name, or if that pane has no data, with the whole cluster."""
         panes = self.query_one(PaneColumn)
         panes.remove_class("-with-step")
         panes.styles.height = None
-        if name == MAP:
+        if has_story and name in ("", MAP):
+            heights = self._list_map_heights(cluster, self.screen.size.width)
+            rows = _NO_ROWS if name else _MEMBER_ROWS
+            plan = plan_rows_with_story(height, rows, heights, {})
+            self._show(cluster, plan.map_rows, () if name else _OVERVIEW, plan.story_rows)
+        elif name == MAP:
             self._show(cluster, height, ())
         elif name and self._get_pane(name, cluster).available:
             self._show(cluster, 0, [name])
@@ -94,13 +108,18 @@ class ClusterViews(Vertical):
         if (panes := self.query_one(PaneColumn)).display:
             panes.tick()
 
-    def _show(self, cluster: ClusterState, map_rows: int, tables: Sequence[str]) -> None:
+    def _show(self, cluster: ClusterState, map_rows: int, tables: Sequence[str], story_rows: int = 0) -> None:
         self.set_class(bool(map_rows or tables), "-divided")
         view = self.query_one("#large-map", MapView)
         view.display = bool(map_rows)
         if map_rows:
             view.styles.height = map_rows
             view.show(cluster)
+        story = self.query_one("#story", StoryView)
+        story.display = bool(story_rows)
+        if story_rows:
+            story.styles.height = story_rows
+            story.show(cluster)
         # A strip with two rows of machines has no room for the key.
         map_has_key = map_rows > STRIP_ROWS or (map_rows > 0 and len(list_rows(cluster)) == 1)
         self.shows_countdown = map_has_key or "patroni" in tables

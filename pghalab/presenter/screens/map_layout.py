@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from pghalab.cluster.map.drawing import LEAST_WIDTH, draw_map
 from pghalab.cluster.models import ClusterState
@@ -20,6 +20,9 @@ TEXT_ROWS = 10
 """The rows that a longer text keeps above the boxes of the map."""
 MIN_STEP_ROWS = 6
 """The rows without which a step cannot be followed. The strip yields to them."""
+MIN_STORY_ROWS = 4
+"""An empty row, a decision with its evidence, and the present state."""
+MAX_STORY_ROWS = 12
 _CHANGING_PANES = (MAP, "etcd", "patroni")
 _STARTS_SERVICE = re.compile(r"\b(?:systemctl (?:re)?start|nohup) (?:etcd|patroni)\b")
 _PROMPT = len("postgres@pgha1:~$ ")
@@ -77,6 +80,7 @@ class RowPlan:
 
     map_rows: int = 0
     tables: tuple[str, ...] = ()
+    story_rows: int = 0
 
 
 def plan_rows(height: int, step: StepRows, map_heights: Sequence[int], tables: Mapping[str, int]) -> RowPlan:
@@ -94,6 +98,16 @@ def plan_rows(height: int, step: StepRows, map_heights: Sequence[int], tables: M
     if step.grows:
         free = min(free, max(map_heights[-1] + 1, height // 2))
     return RowPlan(free, shown)
+
+
+def plan_rows_with_story(height: int, step: StepRows, map_heights: Sequence[int], tables: Mapping[str, int]) -> RowPlan:
+    """Divide a height as `plan_rows` does. The story comes before tables and larger boxes, but after the step."""
+    plan = plan_rows(height, step, map_heights, tables)
+    smallest_map = map_heights[0] if plan.map_rows > STRIP_ROWS else STRIP_ROWS
+    if height - step.least - smallest_map < MIN_STORY_ROWS or not plan.map_rows:
+        return plan
+    story_rows = max(MIN_STORY_ROWS, min(MAX_STORY_ROWS, height - step.wanted - smallest_map))
+    return replace(plan_rows(height - story_rows, step, map_heights, tables), story_rows=story_rows)
 
 
 def fit_tables(height: int, tables: Mapping[str, int]) -> tuple[str, ...]:

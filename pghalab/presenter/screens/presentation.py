@@ -49,6 +49,7 @@ from pghalab.session.events import (
     SessionEvent,
     StatesChanged,
 )
+from pghalab.session.steps.story_visibility import is_failure_under_way
 from pghalab.theme import ACCENT
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.keys import bindings, format_keys
@@ -549,10 +550,11 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         views = self.query_one(ClusterViews)
         cluster = hide_bootstrap_alarms(self.console.session.state.cluster)
         height = self.size.height - 1 - len(self._list_stage_work_lines())
+        has_story = self.content != "waiting" and is_failure_under_way(self.console.session.state, cluster)
         if self.content == "live":
-            views.show_alone(cluster, height, self._enlarged_pane)
+            views.show_alone(cluster, height, self._enlarged_pane, has_story=has_story)
         else:
-            views.show_with_step(cluster, height, self._choose_views(height))
+            views.show_with_step(cluster, height, self._choose_views(height), has_story=has_story)
         line = self.query_one(BottomLine)
         line.show(self.presentation, self.step, self._pressed, has_countdown=not views.shows_countdown)
 

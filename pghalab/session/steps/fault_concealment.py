@@ -39,7 +39,17 @@ def hide_causes(cluster: ClusterState) -> ClusterState:
         for event in cluster.events
         if event.kind != "config"
     )
-    return replace(cluster, events=tuple(events))
+    return hide_story(replace(cluster, events=tuple(events)))
+
+
+def hide_story(cluster: ClusterState) -> ClusterState:
+    """Return the cluster without anything that was learned from Patroni's logs."""
+    view = cluster.patroni.value
+    # The key of a leader that answers counts down only if its log has shown that it lost etcd.
+    if view is not None and view.holder is not None and view.holder.answers:
+        cluster = replace(cluster, patroni=replace(cluster.patroni, value=replace(view, lease_left=None)))
+    events = tuple(event for event in cluster.events if event.kind != "decision")
+    return replace(cluster, events=events, hides_story=True)
 
 
 def _hide_reason(access: Access | None) -> Access | None:

@@ -1,0 +1,53 @@
+"""Decide when a lesson shows the story of a failure, and when that would give something away."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import takewhile
+
+from pghalab.cluster.models import ClusterState
+from pghalab.cluster.story.entries import has_recent_entry
+from pghalab.cluster.story.situation import is_failing
+from pghalab.course.models import Step
+from pghalab.course.steps import EstimateStep, QuestionStep
+from pghalab.session.state import SessionState
+
+
+def is_story_secret(state: SessionState) -> bool:
+    """Return whether the user is to find or predict what the story would show."""
+    if state.presented_question or state.in_exercise:
+        return True
+    if state.course is None or not state.current_step:
+        return False
+    step = state.course.step(state.current_step)
+    if isinstance(step.kind, (QuestionStep, EstimateStep)) and not state.is_done(step.id):
+        return True
+    steps = state.course.lesson_of(step.id).steps
+    return any(_is_open_riddle(state, steps[index:]) for index in range(len(steps)))
+
+
+def _is_open_riddle(state: SessionState, steps: Sequence[Step]) -> bool:
+    """Return whether the first step causes a failure unseen, and a question about it is still to come."""
+    cause = steps[0]
+    if not (cause.disrupts and cause.kind.stage_work):
+        return False
+    following = takewhile(lambda step: not step.disrupts, steps[1:])
+    question = next((step for step in following if isinstance(step.kind, QuestionStep)), None)
+    if question is None:
+        return False
+    # A presenter has answered the question in the rehearsal.
+    if any(step.id == state.current_step for step in steps[: steps.index(question)]):
+        return True
+    has_begun = state.is_done(cause.id) or state.running_step == cause.id
+    return has_begun and not state.is_done(question.id)
+
+
+def is_failure_under_way(state: SessionState, cluster: ClusterState) -> bool:
+    """Return whether a lesson has a story to show now. A cluster without its first leader has none."""
+    view = cluster.patroni.value
+    if cluster.hides_story or view is None:
+        return False
+    if state.is_disrupted:
+        return is_failing(cluster) or has_recent_entry(cluster)
+    # The user may have broken something in a shell. A replica shows that the cluster was complete.
+    return is_failing(cluster) and any(member.writes is False and member.answers for member in view.members)
