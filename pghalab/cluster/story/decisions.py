@@ -90,6 +90,7 @@ _DECISIONS_BY_PATTERN: Final = {
     r"running pg_rewind from ([^\s=]+)$": Decision(
         "rewinding", "began to rewind: changes that {0} never got are dropped."
     ),
+    r"Waiting for checkpoint on (\S+) before": Decision("rewind-waits", "had to wait for a checkpoint on {0} first."),
     r"Failed to rewind": Decision("rewind-failed", "could not rewind.", good=False),
     r"starting as a secondary": Decision("starting-replica", "started PostgreSQL as a replica."),
     r"trying to bootstrap from \w+ '(\S+)'": Decision("copying", "began to copy the database from {0}."),

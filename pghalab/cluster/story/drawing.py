@@ -63,7 +63,7 @@ def _draw_entry(entry: Entry, head: Line, width: int) -> Block:
         # The rest of the text is that the cluster has no leader, which is wrong in failsafe mode.
         text = f"{text.partition(':')[0]}."
     if entry.others:
-        names = join_words([event.node, *entry.others])
+        names = join_words(sorted([event.node, *entry.others]))
         head = (head[0], Cell(f"{one_line(names)} ", bold=True))
     if event.decision == "unknown":
         return _draw_sentence(head, f'{text} "{event.evidence}"', "quiet", width)

@@ -37,6 +37,7 @@ _OF_A_PRIMARY: Final = frozenset(
 )
 """The decisions which show that the node was a primary."""
 _OF_A_REPLICA: Final = frozenset({"starting-replica", "starting-read-only", "declined", "outrun", "nofailover"})
+_BEFORE_FOLLOWING: Final = frozenset({"starting-replica", "switchover", "outrun"})
 _WITHOUT_ETCD: Final = frozenset({"demoted-no-etcd", "no-etcd", "failsafe"})
 _EXPLAINED_BY: Final = {
     "declined": {
@@ -110,7 +111,7 @@ class Narrator:
         if waiting := explain_waiting(leader, cluster):
             self._tell_once(line, waiting)
             return
-        has_returned = self.has_lost_etcd or any(decision.id == "starting-replica" for decision in self._decided_at)
+        has_returned = self.has_lost_etcd or any(decision.id in _BEFORE_FOLLOWING for decision in self._decided_at)
         if has_returned or self._followed not in ("", leader):
             self._tell(line, Decision("following", f"began to follow {leader}."))
         self._decided_at.clear()

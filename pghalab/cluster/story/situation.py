@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from pghalab.cluster.health.verdict import get_current_view
-from pghalab.cluster.models import ClusterEvent, ClusterState, NodeHealth, PatroniMember, PatroniView
+from pghalab.cluster.models import NOT_SYNCHRONOUS, ClusterEvent, ClusterState, NodeHealth, PatroniMember, PatroniView
 from pghalab.cluster.primaries import find_writers
 from pghalab.cluster.story.reasons import is_patroni_down
 from pghalab.cluster.write_status import judge_writes
@@ -78,10 +78,7 @@ def _explain_free_key(cluster: ClusterState, view: PatroniView, writers: Sequenc
         names_by_obstacle.setdefault(_find_obstacle(cluster, view, member), []).append(member.name)
     if "" in names_by_obstacle:
         return Situation("The leader key is free, and no server has taken it yet.")
-    reasons = [
-        f"{join_words(names)} {obstacle}" if len(names) == 1 else f"each of {join_words(names)} {obstacle}"
-        for obstacle, names in names_by_obstacle.items()
-    ]
+    reasons = [_conjugate(names, obstacle, _pluralize(obstacle)) for obstacle, names in names_by_obstacle.items()]
     return Situation(f"No server takes over: {'; '.join(reasons)}.", inferred=True)
 
 
@@ -115,7 +112,7 @@ def _explain_held_key(cluster: ClusterState, view: PatroniView, leader: str) -> 
         return _explain_expiring_key(view, row)
     if row.postgres in ("stopped", "starting", "no answer"):
         return Situation(
-            f"PostgreSQL on {leader} is down, but its Patroni holds the key, so no replica takes over.", inferred=True
+            f"PostgreSQL on {leader} is down, but no replica takes over while its key is valid.", inferred=True
         )
     if view.is_standby:
         return Situation(f"{leader} is the standby leader, which is read-only.", is_failure=False)
@@ -132,9 +129,7 @@ def _explain_expiring_key(view: PatroniView, leader: NodeHealth) -> Situation:
         return Situation(f"{leader.name} still accepts writes, but no Patroni is renewing its key.", inferred=True)
     if view.paused or not replicas:
         return Situation(f"{leader.name} is not renewing its key.", inferred=True)
-    return Situation(
-        f"{_conjugate(replicas, 'is', 'are')} waiting, because {leader.name}'s key has not expired yet.", inferred=True
-    )
+    return Situation(f"{_conjugate(replicas, 'is', 'are')} waiting for {leader.name}'s key to expire.", inferred=True)
 
 
 def _explain_replication(cluster: ClusterState, view: PatroniView, leader: NodeHealth) -> Situation:
@@ -172,6 +167,14 @@ def _list_decisions(cluster: ClusterState, name: str) -> list[ClusterEvent]:
     """Return a node's decisions, the newest first."""
     events = reversed(cluster.events)
     return [event for event in events if event.node == name and event.decision not in ("unknown", "etcd-retry")]
+
+
+def _pluralize(obstacle: str) -> str:
+    if obstacle == NOT_SYNCHRONOUS:
+        return "are not synchronous standbys"
+    verb, _, rest = obstacle.partition(" ")
+    plural = "have" if verb == "has" else verb.removesuffix("s")
+    return f"{plural} {rest}"
 
 
 def _conjugate(names: Sequence[str], singular: str, plural: str) -> str:
