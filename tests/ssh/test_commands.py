@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from pghalab.lab.speed import SpeedMeter
-from pghalab.lab.ssh.node import CAPTURE, PROBES
+from pghalab.lab.ssh.node import CAPTURE, COMMANDS, PROBES
 from pghalab.lab.ssh.remote_process import (
     HIGH_WATER,
     WINDOW,
@@ -411,3 +411,15 @@ async def test_command_outlasts_its_timeout_on_a_slow_machine(world, machine, tm
 async def test_node_measures_its_speed(node):
     await node.run("true")
     assert await node.sample_slowdown() > 0
+
+
+async def test_followed_processes_leave_commands_their_sessions_and_end_with_their_readers(node):
+    async with contextlib.AsyncExitStack() as stack:
+        pids = []
+        for _ in range(COMMANDS):
+            pieces = await stack.enter_async_context(contextlib.aclosing(node.follow("echo $$; exec sleep 600")))
+            pids.append(await anext(pieces))
+        (result,) = [piece async for piece in node.stream("true", timeout=60)]
+        assert result.exit_status == 0
+        assert all(map(alive, pids))
+    await until(lambda: not any(map(alive, pids)), 60)
