@@ -15,7 +15,7 @@ from pghalab.text import join_words, one_line, truncate
 Block = tuple[Line, ...]
 """The lines of one entry, which are shown together."""
 INFERRED: Final = "(inferred)"
-MIN_SENTENCE_COLUMNS: Final = 50
+MIN_SENTENCE_COLUMNS: Final = 70
 """With less room beside the time, the following lines of an entry use the whole width."""
 MAX_EVIDENCE_ROWS: Final = 2
 _NARROW_INDENT: Final = 2
@@ -35,7 +35,7 @@ def draw_story(entries: Sequence[Entry], now: Situation | None, since: float | N
             head += (Cell(f"{one_line(entry.event.node):<{node_width}} ", bold=True),)
         blocks.append(_draw_entry(entry, head, width))
     if now is not None:
-        head = (Cell(f"{'now':>{time_width}}  ", "accent", bold=True),)
+        head = (Cell(f"{'now':<{time_width}}  ", "accent", bold=True),)
         blocks.append(_draw_sentence(head, now.text, "warn" if now.is_failure else "", width, inferred=now.inferred))
     return blocks
 

@@ -37,7 +37,7 @@ _OF_A_PRIMARY: Final = frozenset(
 )
 """The decisions which show that the node was a primary."""
 _OF_A_REPLICA: Final = frozenset({"starting-replica", "starting-read-only", "declined", "outrun", "nofailover"})
-_BEFORE_FOLLOWING: Final = frozenset({"starting-replica", "switchover", "outrun"})
+_BEFORE_FOLLOWING: Final = frozenset({"starting-replica", "switchover"})
 _WITHOUT_ETCD: Final = frozenset({"demoted-no-etcd", "no-etcd", "failsafe"})
 _EXPLAINED_BY: Final = {
     "declined": {
@@ -131,6 +131,9 @@ class Narrator:
             self.confirm_promotion(self._promotion.at)
         elif decision.id in _OF_A_REPLICA or decision.id == "promotion-cancelled":
             self._promotion = None
+        if decision.id == "outrun":
+            # Its message already reports that the node follows the winner.
+            self._followed = ""
         if not any(earlier.id in _EXPLAINED_BY.get(decision.id, ()) for earlier in self._decided_at):
             self._tell_once(line, decision)
 

@@ -101,13 +101,17 @@ def plan_rows(height: int, step: StepRows, map_heights: Sequence[int], tables: M
 
 
 def plan_rows_with_story(height: int, step: StepRows, map_heights: Sequence[int], tables: Mapping[str, int]) -> RowPlan:
-    """Divide a height as `plan_rows` does. The story comes before tables and larger boxes, but after the step."""
+    """Divide a height as `plan_rows` does. The story takes its rows from larger boxes first, then from tables."""
     plan = plan_rows(height, step, map_heights, tables)
     smallest_map = map_heights[0] if plan.map_rows > STRIP_ROWS else STRIP_ROWS
     if height - step.least - smallest_map < MIN_STORY_ROWS or not plan.map_rows:
         return plan
-    story_rows = max(MIN_STORY_ROWS, min(MAX_STORY_ROWS, height - step.wanted - smallest_map))
-    return replace(plan_rows(height - story_rows, step, map_heights, tables), story_rows=story_rows)
+    free = height - step.wanted - smallest_map
+    shown = fit_tables(free - MIN_STORY_ROWS, {name: tables[name] for name in plan.tables})
+    table_rows = sum(tables[name] for name in shown)
+    story_rows = max(MIN_STORY_ROWS, min(MAX_STORY_ROWS, free - table_rows))
+    map_rows = plan_rows(height - table_rows - story_rows, step, map_heights, {}).map_rows
+    return RowPlan(max(map_rows, smallest_map), shown, story_rows)
 
 
 def fit_tables(height: int, tables: Mapping[str, int]) -> tuple[str, ...]:
