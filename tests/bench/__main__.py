@@ -11,8 +11,8 @@ import tempfile
 from tests.bench import classroom, console, failover_report
 from tests.bench.lab import bench_lab
 
-PARTS = ("start", "goto", "restore", "idle", "keys", "leader", "class", "report")
-LAB_PARTS = {"goto", "restore", "idle", "keys", "leader"}
+PARTS = ("start", "goto", "restore", "idle", "keys", "story", "leader", "class", "report")
+LAB_PARTS = {"goto", "restore", "idle", "keys", "story", "leader"}
 
 
 def measure(parts):
@@ -45,6 +45,10 @@ def measure(parts):
                 latencies, rate = asyncio.run(console.measure_keys(lab))
                 slowest = statistics.quantiles(latencies, n=100)[98] * 1000
                 yield "key to repaint, 99th percentile", slowest, "ms", 50, f"while {rate:,.0f} lines/s are printed"
+            if "story" in parts:
+                latencies = [seconds * 1000 for seconds in asyncio.run(console.measure_story(lab))]
+                details = f"worst {max(latencies):.0f} of {len(latencies)} decisions"
+                yield "log line to decision on the screen", statistics.median(latencies), "ms", 500, details
             if "leader" in parts:
                 latencies = [seconds * 1000 for seconds in asyncio.run(console.measure_leader(lab))]
                 yield "leader change to display", statistics.median(latencies), "ms", 250, f"worst {max(latencies):.0f}"

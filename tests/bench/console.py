@@ -1,4 +1,4 @@
-"""Measurements of the console: its start, a key while output streams, a change of leader, and idling."""
+"""Measurements of the console: its start, a key while output streams, a decision, a change of leader, and idling."""
 
 import asyncio
 import re
@@ -11,12 +11,14 @@ from textual import events
 
 from pghalab.app import PghalabApp
 from pghalab.cluster import etcd
+from pghalab.cluster.health import judge_health
 from pghalab.cluster.patroni import PREFIX
 from pghalab.course.reading.loader import load_course
 from pghalab.lab.host.paths import state_dir
 from pghalab.widgets.cluster_map import MapView
 from pghalab.widgets.lesson.step import StepView
 from pghalab.widgets.live_pane import MapPane
+from pghalab.widgets.story import StoryView
 from tests.bench.finished_course import write_finished_course
 from tests.terminal import Terminal
 from tests.waiting import until
@@ -144,6 +146,38 @@ async def measure_keys(lab, presses=120):
         runner.stop()
         await until(lambda: not runner.busy, 60)
     return latencies, rate
+
+
+async def measure_story(lab, switchovers=3):
+    """Seconds from the time in each of Patroni's log lines until the cluster view shows its decision."""
+    latencies_by_event = {}
+    async with open_console(lab.name, (200, 50)) as (app, pilot):
+        state = app.session.state
+        await pilot.press("v")
+        await until(lambda: app.screen.query(StoryView), 60)
+        story = app.screen.query_one(StoryView)
+        began = time.time()
+
+        def painted():
+            rows = story.render().plain.splitlines()
+            for event in state.cluster.events:
+                # The end of a promotion has no log line of its own.
+                if event.at < began or event.decision in ("", "promoted") or event in latencies_by_event:
+                    continue
+                clock = time.strftime("%H:%M:%S", time.localtime(event.at))
+                if any(clock in row and event.node in row and event.text in row for row in rows):
+                    latencies_by_event[event] = time.time() - event.at
+
+        app.painted = painted
+        await until(lambda: judge_health(state.cluster) == "healthy", 120)
+        for _ in range(switchovers):
+            leader = state.cluster.patroni.value.leader
+            request = f"""curl -sf -d '{{"leader": "{leader}"}}' localhost:8008/switchover"""
+            await state.backend.lab.nodes[leader].run(request, timeout=60)
+            await until(lambda leader=leader: state.cluster.patroni.value.leader not in (leader, None), 60)
+            await until(lambda: judge_health(state.cluster) == "healthy", 120)
+        app.painted = lambda: None
+    return list(latencies_by_event.values())
 
 
 async def measure_leader(lab, changes=5):
