@@ -37,6 +37,7 @@ _OF_A_PRIMARY: Final = frozenset(
 )
 """The decisions which show that the node was a primary."""
 _OF_A_REPLICA: Final = frozenset({"starting-replica", "starting-read-only", "declined", "outrun", "nofailover"})
+_BEFORE_FOLLOWING: Final = frozenset({"starting-replica", "switchover"})
 _WITHOUT_ETCD: Final = frozenset({"demoted-no-etcd", "no-etcd", "failsafe"})
 _EXPLAINED_BY: Final = {
     "declined": {
@@ -46,7 +47,6 @@ _EXPLAINED_BY: Final = {
         "not-chosen",
         "switchover",
         "not-synchronous",
-        "failsafe-replica",
     },
     "no-etcd": {"demoted-no-etcd"},
 }
@@ -75,7 +75,7 @@ class Narrator:
     @property
     def has_lost_etcd(self) -> bool:
         """Whether the node has given up on etcd, and has had no ordinary cycle since."""
-        return self._promotion is None and any(decision.id in _WITHOUT_ETCD for decision in self._decided_at)
+        return any(decision.id in _WITHOUT_ETCD for decision in self._decided_at)
 
     def read(self, line: LogLine, cluster: ClusterState) -> None:
         """Publish the decision in a line, unless it is routine or a repetition."""
@@ -111,7 +111,7 @@ class Narrator:
         if waiting := explain_waiting(leader, cluster):
             self._tell_once(line, waiting)
             return
-        has_returned = self.has_lost_etcd or any(decision.id == "starting-replica" for decision in self._decided_at)
+        has_returned = self.has_lost_etcd or any(decision.id in _BEFORE_FOLLOWING for decision in self._decided_at)
         if has_returned or self._followed not in ("", leader):
             self._tell(line, Decision("following", f"began to follow {leader}."))
         self._decided_at.clear()
@@ -121,6 +121,9 @@ class Narrator:
         if decision.id == "etcd-retry":
             self._tell_noise(line, decision, decision.id)
             return
+        if decision.id in ("promoting", "key-retaken") and self.has_lost_etcd:
+            self._decided_at.clear()
+            decision = replace(decision, text=f"reached etcd again. It {decision.text}")
         if decision.id == "promoting":
             self._promotion = line
         elif decision.id in _OF_A_PRIMARY and self._promotion is not None:
@@ -128,6 +131,9 @@ class Narrator:
             self.confirm_promotion(self._promotion.at)
         elif decision.id in _OF_A_REPLICA or decision.id == "promotion-cancelled":
             self._promotion = None
+        if decision.id == "outrun":
+            # Its message already reports that the node follows the winner.
+            self._followed = ""
         if not any(earlier.id in _EXPLAINED_BY.get(decision.id, ()) for earlier in self._decided_at):
             self._tell_once(line, decision)
 
