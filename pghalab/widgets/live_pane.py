@@ -191,7 +191,7 @@ class MapPane(LivePane):
     DEFAULT_CSS = """
     MapPane.-stale > MapView { text-opacity: 50%; }
     MapPane.-maximized > MapView { height: 1fr; }
-    MapPane > StoryView { display: none; max-height: 30vh; margin: 1 0 0 0; }
+    MapPane > StoryView { display: none; margin: 1 0 0 0; }
     MapPane > StoryView.-some { display: block; }
     """
     TITLE = "Map"

@@ -16,6 +16,8 @@ from pghalab.cluster.story.entries import Entry, list_entries
 from pghalab.cluster.story.situation import Situation, explain_situation
 
 MAX_ENTRIES = 100
+MAX_SCREEN_SHARE = 0.3
+"""The part of the screen's height that a story without a height of its own can take."""
 
 
 class StoryView(Widget, can_focus=False):
@@ -80,8 +82,9 @@ class StoryView(Widget, can_focus=False):
             event.stop()
 
     def get_content_height(self, container: Size, viewport: Size, width: int) -> int:
-        """Return the rows of the whole story."""
-        return sum(map(len, self._draw(width)))
+        """Return the rows that the story asks for."""
+        # A parent with an automatic height would ignore a relative `max-height`, and keep the rows empty.
+        return min(sum(map(len, self._draw(width))), int(viewport.height * MAX_SCREEN_SHARE))
 
     def render(self) -> Content:
         """Return the visible entries."""

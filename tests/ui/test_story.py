@@ -9,7 +9,7 @@ from pghalab.screens.history import HistoryScreen
 from pghalab.widgets.live_pane import EventsPane
 from pghalab.widgets.story import StoryView
 from tests.stories import find_state, list_updates, play_failure
-from tests.ui.console import at_step, until
+from tests.ui.console import at_step, opened, until
 from tests.ui.test_exercise import console
 from tests.ui.test_history import lines, text
 from tests.ui.test_presentation import presentation
@@ -91,3 +91,12 @@ async def test_projector_has_the_story_below_the_boxes(crash, size):
         await kill_leader(tester)
         crash.feed(*list_updates(find_state("crash", "waiting")))
         await tester.wait_for_text("killall patroni", "╭", "are waiting", '"no action.')
+
+
+async def test_long_story_leaves_the_tables_their_rows(crash):
+    async with crash.app.run_test(size=(120, 40)) as pilot:
+        await opened(crash, pilot)
+        crash.feed(*list_updates(play_failure("crash-two-sync")[-1]))
+        await pilot.press("v")
+        await until(pilot, lambda: "is the leader, and" in text(crash.app))
+        assert "[6] Patroni" in text(crash.app)
