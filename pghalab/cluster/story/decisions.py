@@ -136,6 +136,7 @@ _DETAILS: Final = (
     # The steps of a start and of a rewind
     r"No PostgreSQL configuration items changed",
     r"Using default value",
+    r"I am the leader but not owner of the lease",
     r".* thread_pool_size = ",
     r"Changed \S+ from ",
     r"Reloading PostgreSQL configuration",

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 from pghalab.cluster.map.drawing import LEAST_WIDTH, draw_map
 from pghalab.cluster.models import ClusterState
