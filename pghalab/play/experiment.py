@@ -50,6 +50,16 @@ class Experiment:
         self._key_changes = [KeyChange(self.began, self.observation.leader)]
         self._healthy_since: float | None = None
 
+    @property
+    def leaders(self) -> tuple[str, ...]:
+        """The servers that have held the key, in order."""
+        return tuple(change.holder for change in self._key_changes if change.holder)
+
+    @property
+    def survivor(self) -> str:
+        """The last holder of the key, if it accepts writes. Only its rows count, because the others get rewound."""
+        return next((name for name in self.leaders[-1:] if name in self.observation.writable), "")
+
     def add_move(self, move: Move, node: str, now: float) -> None:
         """Note a move whose command has succeeded."""
         self.scenario += ((move, self.roles.get(node, "replica")),)
@@ -111,7 +121,8 @@ class Experiment:
         is_split = len(self.observation.writable) > 1
         return Result(
             settings=self.settings,
-            old_leader=self._key_changes[0].holder or "",
+            has_failed_over=len(set(self.leaders)) > 1,
+            survivor=self.survivor,
             observation=self.observation,
             measurement=measurement,
             phases=split_outage(measurement.gaps, self._key_changes),

@@ -22,13 +22,6 @@ class Observation:
     """The shop's orders are being confirmed."""
     is_key_expiring: bool = False
 
-    @property
-    def survivor(self) -> str:
-        """The server whose rows count, because the others would be rewound to it; empty if that is open."""
-        if self.leader in self.writable:
-            return self.leader or ""
-        return self.writable[0] if len(self.writable) == 1 else ""
-
 
 def observe(cluster: ClusterState) -> Observation:
     """Return the facts of a state."""

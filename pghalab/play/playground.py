@@ -233,7 +233,7 @@ class Playground:
         self.notebook.add(experiment, experiment.result)
 
     async def _measure_shop(self, experiment: Experiment) -> shop.Measurement:
-        return await shop.measure_shop(self.lab, experiment.began, self._clock_offset, experiment.observation.survivor)
+        return await shop.measure_shop(self.lab, experiment.began, self._clock_offset, experiment.survivor)
 
     async def _wait_until(self, condition: Callable[[], bool], problem: str) -> None:
         deadline = Deadline(MAX_WAIT_SECONDS, self.lab.speed)

@@ -28,7 +28,9 @@ class Result:
     """The cost of some failures."""
 
     settings: Settings
-    old_leader: str
+    has_failed_over: bool
+    survivor: str
+    """The server on which the orders were counted; empty if there is none."""
     observation: Observation
     measurement: Measurement
     phases: Mapping[str, float]
@@ -84,11 +86,15 @@ def describe_leader(result: Result) -> str:
     seen = result.observation
     if result.is_split:
         return f"Split brain: {join_words(seen.writable)} accept writes."
-    if seen.survivor:
-        return "No failover." if seen.survivor == result.old_leader else f"{seen.survivor} took over."
+    if result.survivor:
+        return f"{result.survivor} took over." if result.has_failed_over else "No failover."
+    if seen.writable:
+        return f"{seen.writable[0]} accepts writes without the leader key."
     if not result.is_down:
         return "The leader is unknown."
-    return "No server took over." if seen.leader == "" else "No server accepts writes."
+    if seen.leader == "" and not result.has_failed_over:
+        return "No server took over."
+    return "No server accepts writes."
 
 
 def describe_cost(result: Result) -> str:
@@ -102,9 +108,12 @@ def describe_cost(result: Result) -> str:
     lost = result.measurement.lost
     if lost is None:
         return f"{outage}, and its loss is not known yet."
+    orders = format_count(lost, "order") if lost else "no orders"
     if result.is_split and lost:
-        return f"{outage}, but the leader lacks {format_count(lost, 'order')} so far."
-    return f"{outage}, and lost {format_count(lost, 'order') if lost else 'no orders'}."
+        return f"{outage}, but the leader lacks {orders} so far."
+    if result.is_down:
+        return f"{outage}, and has lost {orders} so far."
+    return f"{outage}, and lost {orders}."
 
 
 def summarize(result: Result) -> str:

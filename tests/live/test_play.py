@@ -50,13 +50,13 @@ async def check_result(playground):
     result = experiment.result
     print(f"  {describe_leader(result)} {describe_cost(result)} {result.phases}", flush=True)
     if result.measurement.lost is not None:
-        missing = await list_missing(lab, result.observation.survivor)
+        missing = await list_missing(lab, result.survivor)
         assert result.measurement.lost == sum(number <= result.measurement.last_row for number in missing)
     writable = await list_writable(lab)
     await check_status(lab)
     # A result is withdrawn if the cluster changes after all.
     if experiment.changed_at < result.measurement.now:
-        assert writable == list(result.observation.writable)
+        assert writable == ([] if result.is_down else list(result.observation.writable))
     return result
 
 
@@ -85,7 +85,7 @@ async def test_lost_orders_are_counted_and_the_old_leader_rejoins(runner):
         await playground.make_move("power-cut", leader)
         result = await check_result(playground)
         assert result.measurement.lost > 0
-        assert result.observation.survivor not in ("", leader)
+        assert result.survivor not in ("", leader)
         assert "waiting for the key" in result.phases
         await check_repair(playground)
         assert any(event.node == leader and "pg_rewind" in event.evidence for event in playground.cluster.events)

@@ -81,10 +81,18 @@ def test_no_outage_no_successor_and_two_writers_are_results():
         "No server took over. The shop is still down after 60 s, and its loss is not known yet."
     )
     split = replace(REPLACED, writable=("a", "b"))
-    assert split.survivor == "b"
+    assert run("kill-patroni", (29, split)).survivor == "b"
     assert describe(run("kill-patroni", (29, split)), 170) == (
         "Split brain: a and b accept writes. The shop had no outage, but the leader lacks 170 orders so far."
     )
+
+
+def test_orders_on_a_replaced_primary_do_not_count_as_safe():
+    orphan = Observation("", ("a",), is_selling=True)
+    assert run("cut-etcd", (29, orphan), failsafe=True).survivor == "a"
+    experiment = run("kill-patroni", (29, REPLACED), (70, orphan))
+    assert experiment.survivor == ""
+    assert describe(experiment, None).startswith("a accepts writes without the leader key.")
 
 
 def test_settings_decide_which_question_is_answered():
