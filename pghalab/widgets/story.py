@@ -11,7 +11,7 @@ from textual.widget import Widget
 
 from pghalab import theme
 from pghalab.cluster.models import ClusterEvent, ClusterState
-from pghalab.cluster.story.drawing import Block, draw_story, fit_blocks
+from pghalab.cluster.story.drawing import Block, draw_story, fit_blocks, mark_omission, omit_minor_blocks
 from pghalab.cluster.story.entries import Entry, list_entries
 from pghalab.cluster.story.situation import Situation, explain_situation
 
@@ -91,7 +91,14 @@ class StoryView(Widget, can_focus=False):
         blocks = self._draw(self.content_size.width)
         shown = blocks[: self._end]
         hidden = len(blocks) - len(shown)
-        lines = [theme.line_content(line) for line in fit_blocks(shown, self._count_rows(hidden > 0))]
+        rows = self._count_rows(hidden > 0)
+        is_whole = sum(map(len, shown)) <= rows
+        if not hidden:
+            shown = omit_minor_blocks(self._entries, blocks, rows)
+        fitted = fit_blocks(shown, rows)
+        if not is_whole:
+            fitted = mark_omission(fitted, self.content_size.width)
+        lines = [theme.line_content(line) for line in fitted]
         if hidden:
             lines.append(Content.styled(f"↓ {hidden} more", theme.ACCENT))
         return Content("\n").join(lines)

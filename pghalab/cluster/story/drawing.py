@@ -9,7 +9,7 @@ from typing import Final
 
 from pghalab.cluster.story.entries import Entry
 from pghalab.cluster.story.situation import Situation
-from pghalab.cluster.tables import Cell, Line, Tone
+from pghalab.cluster.tables import Cell, Line, Tone, measure_line
 from pghalab.text import join_words, one_line, truncate
 
 Block = tuple[Line, ...]
@@ -19,8 +19,12 @@ MIN_SENTENCE_COLUMNS: Final = 70
 """With less room beside the time, the following lines of an entry use the whole width."""
 MAX_EVIDENCE_ROWS: Final = 2
 _NARROW_INDENT: Final = 2
+_MORE: Final = "↑ more"
 _WITH_LONG_ERROR: Final = frozenset({"no-answer", "etcd-retry", "failsafe-failed"})
 """Their messages end with a Python exception, which is not worth another row."""
+
+_MINOR: Final = ("unknown", "etcd-retry", "no-answer", "following", "promoted", "sync-assigned", "waiting", "outrun")
+"""The decisions that give up their rows to the reasons of a failover, in this order."""
 
 
 def draw_story(entries: Sequence[Entry], now: Situation | None, since: float | None, width: int) -> list[Block]:
@@ -38,6 +42,28 @@ def draw_story(entries: Sequence[Entry], now: Situation | None, since: float | N
         head = (Cell(f"{'now':<{time_width}}  ", "accent", bold=True),)
         blocks.append(_draw_sentence(head, now.text, "warn" if now.is_failure else "", width, inferred=now.inferred))
     return blocks
+
+
+def omit_minor_blocks(entries: Sequence[Entry], blocks: Sequence[Block], height: int) -> list[Block]:
+    """Return the blocks of `draw_story` without the minor ones that do not fit. The newest entry always stays."""
+    kept = dict(enumerate(blocks))
+    rows = sum(map(len, blocks))
+    for decision in _MINOR:
+        for index, entry in enumerate(entries[:-1]):
+            if rows > height and entry.event.decision == decision:
+                rows -= len(kept.pop(index))
+    return list(kept.values())
+
+
+def mark_omission(lines: Sequence[Line], width: int) -> list[Line]:
+    """Return the lines with a sign that the story has more, at the right end of the first one with room for it."""
+    marked = list(lines)
+    for index, line in enumerate(lines):
+        room = width - measure_line(line)
+        if room > len(_MORE):
+            marked[index] = (*line, Cell(_MORE.rjust(room), "accent"))
+            break
+    return marked
 
 
 def fit_blocks(blocks: Sequence[Block], height: int) -> list[Line]:

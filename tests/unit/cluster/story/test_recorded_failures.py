@@ -2,7 +2,7 @@
 
 import pytest
 
-from pghalab.cluster.story.drawing import draw_story
+from pghalab.cluster.story.drawing import draw_story, fit_blocks, omit_minor_blocks
 from pghalab.cluster.story.entries import list_entries
 from pghalab.cluster.story.situation import explain_situation, is_failing
 from pghalab.cluster.tables import measure_line
@@ -68,3 +68,13 @@ def test_sentences_are_wrapped_and_not_cut(width):
             assert max(map(measure_line, block)) <= width
             drawn = "".join(cell.text for line in block for cell in line)
             assert entry.event.kind == "leader" or entry.event.text.replace(" ", "") in drawn.replace(" ", "")
+
+
+def test_few_rows_keep_the_reasons_of_a_failover():
+    entries = list_entries(play_failure("cut-etcd")[-1])
+    blocks = draw_story(entries, None, None, 100)
+    assert "demoting self" not in repr(fit_blocks(blocks, 9))
+    shown = repr(fit_blocks(omit_minor_blocks(entries, blocks, 9), 9))
+    assert "demoting self" in shown
+    assert "promoted self" in shown
+    assert omit_minor_blocks(entries, blocks, 100) == blocks
