@@ -27,6 +27,7 @@ from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError
 from pghalab.out import clear, say, say_json
+from pghalab.session.steps.fault_concealment import hide_story
 from pghalab.text import one_line
 
 _REDRAW = 1.0
@@ -80,7 +81,10 @@ async def _follow(lab: LocalLab, *, as_json: bool) -> None:
     changed = asyncio.Event()
 
     def collect(cluster: ClusterState, change: Change) -> None:
-        changes.append((cluster, change))
+        # This command cannot know whether the story would give away an exercise or a night.
+        if isinstance(change, ClusterEvent) and change.kind == "decision":
+            return
+        changes.append((hide_story(cluster), change))
         changed.set()
 
     watching = asyncio.create_task(Monitor(lab, collect, cluster).run())
@@ -144,4 +148,4 @@ def exit_status(cluster: ClusterState) -> int:
 
 def _describe_event(event: ClusterEvent) -> str:
     clock = time.strftime("%H:%M:%S", time.localtime(event.at))
-    return f"{clock}  {'' if event.good else '! '}{one_line(event.sentence)}"
+    return f"{clock}  {'' if event.good else '! '}{one_line(event.text)}"

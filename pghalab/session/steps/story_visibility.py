@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import takewhile
 
+from pghalab.advice import NIGHT_LAB
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.story.entries import has_recent_entry
 from pghalab.cluster.story.situation import is_failing
@@ -15,7 +16,7 @@ from pghalab.session.state import SessionState
 
 def is_story_secret(state: SessionState) -> bool:
     """Return whether the user is to find or predict what the story would show."""
-    if state.presented_question or state.in_exercise:
+    if state.presented_question or state.in_exercise or state.lab_name == NIGHT_LAB:
         return True
     if state.course is None or not state.current_step:
         return False

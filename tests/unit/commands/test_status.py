@@ -9,6 +9,7 @@ import pytest
 
 from pghalab import cli
 from pghalab.cluster.models import (
+    ClusterEvent,
     ClusterState,
     EtcdEndpoint,
     EtcdView,
@@ -216,3 +217,18 @@ def test_watch_ends_with_a_failed_monitor(lab, as_json, capsys):
     assert "the monitor is broken" in shown.err
     if as_json:
         assert "nodes" in json.loads(shown.out)
+
+
+def test_watch_gives_no_decision_away(lab, monkeypatch, capsys):
+    decision = ClusterEvent(0.0, "decision", "stepped down", False)
+    change = ClusterEvent(0.0, "leader", "leader changed", True)
+
+    async def run(monitor):
+        for event in (decision, change):
+            monitor.publish(ClusterState(NODES, events=(decision, change)), event)
+
+    monkeypatch.setattr(FakeMonitor, "run", run)
+    cli.main(["status", "--watch", "--json"])
+    printed = capsys.readouterr().out
+    assert change.text in printed
+    assert decision.text not in printed

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 import pghalab
+from pghalab.advice import NIGHT_LAB
 from pghalab.cluster.models import ClusterEvent
 from pghalab.course.journal.reader import read_journal, read_recent_events
 from pghalab.course.progress.step_status import StepStatus, StepStatuses
@@ -98,3 +99,8 @@ def test_nights_have_no_view_of_the_story():
     for path in [*package.glob("night/*.py"), *package.glob("screens/night/*.py")]:
         for name in (".story", "live_pane", "cluster_watcher", "record_cluster"):
             assert name not in path.read_text(), path
+
+
+def test_presented_night_has_no_story():
+    assert is_story_secret(SessionState(NIGHT_LAB))
+    assert not is_story_secret(SessionState("pgha"))
