@@ -106,6 +106,16 @@ async def test_mouse_breaks_a_member_and_the_keys_bring_it_back(world):
         assert world.list_commands() == ["pkill -9 -x etcd", "set -e\nsudo systemctl start etcd"]
 
 
+async def test_machine_without_power_can_only_be_brought_back(world):
+    async with play(world) as (app, pilot):
+        await pilot.press("enter", "4")
+        await see(app, "✗ power off", f"$ power-off --at-once --no-wait {world.leader}")
+        await pilot.press("s", "enter")
+        await see(app, "Bring it back")
+        assert read_screen(app).count("its power is off") == 9
+        assert not world.lab.nodes[world.leader].shells
+
+
 async def test_failed_command_begins_no_experiment(world):
     world.client.answers["switchover"] = "Switchover failed, details: 412, [bold]no\x1b[31m candidate"
     async with play(world, (120, 40)) as (app, pilot):

@@ -8,7 +8,16 @@ from typing import Final
 
 from pghalab.cluster.map import legend
 from pghalab.cluster.map.canvas import Canvas
-from pghalab.cluster.map.machines import FIRST_ROW, NO_MACHINE, SHORT_TEXTS, Link, Machine, list_links, list_rows
+from pghalab.cluster.map.machines import (
+    FIRST_ROW,
+    NO_MACHINE,
+    POWER_OFF,
+    SHORT_TEXTS,
+    Link,
+    Machine,
+    list_links,
+    list_rows,
+)
 from pghalab.cluster.map.overlay import Area, Overlay
 from pghalab.cluster.models import ClusterState, WriterStatus
 from pghalab.cluster.tables import Cell, Line, Tone, format_cell, measure_line
@@ -285,6 +294,8 @@ class _OverlaidDrawing(_Drawing):
         first_lane = top + self._size.height
         for row in self._rows:
             for machine in row:
+                if machine.name in self._overlay.powered_off:
+                    machine = Machine(machine.name, POWER_OFF, star=machine.star)
                 self._draw_box(machine, top)
                 self._mark_box(machine.name, top)
         for source, lane in lanes.items():

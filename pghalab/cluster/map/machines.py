@@ -18,6 +18,7 @@ NOTABLE_LAG: Final = 100_000
 """Bytes from which a lag is shown. The servers are asked at different moments, which looks like a small lag."""
 NOTHING: Final = Cell("")
 NO_MACHINE: Final = Cell("no machine", "quiet")
+POWER_OFF: Final = Cell("power off", "bad", "bad", bold=True)
 SHORT_TEXTS: Final = {
     "standby leader": "standby",
     "quorum replica": "◆ quorum",
@@ -160,7 +161,7 @@ def _describe_node(row: NodeHealth, cluster: ClusterState) -> tuple[Cell, Cell] 
     if row.container == "paused":
         return Cell("frozen", "bad", "paused", bold=True), NOTHING
     if row.container == "exited":
-        return Cell("power off", "bad", "bad", bold=True), NOTHING
+        return POWER_OFF, NOTHING
     if row.ssh != "up":
         # One text for all states of the connection, which change with every attempt.
         return Cell("connecting" if row.ssh != "refused" else "no login", "warn"), Cell("?", "quiet")

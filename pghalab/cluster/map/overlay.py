@@ -13,6 +13,8 @@ class Overlay:
     selected: str | None = None
     labels: Mapping[str, str] = field(default_factory=dict)
     """The failure of each node. The frame of a small box has room for 13 characters."""
+    powered_off: frozenset[str] = frozenset()
+    """The lab imitates a power cut with a firewall, behind which a dead PostgreSQL would seem to hang."""
 
 
 @dataclass(frozen=True, slots=True)

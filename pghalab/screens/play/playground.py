@@ -80,20 +80,24 @@ class PlaygroundScreen(Screen[None]):
         playground = self._playground
         cluster_map = self.query_one(SelectableMap)
         cluster_map.show(playground.cluster)
-        cluster_map.set_overlay(Overlay(self._selected, self._label_failures()))
+        cluster_map.set_overlay(self._build_overlay())
         self.query_one(StoryView).show(playground.cluster, since=playground.story_since, own=playground.actions)
         self.query_one("#head", StableStatic).set_text(self._build_head())
         self.query_one("#settings", StableStatic).set_text(self._build_settings())
         self.query_one("#prompt", StableStatic).set_text(self._build_prompt())
         self._show_result()
 
-    def _label_failures(self) -> dict[str, str]:
+    def _build_overlay(self) -> Overlay:
         labels = {}
+        powered_off = set()
         for node in self._names:
-            if failures := self._playground.list_failures(node):
+            failures = self._playground.list_failures(node)
+            if "power-cut" in failures:
+                powered_off.add(node)
+            elif failures:
                 *earlier, last = failures
                 labels[node] = MOVES[last].state + (f" +{len(earlier)}" if earlier else "")
-        return labels
+        return Overlay(self._selected, labels, frozenset(powered_off))
 
     def _build_head(self) -> Content:
         experiment = self._playground.experiment
