@@ -11,11 +11,13 @@ from textual.widget import Widget
 
 from pghalab import theme
 from pghalab.cluster.models import ClusterEvent, ClusterState
-from pghalab.cluster.story.drawing import Block, draw_story, fit_blocks
+from pghalab.cluster.story.drawing import Block, draw_story, fit_blocks, mark_omission, omit_minor_blocks
 from pghalab.cluster.story.entries import Entry, list_entries
 from pghalab.cluster.story.situation import Situation, explain_situation
 
 MAX_ENTRIES = 100
+MAX_SCREEN_SHARE = 0.3
+"""The part of the screen's height that a story without a height of its own can take."""
 
 
 class StoryView(Widget, can_focus=False):
@@ -31,11 +33,6 @@ class StoryView(Widget, can_focus=False):
         self._blocks_by_width: dict[int, list[Block]] = {}
         self._end: int | None = None
         """The number of blocks up to the last visible one, while the user has scrolled back."""
-
-    @property
-    def has_story(self) -> bool:
-        """Whether something has happened, or is happening."""
-        return bool(self._entries) or (self._now is not None and self._now.is_failure)
 
     def show(self, cluster: ClusterState, *, since: float | None = None, own: Sequence[ClusterEvent] = ()) -> None:
         """Show the story from `since`, in seconds, or else the latest one. `own` are more events, merged by time.
@@ -85,15 +82,23 @@ class StoryView(Widget, can_focus=False):
             event.stop()
 
     def get_content_height(self, container: Size, viewport: Size, width: int) -> int:
-        """Return the rows of the whole story."""
-        return sum(map(len, self._draw(width)))
+        """Return the rows that the story asks for."""
+        # A parent with an automatic height would ignore a relative `max-height`, and keep the rows empty.
+        return min(sum(map(len, self._draw(width))), int(viewport.height * MAX_SCREEN_SHARE))
 
     def render(self) -> Content:
         """Return the visible entries."""
         blocks = self._draw(self.content_size.width)
         shown = blocks[: self._end]
         hidden = len(blocks) - len(shown)
-        lines = [theme.line_content(line) for line in fit_blocks(shown, self._count_rows(hidden > 0))]
+        rows = self._count_rows(hidden > 0)
+        is_whole = sum(map(len, shown)) <= rows
+        if not hidden:
+            shown = omit_minor_blocks(self._entries, blocks, rows)
+        fitted = fit_blocks(shown, rows)
+        if not is_whole:
+            fitted = mark_omission(fitted, self.content_size.width)
+        lines = [theme.line_content(line) for line in fitted]
         if hidden:
             lines.append(Content.styled(f"↓ {hidden} more", theme.ACCENT))
         return Content("\n").join(lines)

@@ -90,6 +90,7 @@ _DECISIONS_BY_PATTERN: Final = {
     r"running pg_rewind from ([^\s=]+)$": Decision(
         "rewinding", "began to rewind: changes that {0} never got are dropped."
     ),
+    r"Waiting for checkpoint on (\S+) before": Decision("rewind-waits", "had to wait for a checkpoint on {0} first."),
     r"Failed to rewind": Decision("rewind-failed", "could not rewind.", good=False),
     r"starting as a secondary": Decision("starting-replica", "started PostgreSQL as a replica."),
     r"trying to bootstrap from \w+ '(\S+)'": Decision("copying", "began to copy the database from {0}."),
@@ -135,6 +136,7 @@ _DETAILS: Final = (
     # The steps of a start and of a rewind
     r"No PostgreSQL configuration items changed",
     r"Using default value",
+    r"I am the leader but not owner of the lease",
     r".* thread_pool_size = ",
     r"Changed \S+ from ",
     r"Reloading PostgreSQL configuration",
