@@ -196,7 +196,8 @@ class LessonScreen(PaneScreen):
 
     def _tick(self) -> None:
         """Update ages and elapsed times if the screen is open."""
-        if self in self.app.screen_stack:
+        # A console that is closing can remove the stage line before the areas and their timer.
+        if self.app.is_running and self in self.app.screen_stack:
             self.query_one(PaneColumn).tick()
             self.step_view.tick()
             self.show_stage_work()
