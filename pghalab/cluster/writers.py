@@ -23,7 +23,7 @@ HISTORY_SECONDS: Final = 60
 """The number of seconds in `WriterStatus.per_second`."""
 RUNS_FOR: Final = 3.0
 """Seconds after its last status for which a writer counts as running. It saves one twice a second."""
-CHECK_AGAIN_AFTER: Final = 5.0
+CHECK_AGAIN_AFTER: Final = 1.0
 """Seconds before the next check for a writer, since another program may have connected under that name."""
 TIMEOUT: Final = 3.0
 """Seconds for a single check."""

@@ -14,6 +14,7 @@ from pghalab.play.playground import Playground
 from pghalab.play.questions import Question
 from pghalab.play.settings import SettingName
 
+WAITING = "Waiting for the cluster…"
 REPAIRING = "Repairing the cluster…"
 
 
@@ -30,6 +31,8 @@ class Jobs:
         """The end of a pause between the moves of a question (`time.monotonic`)."""
         self.question: Question | None = None
         """The question whose moves are being made."""
+        # The map opens while the replicas are joining, and a failure at that time would have another result.
+        self._add(playground.wait_for_replicas)
 
     async def run(self) -> None:
         """Run jobs until cancelled."""
@@ -49,10 +52,12 @@ class Jobs:
 
     def toggle(self, name: SettingName) -> None:
         """Change a setting, after a repair if one is needed."""
+        self.activity = WAITING
         self._add(partial(self._toggle, name))
 
     def try_question(self, question: Question) -> None:
         """Make the moves of a question, on an intact cluster with its settings."""
+        self.activity = WAITING
         self._add(partial(self._try_question, question))
 
     def repair(self) -> None:

@@ -89,6 +89,10 @@ class Playground:
         self._monitor.refresh()
         await self._wait_until(lambda: observe(self.cluster).is_selling, "The shop has not taken an order")
 
+    async def wait_for_replicas(self) -> None:
+        """Wait until the cluster is healthy after its start."""
+        await self._wait_until(lambda: self.is_intact, "The cluster has not become healthy")
+
     async def make_move(self, move: Move, node: str) -> None:
         """Cause or undo a failure. On a cluster without one, that begins an experiment."""
         if obstacle := self.find_obstacle(move, node):

@@ -40,8 +40,9 @@ class Measurement:
 
 
 async def open_shop(lab: Lab) -> None:
-    """Start the shop without its earlier orders, and wait for the first one; raises LabError."""
-    await run_command(get_client(lab), f"writer start --deadline {MAX_ORDER_SECONDS}", user="postgres")
+    """Start the shop without its earlier orders, and wait until the monitor can read its status; raises LabError."""
+    command = f"writer start --deadline {MAX_ORDER_SECONDS} && until [ -e ~/writer/writer.json ]; do sleep 0.1; done"
+    await run_command(get_client(lab), command, user="postgres")
 
 
 async def fetch_clock_offset(lab: Lab) -> float:

@@ -26,6 +26,7 @@ from pghalab.session.lesson_start import (
     mark_data_as_prepared,
     return_to_start,
 )
+from pghalab.session.snapshots import restore_without_console
 from pghalab.text import clean, one_line
 
 LESSON = "failover"
@@ -52,6 +53,8 @@ class ScratchLab:
     """Completes "The lab for … could not be prepared"."""
     refusal_advice: str
     retry_advice: str
+    waits_for_replicas: bool = True
+    """Otherwise, a restore returns as soon as the leader is back, and the caller watches the replicas join."""
 
     @cached_property
     def start(self) -> LessonStart:
@@ -96,7 +99,7 @@ class ScratchLab:
         with explain_failed_start(self.subject, self.retry_advice):
             try:
                 async with _keep_touching(self._find_heartbeat(lab)):
-                    await return_to_start(lab, runner, self.start, report, wipe=True)
+                    await self._return_to_start(lab, runner, report)
             except LabError as error:
                 if error.kind != "no-answer" or error.node is None:
                     raise
@@ -105,6 +108,13 @@ class ScratchLab:
                 raise LabError(f"{error.what}\n{log}", node=error.node) from error
         with closing(NodeFiles(self.start.course, lab)) as files:
             await files.copy(runner.names)
+
+    async def _return_to_start(self, lab: LocalLab, runner: Runner, report: Report) -> None:
+        if self.waits_for_replicas or not await self.has_snapshot(lab):
+            await return_to_start(lab, runner, self.start, report, wipe=True)
+        else:
+            await restore_without_console(lab, report, name=self.start.snapshot)
+            await lab.wait_for_connections()
 
     async def _owns_data(self, lab: LocalLab, created: str) -> bool:
         """Return whether the data is ours. The marker alone proves nothing, because it outlives the lab."""
@@ -135,6 +145,7 @@ PLAY = ScratchLab(
     subject="“What if?”",
     refusal_advice="Remove that lab: pghalab down -f",
     retry_advice="Start it again.",
+    waits_for_replicas=False,
 )
 
 

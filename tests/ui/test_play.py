@@ -116,6 +116,17 @@ async def test_machine_without_power_can_only_be_brought_back(world):
         assert not world.lab.nodes[world.leader].shells
 
 
+async def test_failure_waits_until_the_replicas_have_joined(world):
+    world.state = "copying"
+    async with play(world) as (app, pilot):
+        await pilot.press("t", "t")
+        await see(app, "Waiting for the cluster")
+        assert world.list_commands() == []
+        world.show("healthy")
+        await until(lambda: not app.session.playground.is_busy)
+        assert world.list_commands() == ["pkill -9 -x postgres"]
+
+
 async def test_failed_command_begins_no_experiment(world):
     world.client.answers["switchover"] = "Switchover failed, details: 412, [bold]no\x1b[31m candidate"
     async with play(world, (120, 40)) as (app, pilot):
