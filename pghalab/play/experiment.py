@@ -62,6 +62,8 @@ class Experiment:
 
     def add_move(self, move: Move, node: str, now: float) -> None:
         """Note a move whose command has succeeded."""
+        if self.scenario and node == self.observation.leader and not self.observation.is_key_expiring:
+            self._key_changes.append(KeyChange(now, node, is_move=True))
         self.scenario += ((move, self.roles.get(node, "replica")),)
         if move == BRING_BACK:
             self.failures_by_node[node].clear()

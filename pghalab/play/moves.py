@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Final, Literal
 
 from pghalab.cluster.models import DATA_NODES, ClusterState, NodeHealth
+from pghalab.cluster.story.reasons import is_patroni_down
 from pghalab.failures import FAILURES, Failure, build_undo_script, list_undo_commands
 from pghalab.lab.types import Lab
 from pghalab.play.nodes import get_client, list_servers, run_command
@@ -83,6 +84,9 @@ def _find_switchover_obstacle(node: str, cluster: ClusterState) -> str:
     leader = find_leader(cluster)
     if not leader:
         return "there is no leader"
+    # patronictl would leave the request in etcd, where it changes the next election.
+    if is_patroni_down(leader, cluster):
+        return "the leader does not answer"
     if find_candidate(node, cluster):
         return ""
     return "no replica can take over" if node == leader else "it cannot take over now"

@@ -21,6 +21,8 @@ class KeyChange:
 
     at: float
     holder: str | None
+    is_move: bool = False
+    """Instead, the user has hit the same holder, which was renewing the key until then."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,9 +71,9 @@ def _name_phase(gap: Gap, change: KeyChange, following: KeyChange) -> str:
         return "no quorum"
     if not change.holder:
         return "no leader"
-    if following.at < gap.end:
+    if following.at < gap.end and not following.is_move:
         return "waiting for the key"
-    if change.at > gap.begin:
+    if change.at > gap.begin and not change.is_move:
         return "takeover"
     return f"waiting for {change.holder}"
 

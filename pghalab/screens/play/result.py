@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from itertools import cycle
+from collections.abc import Collection, Mapping
+from itertools import chain, cycle
 
-from pghalab.cluster.tables import Cell, Line, Tone, measure_line
+from pghalab.cluster.tables import Cell, Line, measure_line
 from pghalab.play.experiment import Experiment
 from pghalab.play.notebook import Notebook, find_answered_question
 from pghalab.play.results import Result, describe_cost, describe_guess, describe_leader, summarize
 
 MAX_BAR_COLUMNS = 60
 MIN_BAR_COLUMNS = 12
-_SHADES: tuple[tuple[str, Tone], ...] = (("█", "warn"), ("▓", "bad"), ("▒", "accent"))
+_SHADES = (Cell("█", "warn"), Cell("▓", "bad"), Cell("▒", "accent"), Cell("░"))
 
 
 def draw_result(experiment: Experiment, result: Result, notebook: Notebook, width: int) -> list[Line]:
@@ -27,8 +27,7 @@ def draw_result(experiment: Experiment, result: Result, notebook: Notebook, widt
     is_bad = result.is_down or result.is_split or result.measurement.lost
     verdict = Cell(f"{describe_leader(result)} {describe_cost(result)}", "bad" if is_bad else "", bold=True)
     lines = _append_sentence((Cell(guess), verdict), Cell(f"Lesson {lesson} goes deeper.", "quiet"), width)
-    if bar := draw_bar(result.phases, width):
-        lines.append(bar)
+    lines += draw_bar(result.phases, width)
     if (earlier := notebook.find_comparison(experiment)) is not None:
         lines.append((*_draw_summary(earlier, result), Cell("  │  ", "quiet"), *_draw_summary(result, earlier)))
     return lines
@@ -46,19 +45,30 @@ def _draw_summary(result: Result, other: Result) -> Line:
     return Cell(f"{result.settings.describe_differences(other.settings)}: ", "accent"), Cell(summarize(result))
 
 
-def draw_bar(phases: Mapping[str, float], width: int) -> Line:
-    """Return a piece of the bar for each phase, followed by its name and its seconds."""
+def draw_bar(phases: Mapping[str, float], width: int) -> list[Line]:
+    """Return a piece of the bar for each phase. Their labels follow them, or stand below if they lack the room."""
     seconds_by_phase = _round_phases(phases)
-    labels = {name: f" {name} {seconds} s " for name, seconds in seconds_by_phase.items()}
+    if not seconds_by_phase:
+        return []
+    labels = [Cell(f" {name} {seconds} s ") for name, seconds in seconds_by_phase.items()]
     # Each piece can be rounded up by one column.
-    room = width - sum(len(label) + 1 for label in labels.values())
-    columns = max(MIN_BAR_COLUMNS, min(room, MAX_BAR_COLUMNS))
-    total = sum(seconds_by_phase.values())
-    cells = []
-    for (name, seconds), (shade, tone) in zip(seconds_by_phase.items(), cycle(_SHADES)):
-        cells.append(Cell(shade * max(1, round(columns * seconds / total)), tone))
-        cells.append(Cell(labels[name]))
-    return tuple(cells)
+    room = width - len(labels)
+    room_beside_labels = room - measure_line(tuple(labels))
+    if room_beside_labels >= MIN_BAR_COLUMNS:
+        pieces = _draw_pieces(seconds_by_phase.values(), room_beside_labels)
+        return [tuple(chain.from_iterable(zip(pieces, labels, strict=True)))]
+    legend: list[Line] = [()]
+    for sample in zip(cycle(_SHADES), labels):
+        if measure_line((*legend[-1], *sample)) > width:
+            legend.append(())
+        legend[-1] += sample
+    return [_draw_pieces(seconds_by_phase.values(), room), *legend]
+
+
+def _draw_pieces(lengths: Collection[int], room: int) -> Line:
+    scale = min(room, MAX_BAR_COLUMNS) / sum(lengths)
+    shades = zip(cycle(_SHADES), lengths)
+    return tuple(Cell(shade.text * max(1, round(length * scale)), shade.tone) for shade, length in shades)
 
 
 def _round_phases(phases: Mapping[str, float]) -> dict[str, int]:

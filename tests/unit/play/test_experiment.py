@@ -4,16 +4,17 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab.cluster.tables import format_cell
+from pghalab.cluster.tables import format_cell, measure_line
 from pghalab.course.reading.loader import LESSONS_FOLDER
 from pghalab.play.experiment import Experiment
-from pghalab.play.moves import MOVES
+from pghalab.play.moves import MOVES, find_obstacle
 from pghalab.play.notebook import find_answered_question
 from pghalab.play.observation import Observation
 from pghalab.play.results import describe_cost, describe_leader
 from pghalab.play.settings import Settings
 from pghalab.play.shop import Gap, Measurement
 from pghalab.screens.play.result import draw_bar
+from tests.map_states import load_state
 
 HEALTHY = Observation("a", ("a",), is_selling=True)
 EXPIRING = Observation("a", (), is_selling=False, is_key_expiring=True)
@@ -70,9 +71,29 @@ def test_bar_splits_the_outage_at_the_changes_of_the_key():
     experiment = run("crash", (3, EXPIRING), (25.4, VACANT), (26.8, REPLACED))
     result = experiment.build_result(Measurement((Gap(0, 28.1, "b"),), 0, 1, 60))
     assert result.phases == pytest.approx({"waiting for the key": 25.4, "no leader": 1.4, "takeover": 1.3})
-    bar = "".join(map(format_cell, draw_bar(result.phases, 78)))
+    bar = "".join(map(format_cell, *draw_bar(result.phases, 78)))
     assert len(bar) <= 78
     assert sum(int(word) for word in bar.split() if word.isdecimal()) == 28
+
+
+def test_labels_without_room_stand_below_the_bar():
+    phases = {"waiting for pgif1": 6, "waiting for the key": 30, "no leader": 2, "takeover": 2}
+    lines = draw_bar(phases, 78)
+    assert max(map(measure_line, lines)) <= 78
+    assert "waiting for the key 30 s" in "".join(map(format_cell, lines[1]))
+
+
+def test_wait_for_a_replica_is_not_a_wait_for_the_key():
+    experiment = run("cut-replicas", synchronous=True)
+    experiment.add_move("power-cut", "a", 35)
+    experiment.update(REPLACED, 65, is_healthy=False)
+    result = experiment.build_result(Measurement((Gap(0, 67, "b"),), 0, 1, 80))
+    assert result.phases == {"waiting for a": 35, "waiting for the key": 30, "takeover": 2}
+
+
+def test_switchover_needs_a_leader_that_answers():
+    assert find_obstacle("switchover", "pgha2", load_state("healthy"), []) == ""
+    assert find_obstacle("switchover", "pgha2", load_state("crash"), []) == "the leader does not answer"
 
 
 def test_no_outage_no_successor_and_two_writers_are_results():
