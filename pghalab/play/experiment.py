@@ -60,10 +60,13 @@ class Experiment:
         """The last holder of the key, if it accepts writes. Only its rows count, because the others get rewound."""
         return next((name for name in self.leaders[-1:] if name in self.observation.writable), "")
 
-    def add_move(self, move: Move, node: str, now: float) -> None:
-        """Note a move whose command has succeeded."""
+    def begin_move(self, node: str, now: float) -> None:
+        """Note whether the leader was still renewing its key before a further move on it."""
         if self.scenario and node == self.observation.leader and not self.observation.is_key_expiring:
             self._key_changes.append(KeyChange(now, node, is_move=True))
+
+    def add_move(self, move: Move, node: str, now: float) -> None:
+        """Note a move whose command has succeeded."""
         self.scenario += ((move, self.roles.get(node, "replica")),)
         if move == BRING_BACK:
             self.failures_by_node[node].clear()

@@ -102,6 +102,7 @@ class Playground:
         experiment = self._get_open_experiment() or await self._begin_experiment()
         failures = self.list_failures(node)
         self._tell("you", MOVES[move].story.format(node=node), moves.format_command(self.lab, move, node, failures))
+        experiment.begin_move(node, time.time())
         try:
             await moves.run_move(self.lab, move, node, failures)
         except LabError:

@@ -88,7 +88,8 @@ def describe_leader(result: Result) -> str:
     seen = result.observation
     if result.is_split:
         return f"Split brain: {join_words(seen.writable)} accept writes."
-    if result.survivor:
+    # Only failsafe mode keeps the replicas from taking a free key at any moment.
+    if result.survivor and (seen.leader or result.settings.failsafe):
         return f"{result.survivor} took over." if result.has_failed_over else "No failover."
     if seen.writable:
         return f"{seen.writable[0]} accepts writes without the leader key."

@@ -85,7 +85,9 @@ def test_labels_without_room_stand_below_the_bar():
 
 def test_wait_for_a_replica_is_not_a_wait_for_the_key():
     experiment = run("cut-replicas", synchronous=True)
-    experiment.add_move("power-cut", "a", 35)
+    experiment.begin_move("a", 35)
+    experiment.update(EXPIRING, 36, is_healthy=False)
+    experiment.add_move("power-cut", "a", 37)
     experiment.update(REPLACED, 65, is_healthy=False)
     result = experiment.build_result(Measurement((Gap(0, 67, "b"),), 0, 1, 80))
     assert result.phases == {"waiting for a": 35, "waiting for the key": 30, "takeover": 2}
@@ -111,6 +113,7 @@ def test_no_outage_no_successor_and_two_writers_are_results():
 def test_orders_on_a_replaced_primary_do_not_count_as_safe():
     orphan = Observation("", ("a",), is_selling=True)
     assert run("cut-etcd", (29, orphan), failsafe=True).survivor == "a"
+    assert "without the leader key" in describe(run("kill-patroni", (29, orphan)), 0)
     experiment = run("kill-patroni", (29, REPLACED), (70, orphan))
     assert experiment.survivor == ""
     assert describe(experiment, None).startswith("a accepts writes without the leader key.")
