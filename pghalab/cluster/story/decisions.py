@@ -21,7 +21,9 @@ class Decision:
 
 _DECISIONS_BY_PATTERN: Final = {
     # The election
-    r"promoted self to leader by acquiring": Decision("promoting", "took the free leader key, and began to promote."),
+    r"promoted self to leader by acquiring": Decision(
+        "promoting", "was first to take the free key, and began to promote."
+    ),
     r"promoted self to leader because I had": Decision(
         "promoting", "still held the leader key, so it began to promote."
     ),

@@ -114,7 +114,7 @@ class PlaygroundScreen(Screen[None]):
     def _build_settings(self) -> Content:
         lines = []
         for name in SETTING_NAMES:
-            label = link_keys(self, f"{{play.{name}}} {name}").stylize(f"bold {ACCENT}", 0, -len(name))
+            label = link_keys(self, f"{{play.{name}}}: {name}")
             value = self._playground.settings.format_value(name)
             is_pending = name in self._playground.pending_settings
             lines.append(label.truncate(15, pad=True) + plain(value, WARN if is_pending else "bold"))

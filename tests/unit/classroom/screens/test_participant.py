@@ -5,11 +5,22 @@ import pytest
 from pghalab.actions import ACTIONS
 from pghalab.actions.night import PLACES as NIGHT_PLACES
 from pghalab.advice import CONSOLE_PLACES, complete_commands, use_lab
+from pghalab.actions.play import PLACES as PLAY_PLACES
 from pghalab.classroom.screens.participant import PARTICIPANT
 from pghalab.policy import UNRESTRICTED
 from pghalab.screens.menu_entries import MENU_ENTRIES
 
-KNOWN_PLACES = ("class", "class-message", "class-text", "demo", "demo-end", "notes", "settings", *NIGHT_PLACES)
+KNOWN_PLACES = (
+    "class",
+    "class-message",
+    "class-text",
+    "demo",
+    "demo-end",
+    "notes",
+    "settings",
+    *NIGHT_PLACES,
+    *PLAY_PLACES,
+)
 """Places that a participant cannot open: the instructor's, presentations, and the settings of a new lab."""
 KNOWN_ACTIONS = {
     "app.quit", "app.quit-letter", "app.room", "app.shell", "end.night", "end.shell", "home.first-failure", "home.quit",
