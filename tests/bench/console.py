@@ -153,8 +153,10 @@ async def measure_story(lab, switchovers=3):
     latencies_by_event = {}
     async with open_console(lab.name, (200, 50)) as (app, pilot):
         state = app.session.state
+        # The lab was prepared up to a question, which would hide the story.
+        app.session.progress_actions.open_step(state.course.steps[0].id)
         await pilot.press("v")
-        await until(lambda: app.screen.query(StoryView), 60)
+        await until(lambda: app.screen.query(StoryView) and not state.cluster.hides_story, 60)
         story = app.screen.query_one(StoryView)
         began = time.time()
 
