@@ -16,6 +16,7 @@ from pghalab.night.lab import has_evening, return_to_evening
 from pghalab.night.play import play
 from pghalab.night.results import describe_best, read_results, save_if_best
 from pghalab.night.shell import NightShell
+from pghalab.session.interruption import Interruption
 from pghalab.session.steps.step_command import StepCommand
 
 log = logging.getLogger(__name__)
@@ -51,28 +52,16 @@ class NightSession:
         self.is_best = False
         """The result is better than an earlier one."""
         self._in_bed = asyncio.Event()
-        self._is_left = False
-        self._playing: asyncio.Task[None] | None = None
+        self._interruption = Interruption()
 
     async def run(self) -> None:
         """Play until the night is over or left, and return when its nodes have stopped; raises LabError."""
         async with self._open_lab() as (lab, runner):
-            if self._is_left:
-                return
-            # A task of its own, so that `leave` cannot interrupt the stop of the nodes.
-            self._playing = asyncio.create_task(self._play(lab, runner), name="the night")
-            try:
-                await self._playing
-            except asyncio.CancelledError:
-                if not self._is_left:
-                    raise
+            await self._interruption.run(lambda: self._play(lab, runner))
 
     def leave(self) -> None:
         """End the attempt without a result, unless it has one."""
-        # A second cancellation would interrupt the clean-up.
-        if self._playing is not None and not self._is_left:
-            self._playing.cancel()
-        self._is_left = True
+        self._interruption.request()
 
     def go_to_bed(self) -> None:
         """Let the ending begin."""

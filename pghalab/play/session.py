@@ -12,6 +12,7 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import CauseText, ProgressText, report_nothing
 from pghalab.play.jobs import Jobs
 from pghalab.play.playground import Playground
+from pghalab.session.interruption import Interruption
 from pghalab.session.lesson_start import explain_failed_start
 from pghalab.session.overall_progress import OverallProgress
 from pghalab.session.scratch_lab import PLAY
@@ -38,28 +39,16 @@ class PlaySession:
         self.playground: Playground
         self.jobs: Jobs
         """Both exist once the phase is `ready`."""
-        self._is_left = False
-        self._playing: asyncio.Task[None] | None = None
+        self._interruption = Interruption()
 
     async def run(self) -> None:
         """Play until `leave` is called, and return when the nodes have stopped; raises LabError."""
         async with self._open_lab() as lab:
-            if self._is_left:
-                return
-            # A task of its own, so that `leave` cannot interrupt the stop of the nodes.
-            self._playing = asyncio.create_task(self._play(lab), name="playing")
-            try:
-                await self._playing
-            except asyncio.CancelledError:
-                if not self._is_left:
-                    raise
+            await self._interruption.run(lambda: self._play(lab))
 
     def leave(self) -> None:
         """End the visit."""
-        # A second cancellation would interrupt the clean-up.
-        if self._playing is not None and not self._is_left:
-            self._playing.cancel()
-        self._is_left = True
+        self._interruption.request()
 
     async def _play(self, lab: LocalLab) -> None:
         self.is_first = not await PLAY.has_snapshot(lab)
