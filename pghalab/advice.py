@@ -52,7 +52,10 @@ def use_lab(lab: str, program: str = _NAME, course: str = "", *, has_program: bo
     """
     global _lab, _program, _course, _has_program
     before = _lab, _program, _course, _has_program
-    _lab, _program, _course, _has_program = lab, program, course, has_program
+    _lab = lab
+    _program = program
+    _course = course
+    _has_program = has_program
     try:
         yield
     finally:

@@ -81,7 +81,8 @@ class PghalabApp(PresentingApp):
         """`on_open` is called once the lab is open; `recorded` describes the recording that `connect` opens, if it is
         one. `notice` is an error to show at the start."""
         super().__init__(lab_name, connect=connect, lessons=lessons, recorded=recorded, policy=policy)
-        self._on_open, self._notice = on_open, notice
+        self._on_open = on_open
+        self._notice = notice
         self._on_the_way_out = False
         self._gives_up = False
         for theme in (DARK, LIGHT, *PRESENTATION_THEMES.values()):
@@ -160,7 +161,8 @@ class PghalabApp(PresentingApp):
 
     @on_session_event(RunFinished)
     def _run_finished(self, message: SessionMessage[RunFinished]) -> None:
-        step, outcome = message.event.step, message.event.outcome
+        step = message.event.step
+        outcome = message.event.outcome
         run = self.session.task_runner.runs.get(step)
         # The shell shows the result of a typed command, and a user who has left its step has seen it.
         if not self._shows_step(step) and not (run is not None and run.typed):

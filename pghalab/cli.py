@@ -42,7 +42,8 @@ def parser(argv: list[str] | None = None) -> CommandParser:
         summary="Learn PostgreSQL high availability on a real cluster. Without a command, the console opens.",
     )
     root.describe(example="pghalab --lab demo run --all", exit_statuses=EXIT_STATUSES)
-    root.commands, root.first_steps = COMMAND_GROUPS, FIRST_STEPS
+    root.commands = COMMAND_GROUPS
+    root.first_steps = FIRST_STEPS
     root.add_argument("--lab", default="pgha", metavar="NAME", help="lab to use (default: pgha)")
     root.add_argument("--course", metavar="COURSE", help="folder or name of a course (default: the built-in one)")
     root.add_argument("--version", action="version", version=f"pghalab {__version__}", help="show the version")

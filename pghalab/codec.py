@@ -42,7 +42,8 @@ def from_json(kind: Any, data: Any, longest: int | None = None) -> Any:
         return data
     if is_dataclass(kind) and isinstance(kind, type):
         return _dataclass(kind, data, longest)
-    origin, arguments = get_origin(kind), get_args(kind)
+    origin = get_origin(kind)
+    arguments = get_args(kind)
     if origin in (Union, types.UnionType):
         return _one_of(arguments, data, longest)
     if origin is Literal:

@@ -135,7 +135,8 @@ def normalize_key(key: str) -> str:
     """Return Textual's name of a key that a user wrote: `?`, `Ctrl+R`, `shift+q`, `PgUp`; raises InvalidSetting."""
     head, base = (key[:-1], "+") if key.endswith("+") else key.rpartition("+")[::2]
     modifiers_given = [modifier.strip().lower() for modifier in head.removesuffix("+").split("+")] if head else []
-    modifiers, base = set(modifiers_given), base.strip()
+    modifiers = set(modifiers_given)
+    base = base.strip()
     doubled = key.endswith("+") and head and not head.endswith("+")
     if not base or doubled or not modifiers <= set(_MODIFIERS) or len(modifiers) != len(modifiers_given):
         raise InvalidSetting(f"{quote(key)} is not a key")
@@ -144,7 +145,8 @@ def normalize_key(key: str) -> str:
         base = _key_name(base)
         if modifiers == {"shift"} and base.isalpha():
             # Terminals send the letter.
-            modifiers, base = set(), base.upper()
+            modifiers = set()
+            base = base.upper()
         elif modifiers:
             base = base.lower()
     elif lowered in _KEY_LABELS:

@@ -41,7 +41,9 @@ def _convert_line_breaks(state: StateCore) -> None:
     for token in state.tokens:
         for child in token.children or ():
             if child.type == "html_inline" and child.content.lower().startswith("<br"):
-                child.type, child.tag, child.content = "hardbreak", "br", ""
+                child.type = "hardbreak"
+                child.tag = "br"
+                child.content = ""
 
 
 def parse_markdown(text: str) -> list[Tree]:

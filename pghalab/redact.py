@@ -114,7 +114,8 @@ class Secrets:
     def spans(self, text: str) -> list[tuple[int, int]]:
         """Return the start and end of each secret in a text, in order; a private key has one pair for each line."""
         spans: list[tuple[int, int]] = []
-        inside, start = False, 0
+        inside = False
+        start = 0
         if not (self.may_contain_secret(text) or _has_escape_sequences(text)):
             return spans
         for line in _split_lines(text):
@@ -155,7 +156,8 @@ class Secrets:
             if end := _KEY_ENDS.search(line):
                 return ([(0, 0, end.start())] if line[: end.start()].strip() else []), False
             if _KEY_LINE.fullmatch(line):
-                start, stop = len(line) - len(line.lstrip()), len(line.rstrip())
+                start = len(line) - len(line.lstrip())
+                stop = len(line.rstrip())
                 return ([(start, start, stop)] if stop > start else []), True
         if not self.may_contain_secret(line):
             return [], False
@@ -183,7 +185,8 @@ class Secrets:
                     continue
                 value = value.rstrip(_TRAILING)
                 if value[:1] in "'\"" and value[-1:] == value[:1] and len(value) > 1:
-                    start, value = start + 1, value[1:-1]
+                    start = start + 1
+                    value = value[1:-1]
                 if value:
                     at = start + len(value)
                     yield match.start(), start, start + len(value)
@@ -210,13 +213,15 @@ class StreamRedactor:
             piece = self._skip_long_secret(piece)
         text = self._rest + piece
         cut = max(text.rfind("\n"), text.rfind("\r")) + 1
-        whole, self._rest = text[:cut], text[cut:]
+        whole = text[:cut]
+        self._rest = text[cut:]
         ready = self._redact_lines(whole) if whole else ""
         return ready + self._flush_long_line() if len(self._rest) > MAX_LINE else ready
 
     def close(self) -> str:
         """Return the remaining text at the end of the stream."""
-        rest, self._rest = self._rest, ""
+        rest = self._rest
+        self._rest = ""
         return self._redact_lines(rest)
 
     def _redact_lines(self, text: str) -> str:
@@ -238,7 +243,8 @@ class StreamRedactor:
             if begin < cut < end:
                 cut = begin
         if len(text) - cut > LONGEST:
-            cut, self._inside_word = len(text), True
+            cut = len(text)
+            self._inside_word = True
         self._rest = text[cut:]
         return _replace_spans(text[:cut], [(start, end) for _, start, end in seen if end <= cut])
 
@@ -322,7 +328,8 @@ def _merge_overlapping(matches: list[tuple[int, int, int]]) -> list[tuple[int, i
 
 
 def _replace_spans(text: str, spans: list[tuple[int, int]]) -> str:
-    parts, at = [], 0
+    parts = []
+    at = 0
     for start, end in spans:
         parts += [text[at:start], MARK]
         at = end

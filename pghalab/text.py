@@ -94,7 +94,8 @@ class Cleaner:
 
     def close(self) -> str:
         """Return the remaining text at the end of the stream."""
-        rest, self._rest = self._rest, ""
+        rest = self._rest
+        self._rest = ""
         return clean(rest)
 
 

@@ -25,7 +25,8 @@ class Browser:
     """A participant's browser, and what its terminal shows."""
 
     def __init__(self, context, errors):
-        self.context, self._errors = context, errors
+        self.context = context
+        self._errors = errors
 
     async def open(self, address):
         """Open a tab, and return it with its terminal."""

@@ -30,7 +30,8 @@ class Host:
     """The part of a console that serves the presenter's notes."""
 
     def __init__(self):
-        self.bus, self.presentation = Bus(), FakePresentation()
+        self.bus = Bus()
+        self.presentation = FakePresentation()
         self.notes_server = NotesServer(self.bus)
 
     def shows(self, status):

@@ -10,7 +10,8 @@ from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.web_server import ClassServer
 from pghalab.presenter.audience.address import open_socket
 
-JOIN, BOARD = "jjjjjjjj", "bbbbbbbb"
+JOIN = "jjjjjjjj"
+BOARD = "bbbbbbbb"
 
 
 class RecordedClass:

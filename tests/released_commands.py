@@ -50,7 +50,8 @@ def collect(commit: str) -> set[str]:
 
 def read_list() -> list[tuple[str, str]]:
     """Return each line of the list with its heading."""
-    heading, lines = "", []
+    heading = ""
+    lines = []
     for line in LIST.read_text(encoding="utf-8").splitlines():
         if line.startswith("["):
             heading = line[1:-1]

@@ -11,7 +11,9 @@ from pghalab.lab.host.paths import state_dir
 from tests.drawn import Drawn
 from tests.paths import ROOT
 
-GO_ON, LEAVE, ENTER = "\x0f", "\x1d", "\r"
+GO_ON = "\x0f"
+LEAVE = "\x1d"
+ENTER = "\r"
 ALARM = re.compile(r"^ *[✗!] .*Press B", re.MULTILINE)
 PRESS_AGAIN_AFTER_SECONDS = 1.5
 """A learner presses the key again if the screen has not changed."""

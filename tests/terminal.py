@@ -121,7 +121,8 @@ class Terminal:
 
     def idle(self, seconds):
         """Return the share of a core that the program uses for some seconds."""
-        before, start = self._cpu_seconds(), time.perf_counter()
+        before = self._cpu_seconds()
+        start = time.perf_counter()
         while time.perf_counter() < start + seconds:
             self.read(0.2)
         return (self._cpu_seconds() - before) / (time.perf_counter() - start)

@@ -33,7 +33,8 @@ class Typist(Drawn):
     """The console of a lab in a terminal."""
 
     def __init__(self, lab, names, columns, rows, env):
-        self._lab, self._names = lab, names
+        self._lab = lab
+        self._names = names
         self._first_steps = {lesson.steps[0].id for lesson in shipped_course().lessons}
         self._shown = None
         self._at = (columns, rows)

@@ -32,7 +32,9 @@ class ClassAudience:
 
         `on_question` is called with the step of each question that opens, and with an empty text when it is closed.
         """
-        self._folder, self._statuses, self._on_question = folder, statuses, on_question
+        self._folder = folder
+        self._statuses = statuses
+        self._on_question = on_question
         self._asked: PageEntry | None = None
 
     async def run(self) -> None:
@@ -81,7 +83,8 @@ class ClassAudience:
         """Return the answers to the open question; None if there is none."""
         if self._asked is None:
             return None
-        step, question = self._asked.step, self._asked.question
+        step = self._asked.step
+        question = self._asked.question
         answers: list[Answer] = [
             answer for status in self._statuses() for answer in status.answers if answer.step == step
         ]

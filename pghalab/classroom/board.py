@@ -259,7 +259,8 @@ def build_polls(answers: Iterable[AudienceAnswers], course: Course) -> tuple[Pol
 
 
 def _build_poll(answers: AudienceAnswers, step: Step, course: Course) -> Poll:
-    lesson, kind = course.lesson_of(step.id), step.kind
+    lesson = course.lesson_of(step.id)
+    kind = step.kind
     title = f"{lesson.number} {lesson.title}"
     if isinstance(kind, EstimateStep):
         return Poll(

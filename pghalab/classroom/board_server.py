@@ -75,7 +75,8 @@ async def watch_changes(read: Callable[[], T]) -> AsyncIterator[T]:
     while True:
         value = read()
         if value != last or waited >= PING_SECONDS:
-            last, waited = value, 0.0
+            last = value
+            waited = 0.0
             yield value
         await asyncio.sleep(UPDATE_INTERVAL)
         waited += UPDATE_INTERVAL
@@ -85,7 +86,8 @@ class BoardServer:
     """Serves the board to terminals of the same user."""
 
     def __init__(self, build: Callable[[], Board], run: RunCommand) -> None:
-        self._build, self._run = build, run
+        self._build = build
+        self._run = run
         self._clients = 0
 
     async def serve(self, folder: Path) -> None:
@@ -132,7 +134,8 @@ class BoardClient:
 
     def __init__(self, folder: Path, on_board: Callable[[Board | None], object]) -> None:
         """`on_board` is called with each change of the board, and with None while the server is not running."""
-        self._folder, self._on_board = folder, on_board
+        self._folder = folder
+        self._on_board = on_board
         self._server: JsonLines | None = None
         self._answers: dict[int, asyncio.Future[str]] = {}
         self._last = 0

@@ -48,7 +48,10 @@ class LabChanges:
         on_removed: Callable[[str], object],
     ) -> None:
         """`on_removed` is called with the name of each lab whose participant was removed."""
-        self._state, self._course, self._labs, self._consoles = state, course, labs, consoles
+        self._state = state
+        self._course = course
+        self._labs = labs
+        self._consoles = consoles
         self._on_removed = on_removed
         self._last = state.classroom.participants
         """The participants as the last server left them, perhaps with unfinished changes."""
@@ -164,7 +167,8 @@ class LabChanges:
 
     def reset(self, participants: Sequence[Participant]) -> None:
         """Return labs to the start of the lessons in which their participants are."""
-        statuses, first = self._state.statuses, self._state.classroom.lesson
+        statuses = self._state.statuses
+        first = self._state.classroom.lesson
         lessons = {
             participant.lab: statuses.get(participant.lab, ParticipantStatus()).lesson or first
             for participant in participants
@@ -214,7 +218,8 @@ class LabChanges:
 
     async def _move(self, participants: Sequence[Participant], target: str) -> None:
         work: LabChange = self._move_back
-        activity, reason = "restoring", f"Your lab is being restored. {REOPENS}"
+        activity = "restoring"
+        reason = f"Your lab is being restored. {REOPENS}"
         if target != EARLIER_STATE:
             number = find_lesson(self._course, target).number
             activity = f"moving to lesson {number}"

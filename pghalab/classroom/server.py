@@ -36,7 +36,8 @@ async def serve_class(
             hide_in_log(code)
     context = load_certificate(classroom.cert, classroom.key)
     listening = open_socket(classroom.listen, classroom.port)
-    loop, stopped = asyncio.get_running_loop(), asyncio.Event()
+    loop = asyncio.get_running_loop()
+    stopped = asyncio.Event()
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         loop.add_signal_handler(number, stopped.set)
     consoles = consoles or ParticipantConsoles()

@@ -24,7 +24,8 @@ COMMAND = (sys.executable, "-m", "pghalab", "class", "serve")
 END_SECONDS = 160.0
 """Seconds until the participants have their handouts and all consoles are closed. A running command is stopped first.
 """
-_LOCK, _OUTPUT = "server.lock", "server.txt"
+_LOCK = "server.lock"
+_OUTPUT = "server.txt"
 
 
 class ServerRuns(LabError):

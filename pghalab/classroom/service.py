@@ -64,8 +64,11 @@ class ClassService:
         """
         self._state = ClassState(classroom, course, clock)
         self._changes = LabChanges(self._state, course, labs, consoles, self._unfollow)
-        self._course, self._consoles = course, consoles
-        self._address, self._page, self._clock = address, page, clock
+        self._course = course
+        self._consoles = consoles
+        self._address = address
+        self._page = page
+        self._clock = clock
         self._pace = GroupPace(course)
         self._clients: dict[str, StatusClient] = {}
         self._following: dict[str, asyncio.Task[None]] = {}
@@ -118,14 +121,16 @@ class ClassService:
         if not name:
             raise LabError("Type your name.", kind="bad-value")
         taken = {participant.name for participant in self.read_state().participants}
-        unique, number = name, 1
+        unique = name
+        number = 1
         while unique in taken:
             number += 1
             unique = f"{name} ({number})"
         return unique
 
     def _follow(self, participant: Participant) -> None:
-        lab, number = participant.lab, participant.number
+        lab = participant.lab
+        number = participant.number
 
         def receive(status: ParticipantStatus) -> None:
             last = self._state.statuses.get(lab, status)
@@ -141,7 +146,8 @@ class ClassService:
 
         The next console continues with the saved status.
         """
-        lab, since = participant.lab, self._clock() if needed else 0.0
+        lab = participant.lab
+        since = self._clock() if needed else 0.0
         if self.classroom.find_lab(lab) is None:
             # The participant was removed.
             return
@@ -165,7 +171,8 @@ class ClassService:
 
     def read_state(self) -> ClassSnapshot:
         """Return the participants and the state of their labs."""
-        activities, participants = self._changes.activities, self.classroom.participants
+        activities = self._changes.activities
+        participants = self.classroom.participants
         labs = {
             participant.lab: LabState(
                 self._consoles.presence(participant.lab), participant.paused, activities.get(participant.lab, "")

@@ -28,7 +28,8 @@ class ClassState:
                 self.statuses[participant.lab] = replace(status, help_since=participant.help_since)
         self.problem = ""
         """Why the last command failed, or why the class cannot be saved."""
-        self._course, self._clock = course, clock
+        self._course = course
+        self._clock = clock
         self._saved_classroom, self._saved_statuses = classroom, dict(self.statuses)
 
     def update(self, number: int, **changes: Any) -> Participant | None:

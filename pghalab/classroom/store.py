@@ -105,7 +105,8 @@ def copy_course(classroom: Classroom) -> Classroom:
     """Return the class with a copy of its course, which later changes do not reach; raises LabError."""
     if classroom.course == BUILTIN:
         return classroom
-    source, copy = Path(classroom.course), class_folder() / "course"
+    source = Path(classroom.course)
+    copy = class_folder() / "course"
     folders = [path for path in source.iterdir() if path.is_dir() and path.name != FOLDER]
     try:
         shutil.rmtree(copy, ignore_errors=True)

@@ -39,7 +39,9 @@ def build_timetable(lessons: Iterable[Lesson], start: int) -> Iterator[Timetable
 
     A break begins between the two lessons that are nearest to its time.
     """
-    now, rested, has_eaten = start, start, start >= LUNCH
+    now = start
+    rested = start
+    has_eaten = start >= LUNCH
     for lesson in lessons:
         is_due = _is_nearer_now(now, lesson.minutes, rested + WORK_MINUTES)
         if (

@@ -159,7 +159,8 @@ class ClassServer(CodeServer):
         raise web.HTTPFound(f"{read_code(request)}/")
 
     async def _index(self, request: web.Request) -> web.StreamResponse:
-        code, classroom = read_code(request), self._service.classroom
+        code = read_code(request)
+        classroom = self._service.classroom
         if is_same_code(code, classroom.board_code):
             response = _html(request, self._files["board.html"])
         elif machine := classroom.find_machine(code):
@@ -246,7 +247,8 @@ class ClassServer(CodeServer):
     async def _watch(self, request: web.Request) -> web.StreamResponse:
         """Return the page that shows a participant's console to the instructor."""
         self._require_board(request)
-        classroom, number = self._service.classroom, request.query.get("number", "")
+        classroom = self._service.classroom
+        number = request.query.get("number", "")
         if number.isdecimal() and (machine := classroom.find_machine(number=int(number))):
             raise web.HTTPFound(f"{machine_address(classroom, machine, classroom.board_code)}watch?number={number}")
         return _html(request, self._fill_title("console.html"))

@@ -50,7 +50,8 @@ class DataDirProbe:
         With `has_other_cluster`, also check a node on which none of them is known to have run.
         Return False if the check must be repeated soon.
         """
-        node, states = self._nodes[name], [self._services.state(service, name) for service in unseen]
+        node = self._nodes[name]
+        states = [self._services.state(service, name) for service in unseen]
         has_run = bool({"stopped", "running"}.intersection(states))
         may_be_other = "patroni" in unseen and (has_other_cluster or bool(self.get_other_scope(name)))
         if node.link != "up" or not (has_run or may_be_other):

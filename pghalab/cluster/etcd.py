@@ -316,7 +316,9 @@ class PrefixWatch:
                 if self.node is not None:
                     log.info("the watch through %s ended: %s", node.name, error)
                     self.node = None
-                    failures, followed, reported = 0, True, False
+                    failures = 0
+                    followed = True
+                    reported = False
                     continue
                 failures += 1
                 log.debug("no watch through %s: %s", node.name, error)
@@ -480,14 +482,16 @@ class EtcdMemberReader:
         """Whether the members' state may be published: it was the same twice, or has been changing for a while."""
         state = tuple((row.runs, row.follows, row.is_leader, row.cluster_id) for row in self._rows.values())
         now = time.monotonic()
-        previous, self._previous_state = self._previous_state, state
+        previous = self._previous_state
+        self._previous_state = state
         if state == self._published_state:
             self._changing_since = 0.0
             return True
         self._changing_since = self._changing_since or now
         if self._published_state and state != previous and now - self._changing_since < PUBLISH_AFTER:
             return False
-        self._published_state, self._changing_since = state, 0.0
+        self._published_state = state
+        self._changing_since = 0.0
         return True
 
     def reading(self) -> Etcd:

@@ -106,7 +106,8 @@ def patroni_facts(view: PatroniView, postgres: Mapping[str, Service]) -> dict[tu
     rows = {member.name: member for member in view.members}
     facts = {}
     for name in {*postgres, *rows}:
-        row, server = rows.get(name), postgres.get(name, "running")
+        row = rows.get(name)
+        server = postgres.get(name, "running")
         if row is None:
             facts["member", name] = "absent"
         elif row.state and (row.state not in _SERVING or server == "running"):
@@ -156,7 +157,8 @@ class ChangeDetector:
         """Publish what changed with one poll of a source."""
         new = confirm_changes(self._confirmed, self._previous.get(source, {}), facts)
         events = detect_changes(self._confirmed, new, time.time())
-        self._confirmed, self._previous[source] = new, facts
+        self._confirmed = new
+        self._previous[source] = facts
         for event in events:
             self._publish(event)
 
@@ -293,7 +295,8 @@ def _describe_writes(node: str, before: str, now: str) -> tuple[EventKind, str, 
 def _changed_settings(old: Mapping[str, Any], new: Mapping[str, Any], below: str) -> set[str]:
     names = set()
     for key in {*old, *new}:
-        before, now = old.get(key), new.get(key)
+        before = old.get(key)
+        now = new.get(key)
         if before == now:
             continue
         if isinstance(before, Mapping) and isinstance(now, Mapping):

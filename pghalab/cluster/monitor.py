@@ -354,7 +354,9 @@ class Monitor:
 
     def _node_health(self, node: Node) -> NodeHealth:
         """Return a node's health. If its container is stopped, the state of its services is unknown."""
-        name, state, roles = node.name, self._services.state, self._roles
+        name = node.name
+        state = self._services.state
+        roles = self._roles
         role = roles.get_role(name)
         container = self._containers.get(name)
         runs = container is None or container.state == "running"
@@ -539,7 +541,8 @@ class Monitor:
             self._counts_down = False
 
     def _patroni_reading(self) -> Patroni:
-        error, view = self._patroni.error, self._etcd.reading().value
+        error = self._patroni.error
+        view = self._etcd.reading().value
         running = any(self._services.state("etcd", name) == "running" for name in self._names)
         if not self._patroni.has_data and not (running and view is not None and view.members):
             # Before etcd runs, there is nothing that could have failed.
@@ -602,7 +605,8 @@ class Monitor:
         return await self._firewall.poll(name) and is_settled
 
     async def _poll_data_dirs(self, name: str) -> bool:
-        etcd_view, patroni_view = self._etcd.reading().value, self._patroni_reading().value
+        etcd_view = self._etcd.reading().value
+        patroni_view = self._patroni_reading().value
         unseen: list[ServiceName] = []
         if etcd_view is None or not etcd_view.exists:
             unseen.append("etcd")
@@ -631,7 +635,8 @@ class Monitor:
         """Whether each service of each running node was asked, and Patroni's keys were read if etcd serves them."""
         if self._containers_error is not None:
             return True
-        stopped, view = self._stopped_nodes(), self._etcd.reading().value
+        stopped = self._stopped_nodes()
+        view = self._etcd.reading().value
         running = [name for name, node in self._nodes.items() if name not in stopped and node.link != "refused"]
         answers = [self._services.failures(service, name) for service in ("patroni", "postgres") for name in running]
         return (
@@ -642,7 +647,8 @@ class Monitor:
         )
 
     def _publish_first_readings(self) -> None:
-        readings, self._first_readings = self._first_readings or {}, None
+        readings = self._first_readings or {}
+        self._first_readings = None
         changed: dict[str, Any] = {str(source): reading for source, reading in readings.items()}
         self._cluster = replace(self._cluster, **changed)
         for source in readings:
@@ -656,7 +662,8 @@ class Monitor:
                 self._first_readings |= {"nodes": self._nodes_reading(), "patroni": self._patroni_reading()}
                 self._publish_first_readings()
             return
-        last, now = self._cluster.readings[source], time.monotonic()
+        last = self._cluster.readings[source]
+        now = time.monotonic()
         is_recent = now - self._published.get(source, float("-inf")) < REFRESH_AGE
         if is_recent and (last.value, last.error) == (reading.value, reading.error):
             return

@@ -198,9 +198,11 @@ def parse_dcs(keys: Mapping[str, str]) -> DcsState:
 def _parse_member(name: str, data: Mapping[str, Any]) -> DcsMember:
     try:
         url = urlsplit(str(data.get("conn_url", "")))
-        host, port = url.hostname or "", url.port
+        host = url.hostname or ""
+        port = url.port
     except ValueError:
-        host, port = "", None
+        host = ""
+        port = None
     tags = data.get("tags")
     return DcsMember(
         name=name,
@@ -363,13 +365,16 @@ def _build_row(
 ) -> PatroniMember:
     is_leader = member.name == dcs.leader
     state = ("" if is_leader else member.replication_state) or member.state
-    timeline, receive, replay = member.timeline, member.receive_lsn, member.replay_lsn
+    timeline = member.timeline
+    receive = member.receive_lsn
+    replay = member.replay_lsn
     pending = member.pending_restart
     # `unknown`: PostgreSQL does not answer its Patroni. Use the key then, as patronictl does.
     if status is not None and status.get("state") != "unknown":
         state = ("" if is_leader else str(status.get("replication_state") or "")) or str(status.get("state", state))
         timeline = positive_int(status.get("timeline")) or (timeline if has_postgres_answer(status) else None)
-        receive, replay = get_lsn(status, "received_location"), get_lsn(status, "replayed_location")
+        receive = get_lsn(status, "received_location")
+        replay = get_lsn(status, "replayed_location")
         pending = bool(status.get("pending_restart", False))
     if is_leader:
         receive = replay = None
@@ -461,7 +466,8 @@ class PatroniDcsReader:
 
     def update_keys(self, keys: Mapping[str, str]) -> tuple[DcsState | None, DcsState]:
         """Store the keys; return the previous and the new state."""
-        before, self.dcs = self.dcs, parse_dcs(keys)
+        before = self.dcs
+        self.dcs = parse_dcs(keys)
         self.error = None
         if before is None or before.leader != self.dcs.leader:
             self._lease_ends, self._lease_asked = None, float("-inf")

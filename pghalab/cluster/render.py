@@ -139,21 +139,24 @@ def build_headline(
         parts.append(Cell("display paused", "warn", "paused"))
     if lab_error:
         return join_cells([*parts, Cell(lab_error.splitlines()[0], "bad", "bad")])
-    rows, error = cluster.nodes.value, cluster.nodes.error
+    rows = cluster.nodes.value
+    error = cluster.nodes.error
     if rows is None:
         return join_cells([*parts, Cell(error.splitlines()[0], "bad") if error else Cell(empty_text, "quiet")])
     if error:
         return join_cells([*parts, Cell(error.splitlines()[0], "bad", "bad")])
     if not any(node.container not in ("absent", "foreign") for node in rows):
         return join_cells([*parts, Cell("no nodes", "quiet")])
-    primaries, writes = _primary_cells(rows), describe_writes(cluster)
+    primaries = _primary_cells(rows)
+    writes = describe_writes(cluster)
     # Two servers that accept writes are no good news.
     is_split = len(find_writers(rows)) > 1
     parts += primaries if writes is None or (is_split and writes.tone == "ok") else (writes, *primaries)
     assessment = assess_cluster(cluster)
     parts += _alert_cells(assessment.alerts, rows)
     parts.append(_nodes_cell(rows))
-    etcd, patroni = cluster.etcd.value, cluster.patroni.value
+    etcd = cluster.etcd.value
+    patroni = cluster.patroni.value
     # A second cluster runs only while a lesson is about it, so a narrow line leaves it out later than the others.
     parts += map(_other_cell, list_other_clusters(cluster))
     if has_stopped(rows, etcd):
@@ -185,7 +188,8 @@ def _alert_cells(alerts: Sequence[ClusterAlert], rows: Sequence[NodeHealth]) -> 
 
 def _primary_cells(rows: tuple[NodeHealth, ...]) -> Line:
     """Return the warning of a split brain, or of a primary that is read-only by default."""
-    writing, primaries = find_writers(rows), find_primaries(rows)
+    writing = find_writers(rows)
+    primaries = find_primaries(rows)
     if len(writing) > 1:
         return (Cell(f"{len(writing)} SERVERS ACCEPT WRITES: {', '.join(writing)}", "bad", "bad", bold=True),)
     if read_only := describe_read_only_defaults(rows):
@@ -321,7 +325,8 @@ ROOM_FOR_ROLES: Final = 56
 
 def build_node_table(cluster: ClusterState, width: int = 0) -> TableView:
     """Return the container, address, SSH connection and services of every node, for a pane of `width` if it is set."""
-    reading, rows = cluster.nodes, cluster.nodes.value or ()
+    reading = cluster.nodes
+    rows = cluster.nodes.value or ()
     if not any(node.container != "absent" for node in rows):
         return TableView(_lines_above(reading, (Cell(NO_NODES, "quiet"),)), NODE_COLUMNS, ())
     writing = find_writers(rows)
@@ -428,7 +433,8 @@ def build_etcd_table(cluster: ClusterState, width: int = 0) -> TableView:
 
     Without a member, return why there is none.
     """
-    reading, view = cluster.etcd, cluster.etcd.value
+    reading = cluster.etcd
+    view = cluster.etcd.value
     if view is None or not view.exists:
         empty_text = Cell(explain_no_etcd(cluster.nodes, taught=cluster.taught), "quiet")
         return TableView(_lines_above(reading, (empty_text,)), ETCD_COLUMNS, ())
@@ -497,7 +503,8 @@ def build_patroni_table(cluster: ClusterState, width: int = 0) -> TableView:
 
     Without a cluster, return why there is none.
     """
-    reading, view = cluster.patroni, cluster.patroni.value
+    reading = cluster.patroni
+    view = cluster.patroni.value
     others = tuple(row for other in list_other_clusters(cluster) for row in _other_rows(other))
     if view is None or not view.exists:
         lines = () if others else ((Cell(explain_no_cluster(cluster.nodes, taught=cluster.taught), "quiet"),),)
@@ -629,7 +636,8 @@ def build_writes(reading: Writes, width: int = 0) -> TableView:
 
     Each has a strip with a character a second: `█` all rows accepted, `▄` fewer than the rate, `×` none.
     """
-    writers, width = reading.value or (), width or 1000
+    writers = reading.value or ()
+    width = width or 1000
     if len(writers) == 1:
         (writer,) = writers
         lines = [draw_seconds(writer, min(width, HISTORY_SECONDS)), describe_writer(writer)]

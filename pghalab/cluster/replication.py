@@ -37,7 +37,8 @@ class ReplicationTracker:
         position that rests behind that of the source. `at` is `time.monotonic`.
         """
         source = self._names.get(source, source)
-        before, upstream = self._answers.get(name), self._answers.get(source)
+        before = self._answers.get(name)
+        upstream = self._answers.get(source)
         behind_since = None
         if position is not None and upstream is not None and position < (upstream.position or 0):
             has_rested = before is not None and (before.source, before.position) == (source, position)

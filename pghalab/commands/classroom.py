@@ -94,7 +94,8 @@ def class_(arguments: argparse.Namespace) -> int:
 
 def _check_arguments(arguments: argparse.Namespace) -> None:
     """Convert the number, and refuse arguments that the action does not have; raises LabError."""
-    action, number = arguments.action, arguments.number
+    action = arguments.action
+    number = arguments.number
     if action in ("start", "add", "watch", "prepare") and number is None:
         what, example = ("lesson", "15 18") if action == "prepare" else ("number", "1")
         raise LabError(
@@ -109,7 +110,8 @@ def _check_arguments(arguments: argparse.Namespace) -> None:
     options = [option for option in (*_OPTIONS, "start", "route") if getattr(arguments, option)]
     allowed = {"start": _OPTIONS, "plan": ("lesson", "start", "route")}.get(action, ())
     if option := next((option for option in options if option not in allowed), None):
-        name, needed = option.replace("_", "-"), "start" if option in _OPTIONS else "plan"
+        name = option.replace("_", "-")
+        needed = "start" if option in _OPTIONS else "plan"
         example = "pghalab class plan --start 9:00" if needed == "plan" else "pghalab class start 15"
         raise LabError(f"--{name} needs `{needed}`.", todo=f"For example: {example}", kind="bad-value")
 

@@ -126,7 +126,8 @@ async def _test_on_lab(arguments: argparse.Namespace, tested: Course, name: str)
     steps = [step for lesson in lessons for step in lesson.steps]
     steps += [step for night in nights for step in list_proven_steps(night)]
     with collect_reports(arguments.junit, tested, steps) as reports:
-        printer, started = ProofPrinter(len(steps), reports), time.monotonic()
+        printer = ProofPrinter(len(steps), reports)
+        started = time.monotonic()
         if name == TEST_LAB:
             await _remove_last_lab()
         async with open_lab_for_course(name) as lab:

@@ -144,7 +144,8 @@ def run_on_lab(
             bar = ActivityBar(activity=activity)
             with print_output(bar) as report:
                 async with bar.show_activity() if activity else nullcontext():
-                    command, folder = action(lab, report), lab_folder(arguments.lab) / "journal"
+                    command = action(lab, report)
+                    folder = lab_folder(arguments.lab) / "journal"
                     await (record_lab_command(Journal(folder), title, command) if title else command)
         return 0
 

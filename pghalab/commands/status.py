@@ -46,7 +46,8 @@ async def _show(arguments: argparse.Namespace) -> int:
             await _follow(lab, as_json=arguments.json)
             return 0
         cluster, diagnosis = await examine_lab(lab)
-        status, diagnosis = exit_status(cluster), diagnosis.rank_by(find_alerts(cluster))
+        status = exit_status(cluster)
+        diagnosis = diagnosis.rank_by(find_alerts(cluster))
         if arguments.json:
             say_json({**_as_json(lab.name, cluster, status), "why": diagnosis.to_json()})
         else:

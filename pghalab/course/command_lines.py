@@ -50,7 +50,8 @@ def break_lines(command: str, width: int, prompt: int) -> str:
         return command
     # A row ends with the backslash, and leaves the last column to the cursor.
     room = width - 2
-    rows, used = [""], prompt
+    rows = [""]
+    used = prompt
     for word in _WORD.findall(command):
         # The shell also removes the backslash between double quotes, but not between single ones.
         is_long = len(word) > room and word.count('"') == 2 and word.startswith('"')

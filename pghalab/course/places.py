@@ -13,7 +13,8 @@ from pghalab.lab.types import LabError
 
 def find_place(course: Course, name: str) -> Lesson | Step:
     """Return the lesson or the step with this name; raises LabError with similar names."""
-    number, full_id = name.lstrip("0"), course.get_full_id(name)
+    number = name.lstrip("0")
+    full_id = course.get_full_id(name)
     for lesson in course.lessons:
         if full_id == lesson.id or number in (str(lesson.number), f"{lesson.number}-{to_local_id(lesson.id)}"):
             return lesson

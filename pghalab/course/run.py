@@ -97,12 +97,20 @@ class Run:
         at = time.time() if at is None else at
         match event:
             case StepStarted():
-                self.at, self.title = at, event.title
+                self.at = at
+                self.title = event.title
             case CommandStarted():
-                self.at, self.node, self.user, self.command = at, event.node, event.user, event.command
-                self.log, self.typed, self.prepares = event.log, event.typed, event.prepares
+                self.at = at
+                self.node = event.node
+                self.user = event.user
+                self.command = event.command
+                self.log = event.log
+                self.typed = event.typed
+                self.prepares = event.prepares
             case CommandEnded():
-                self.how, self.status, self.seconds = event.ended.how, event.ended.exit_status, event.ended.seconds
+                self.how = event.ended.how
+                self.status = event.ended.exit_status
+                self.seconds = event.ended.seconds
                 self.ended = at
                 if self.typed:
                     # A typed command is reported when it has ended.
@@ -112,13 +120,20 @@ class Run:
             case ChecksSeen():
                 self.results = event.results
             case Compared():
-                self.fits, self.summary, self.misfits = event.fits, event.summary, event.misfits
+                self.fits = event.fits
+                self.summary = event.summary
+                self.misfits = event.misfits
             case StepEnded():
-                self.outcome, self.reason, self.code = event.outcome, event.reason, event.code
-                self.first, self.without = event.first, event.without
-                self.duration, self.ended = event.seconds, at
+                self.outcome = event.outcome
+                self.reason = event.reason
+                self.code = event.code
+                self.first = event.first
+                self.without = event.without
+                self.duration = event.seconds
+                self.ended = at
             case StepSeen():
-                self.outcome, self.results = event.state if event.state == "done" else None, event.results
+                self.outcome = event.state if event.state == "done" else None
+                self.results = event.results
             case _:
                 pass
 

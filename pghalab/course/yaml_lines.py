@@ -127,7 +127,8 @@ def parse_yaml(text: str, first_line: int) -> LocatedMapping:
     import yaml
 
     # YAML does not allow tabs in the indentation, but editors write them.
-    written, text = text, _INDENTATION.sub(lambda tabs: "  " * len(tabs[0]), text)
+    written = text
+    text = _INDENTATION.sub(lambda tabs: "  " * len(tabs[0]), text)
     try:
         return _parse(text, first_line)
     except yaml.YAMLError as error:
@@ -180,7 +181,9 @@ def _declare_indentation(text: str) -> str:
     for number, line in enumerate(lines):
         if number < end or (match := _BLOCK_TEXT.match(line)) is None:
             continue
-        key, indents, end = len(match[1]), [], number + 1
+        key = len(match[1])
+        indents = []
+        end = number + 1
         while end < len(lines) and (not lines[end].strip() or _count_spaces(lines[end]) > key):
             indents += [_count_spaces(lines[end])] if lines[end].strip() else []
             end += 1

@@ -24,7 +24,8 @@ async def admit(lab: LocalLab, address: str, ports_by_node: Mapping[str, Sequenc
 
 def build_script(address: str, ports: Sequence[int]) -> str:
     """Return a script that adds a rule to the chain of `node-filter`. A node without a filter needs none."""
-    source, numbers = IPv4Address(address), ",".join(f"{port:d}" for port in ports)
+    source = IPv4Address(address)
+    numbers = ",".join(f"{port:d}" for port in ports)
     return f"""\
 if nft list chain inet pghalab input >/dev/null 2>&1; then
     nft 'insert rule inet pghalab input ip saddr {source} tcp dport {{ {numbers} }} accept'

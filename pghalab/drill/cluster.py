@@ -76,7 +76,8 @@ class DrillCluster:
 
     async def wait_for(self, condition: Callable[[], Awaitable[object]], what: str) -> None:
         """Repeat a question until its answer is true. Errors are expected meanwhile, and the last one is reported."""
-        until, reason = time.monotonic() + HEALTHY_WITHIN + 2 * self.cycle, ""
+        until = time.monotonic() + HEALTHY_WITHIN + 2 * self.cycle
+        reason = ""
         while time.monotonic() < until:
             try:
                 if await condition():

@@ -49,8 +49,11 @@ class ContainerProgram:
     async def start(self, target: Target, title: str, command: Sequence[str] = ()) -> None:
         """Start it in a new container."""
         await self.stop()
-        self._output, self._exit_status = (), None
-        spec, engine, settings = self._spec, self._engine, self._settings
+        self._output = ()
+        self._exit_status = None
+        spec = self._spec
+        engine = self._engine
+        settings = self._settings
         command = spec.build_command(target, command)
         variables = spec.build_environment(target, environment.for_user_program())
         self._file.begin(title, target.password)

@@ -33,7 +33,8 @@ def draw_strip(times: Sequence[float], begin: float, end: float, width: int) -> 
 
 def draw_trial(trial: Trial, width: int) -> Text:
     """Return the name of a failure, and the writes of the cluster and of the program."""
-    name, now = trial.failure.replace("-", " "), trial.setup.log.now()
+    name = trial.failure.replace("-", " ")
+    now = trial.setup.log.now()
     if trial.failed_at is None:
         return Text(f"{name}: {_describe_start(trial)}, {now - trial.started:.0f} s")
     strips = {"cluster": trial.cluster_writes}
@@ -56,7 +57,8 @@ class DrillDisplay:
     """Shows the progress of a drill on standard error, apart from its report."""
 
     def __init__(self) -> None:
-        self._activity, self._since = "", time.monotonic()
+        self._activity = ""
+        self._since = time.monotonic()
         self._trial: Trial | None = None
         self.lines = LiveLines(self._draw)
         """Enter this context while the drill runs."""
@@ -73,7 +75,9 @@ class DrillDisplay:
         """Show what the drill does between two trials."""
         if text != self._activity and not self.lines.is_shown:
             say_error(text)
-        self._activity, self._since, self._trial = text, time.monotonic(), None
+        self._activity = text
+        self._since = time.monotonic()
+        self._trial = None
 
     def show_trial(self, trial: Trial) -> None:
         """Follow a trial until its outcome."""
@@ -83,7 +87,8 @@ class DrillDisplay:
     def show_outcome(self, outcome: Outcome) -> None:
         """Leave the strips of the trial on the screen."""
         self.lines.keep()
-        self._trial, self._activity = None, ""
+        self._trial = None
+        self._activity = ""
 
     def _draw(self, width: int) -> Text:
         if (trial := self._trial) is not None:

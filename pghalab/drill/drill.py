@@ -46,7 +46,8 @@ async def run_drill(
 
     `on_result` gets the result before the first trial and after each, so that it outlasts an error in a later one.
     """
-    cluster, log = DrillCluster(lab), CommitLog()
+    cluster = DrillCluster(lab)
+    log = CommitLog()
     display.show_activity("Applying the settings" if settings else "Creating the database")
     database = await create_database(cluster)
     if plan.schema:

@@ -49,7 +49,8 @@ class Monitor:
     """One run of the program. Times are those of the nodes. Methods raise LabError."""
 
     def __init__(self, setup: Setup, program: Program) -> None:
-        self.setup, self.program = setup, program
+        self.setup = setup
+        self.program = program
         self.started = setup.log.now()
         self.requests: list[Request] = []
         """In the order of their end."""
@@ -71,7 +72,8 @@ class Monitor:
     async def run(self, title: str) -> AsyncGenerator[None]:
         """Start the program, and stop it if the block ends without an error. `title` heads its output in the file."""
         await self.program.start(self.setup.target, title)
-        probe, restarts = self.setup.plan.probe, self.setup.plan.restarts
+        probe = self.setup.plan.probe
+        restarts = self.setup.plan.restarts
         async with run_beside(
             *([self._send_requests(probe)] if probe else []), *([self._supervise()] if restarts else [])
         ):

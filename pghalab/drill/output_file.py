@@ -26,7 +26,8 @@ class OutputFile:
 
     def begin(self, title: str, password: str) -> None:
         """Write the heading of a run."""
-        self._password, self._room = password.encode(), LARGEST
+        self._password = password.encode()
+        self._room = LARGEST
         self._append(f"--- pghalab: {title} ---\n".encode())
 
     def add(self, chunk: bytes) -> None:
@@ -42,7 +43,8 @@ class OutputFile:
 
     def end(self) -> None:
         """Write the rest of a run; raises LabError if any of it could not be written."""
-        rest, self._held_back = self._held_back if self._room >= 0 else b"", b""
+        rest = self._held_back if self._room >= 0 else b""
+        self._held_back = b""
         self._append(rest if rest.endswith(b"\n") else rest + b"\n")
         if error := self._error:
             self._error = None

@@ -16,7 +16,8 @@ from pghalab.drill.program_output import ProgramOutput
 from pghalab.lab.types import LabError
 from pghalab.text import one_line
 
-_CURL_TIMED_OUT, _COMMAND_TIMED_OUT = "28", "124"
+_CURL_TIMED_OUT = "28"
+_COMMAND_TIMED_OUT = "124"
 # `timeout` ends the children of the command, too.
 _RUN_COMMAND = """{ timeout -k 1 "$1" sh -c "$2" 2>&1; printf '\\n%s' $?; } < /dev/null | tail -c 65536"""
 

@@ -93,7 +93,8 @@ class ProcessTree:
             if (process.pid, process.started) in identities or self._has_marker(process.pid)
         }
         while True:
-            pids, sessions = {member.pid for member in members}, {member.session for member in members}
+            pids = {member.pid for member in members}
+            sessions = {member.session for member in members}
             related = {process for process in candidates if process.parent in pids or process.session in sessions}
             if related <= members:
                 return [member for member in members if not member.ended]

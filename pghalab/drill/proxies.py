@@ -5,7 +5,9 @@ from __future__ import annotations
 from pghalab.drill.cluster import NAME, DrillCluster, run
 from pghalab.drill.models import Target, Via
 
-POSTGRES_PORT, HAPROXY_PORT, PGBOUNCER_PORT = 5432, 5000, 6432
+POSTGRES_PORT = 5432
+HAPROXY_PORT = 5000
+PGBOUNCER_PORT = 6432
 _HAPROXY = f"""
 defaults
   mode tcp

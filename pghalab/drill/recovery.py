@@ -44,7 +44,8 @@ class Recovery:
 
 async def measure_baseline(monitor: Monitor) -> Baseline:
     """Wait until the program works regularly, and describe it; raises LabError."""
-    setup, workload = monitor.setup, await watch_start(monitor)
+    setup = monitor.setup
+    workload = await watch_start(monitor)
     begin = setup.log.now() - workload.window
     return Baseline(
         workload,
@@ -63,14 +64,17 @@ async def wait_for_recovery(
     monitor: Monitor, baseline: Baseline, failure: Failure, began: float, cluster_back: float
 ) -> Recovery:
     """Watch the program until it works as before, or until its time is over; raises LabError."""
-    log, limit, workload = monitor.setup.log, monitor.setup.plan.limits.outage, baseline.workload
+    log = monitor.setup.log
+    limit = monitor.setup.plan.limits.outage
+    workload = baseline.workload
     allowed = cluster_back + PATIENCE + workload.pause if limit is None else began + limit
     deadline = max(cluster_back + LATE, allowed)
     held_up = None
     # A program with time limits also tries the silent server, but with a new connection each time.
     waiting_ports = await _list_waiting_ports(monitor) if FAILURES[failure].is_silent else set()
     while True:
-        now, last_work = log.now(), max(monitor.work_times, default=0.0)
+        now = log.now()
+        last_work = max(monitor.work_times, default=0.0)
         has_resumed = last_work > cluster_back
         is_over = now > deadline + (workload.patience if has_resumed else 0)
         has_stopped = not has_resumed or now > last_work + workload.window
@@ -89,8 +93,10 @@ async def _compare(
     monitor: Monitor, baseline: Baseline, since: float, waiting_ports: set[int], *, is_final: bool
 ) -> Comparison | None:
     """Return the program's work beside its earlier work; None if it is not back, and there is still time."""
-    setup, workload = monitor.setup, baseline.workload
-    activity, now = await monitor.read_activity(), setup.log.now()
+    setup = monitor.setup
+    workload = baseline.workload
+    activity = await monitor.read_activity()
+    now = setup.log.now()
     lately = max(since, now - LASTING)
     failed_requests = _count_failed_requests(monitor, lately)
     durations = [request.ended - request.began for request in monitor.requests if request.began > lately]
@@ -133,7 +139,8 @@ def _count_failed_requests(monitor: Monitor, since: float) -> int:
 
 
 async def _find_cause(monitor: Monitor, failure: Failure, since: float, work: Comparison | None) -> Cause | None:
-    setup, program = monitor.setup, monitor.program
+    setup = monitor.setup
+    program = monitor.program
     errors = [request.error for request in monitor.requests if request.error and request.ended > since]
     evidence = Evidence(
         failure,

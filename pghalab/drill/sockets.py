@@ -10,7 +10,8 @@ from pghalab.drill.models import Socket, Target
 
 TABLES = ("/proc/net/tcp", "/proc/net/tcp6")
 """The second is missing if the kernel has no IPv6."""
-_ESTABLISHED, _SYN_SENT = "01", "02"
+_ESTABLISHED = "01"
+_SYN_SENT = "02"
 _KEEPALIVE_TIMER = "02"
 _TICKS_PER_SECOND = 100
 

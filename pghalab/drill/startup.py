@@ -75,7 +75,8 @@ async def watch_start(monitor: Monitor) -> Workload:
 
 
 async def _wait_for_first_work(monitor: Monitor) -> None:
-    name, limit = monitor.program.name, monitor.setup.plan.start_timeout
+    name = monitor.program.name
+    limit = monitor.setup.plan.start_timeout
     while not monitor.work_times:
         await _check_running(monitor)
         waited = monitor.setup.log.now() - monitor.started

@@ -24,7 +24,8 @@ class Trial:
     """A failure and its measurement. Times are those of the nodes. Methods raise LabError."""
 
     def __init__(self, setup: Setup, program: Program | None, failure: Failure) -> None:
-        self.setup, self.failure = setup, failure
+        self.setup = setup
+        self.failure = failure
         self.started = setup.log.now()
         self.monitor = None if program is None else Monitor(setup, program)
         self.failed_at: float | None = None
@@ -52,9 +53,11 @@ class Trial:
         return self._measure_cluster(failed_at, await self._wait_for_cluster(self.setup.log.now()))
 
     async def _try_program(self, monitor: Monitor) -> Outcome:
-        setup, log = self.setup, self.setup.log
+        setup = self.setup
+        log = self.setup.log
         baseline = await measure_baseline(monitor)
-        self.usual_pause, restarts = baseline.workload.pause, monitor.restarts
+        self.usual_pause = baseline.workload.pause
+        restarts = monitor.restarts
         rows_before = await self._run_check()
         failed_at = await self._cause_failure()
         since = log.now()
@@ -99,7 +102,8 @@ class Trial:
         log = self.setup.log
         if cluster_back is None:
             return Outcome(self.failure, None, None, waited=log.now() - failed_at, lost=None, leader="")
-        outage, waited = measure_outage(self.cluster_writes, failed_at), log.now() - self._find_begin(failed_at)
+        outage = measure_outage(self.cluster_writes, failed_at)
+        waited = log.now() - self._find_begin(failed_at)
         return Outcome(self.failure, outage, None, waited, lost=log.count_missing(log.beats), leader=log.leader)
 
     def _find_begin(self, failed_at: float) -> float:

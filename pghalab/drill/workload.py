@@ -116,7 +116,8 @@ def learn_workload(activity: Activity, now: float) -> Workload | None:
 
 def compare_work(workload: Workload, activity: Activity, since: float, now: float) -> tuple[Rate, ...]:
     """Return the latest rate of each kind of regular work, counted from `since` at the earliest."""
-    begin, work = max(since, now - workload.window), activity.list_work()
+    begin = max(since, now - workload.window)
+    work = activity.list_work()
     # A slower probe sends fewer requests, and so causes less work.
     expected_requests = workload.requests * (now - begin) / workload.window
     pace = min(1.0, len(_select(activity.requests, begin, now)) / expected_requests) if expected_requests else 1.0

@@ -40,7 +40,8 @@ async def follow_engine_events(
 
 async def _follow(lab: str, engine: Engine, publish: Callable[[], Awaitable[None]]) -> None:
     loop = asyncio.get_running_loop()
-    changed, lost = asyncio.Event(), asyncio.Event()
+    changed = asyncio.Event()
+    lost = asyncio.Event()
 
     def on_change(_: str) -> None:
         with contextlib.suppress(RuntimeError):  # the loop may be closed
@@ -136,7 +137,8 @@ class ContainerWatcher:
     async def publish(self) -> None:
         """Check the containers and notify the subscribers of changes since the last call; raises LabError."""
         async with self._checking:
-            before, self._seen = self._seen, await self.fetch()
+            before = self._seen
+            self._seen = await self.fetch()
             for name, container in self._seen.items():
                 if before.get(name) != container:
                     self.notify(container)

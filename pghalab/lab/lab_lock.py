@@ -276,7 +276,8 @@ class _FileLock:
 
     def release(self) -> None:
         """Release the lock."""
-        file, self._file = self._file, None
+        file = self._file
+        self._file = None
         if file is not None:
             file.truncate(0)
             file.close()

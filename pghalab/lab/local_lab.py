@@ -149,7 +149,8 @@ class LocalLab:
 
     async def close(self) -> None:
         """Close the connections to the nodes and the engine; the lab keeps running."""
-        following, self._following = self._following, None
+        following = self._following
+        self._following = None
         if following is not None:
             following.cancel()
             with contextlib.suppress(asyncio.CancelledError):
@@ -172,7 +173,8 @@ class LocalLab:
 
     async def configure(self, settings: LabSettings) -> None:
         """Apply new settings to the lab and replace the nodes whose addresses changed."""
-        before, self._settings = self._settings, settings
+        before = self._settings
+        self._settings = settings
         if before.addresses != settings.addresses:
             await self._nodes.replace_nodes()
 

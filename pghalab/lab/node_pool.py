@@ -89,7 +89,8 @@ class NodePool:
 
     async def replace_nodes(self) -> None:
         """Replace all nodes after a change of the settings' addresses."""
-        old, self._nodes = self._nodes, self._create_nodes()
+        old = self._nodes
+        self._nodes = self._create_nodes()
         await asyncio.gather(*(node.close() for node in old.values()))
         if self.linked:
             self.start()

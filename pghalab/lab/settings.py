@@ -223,7 +223,8 @@ def _from_mapping(lab: str, stored: Any) -> LabSettings:
         if not isinstance(stored.get(key), kind) or isinstance(stored[key], bool):
             raise ValueError(f"`{key}` is missing or of the wrong type")
     # Files of older releases do not have these keys.
-    open_network, containers = stored.get("open_network", False), stored.get("containers", "")
+    open_network = stored.get("open_network", False)
+    containers = stored.get("containers", "")
     if not isinstance(open_network, bool):
         raise ValueError("`open_network` is of the wrong type")
     if not isinstance(containers, str):

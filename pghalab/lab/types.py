@@ -108,7 +108,9 @@ class ProgressText(str):
     def __new__(cls, text: str, number: int, of: int, words: str) -> ProgressText:
         """Create the line; `text` may be empty."""
         part = super().__new__(cls, text)
-        part.number, part.of, part.words = number, of, words
+        part.number = number
+        part.of = of
+        part.words = words
         return part
 
 

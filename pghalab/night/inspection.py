@@ -58,7 +58,8 @@ class Inspection:
     """
 
     def __init__(self, runner: Runner, attempt: Attempt) -> None:
-        self._runner, self._attempt = runner, attempt
+        self._runner = runner
+        self._attempt = attempt
         self._living = list(runner.lab.nodes.values())[: runner.course.definition.data_nodes]
         """The servers that the night has not killed."""
         self._servers: dict[str, _Server] = {}
@@ -127,7 +128,8 @@ class Inspection:
 
     async def _find_own_faults(self) -> list[_Fault]:
         """Return each entry of the night's `still_broken` whose check passes or has no answer."""
-        findings, faults = self._attempt.night.lesson.still_broken, []
+        findings = self._attempt.night.lesson.still_broken
+        faults = []
         groups = await self._runner.evaluator.wait_for_checks([finding.check for finding in findings])
         for finding, results in zip(findings, groups, strict=True):
             verdicts = {result.verdict: result for result in results}
@@ -164,7 +166,8 @@ async def _ask_server(probe: ClusterProbe, node: Node) -> _Server:
     except LabError as error:
         state: Literal["waits", "stopped"] = "waits" if runs else "stopped"
         return _Server(state if is_conclusive(error) else "unknown", error.what.rstrip("."))
-    role, activity = get_role(status), get_state(status)
+    role = get_role(status)
+    activity = get_state(status)
     if (role, activity) == ("leader", "running"):
         return _Server("leads")
     return _Server("streams") if activity == "streaming" else _Server("waits", f"Patroni reports `{activity}`")

@@ -21,14 +21,16 @@ CLOSED_AFTER = 2.0
 """Seconds without an order after which the shop counts as closed."""
 LATE_STATUS = 5.0
 """Seconds to wait for a status that shows the orders after the ending."""
-_STOPS, _SELLS = "The orders stop.", "The shop is taking orders on {}."
+_STOPS = "The orders stop."
+_SELLS = "The shop is taking orders on {}."
 
 
 class NightObserver:
     """Adds observations to an attempt. A text of the night's file is added only if its check passes."""
 
     def __init__(self, runner: Runner, attempt: Attempt) -> None:
-        self._runner, self._attempt = runner, attempt
+        self._runner = runner
+        self._attempt = attempt
         self._reached: dict[int, int] = {}
         """For the number of each of the night's marks that has passed, its place in the attempt's marks."""
         self._seller: str | None = None
@@ -63,7 +65,8 @@ class NightObserver:
 
     async def check_marks(self) -> None:
         """Put each mark whose check passes for the first time on the timeline."""
-        marks, at = dict(enumerate(self._attempt.night.lesson.marks)), time.time()
+        marks = dict(enumerate(self._attempt.night.lesson.marks))
+        at = time.time()
         pending = {number: mark for number, mark in marks.items() if number not in self._reached}
         if not pending:
             return
@@ -95,7 +98,8 @@ class NightObserver:
         (self._shows_orders.clear if is_closed else self._shows_orders.set)()
 
     def _mark_seller(self, shop: WriterStatus) -> None:
-        before, self._seller = self._seller, shop.server if shop.silent < CLOSED_AFTER else ""
+        before = self._seller
+        self._seller = shop.server if shop.silent < CLOSED_AFTER else ""
         if before is None or before == self._seller:
             return
         now = time.time()

@@ -34,7 +34,8 @@ async def play(runner: Runner, attempt: Attempt, act: Act, *, patience: float = 
     if not begun.ok:
         raise LabError(f"The night cannot begin: {begun.run.reason}", todo=f"Try again: pghalab night {night.name}")
     attempt.began = time.time()
-    observer, inspection = NightObserver(runner, attempt), Inspection(runner, attempt)
+    observer = NightObserver(runner, attempt)
+    inspection = Inspection(runner, attempt)
     await inspection.note_alert()
     async with observer.watch():
         await _wake_player(attempt, act, observer, inspection)
@@ -97,7 +98,8 @@ class _EndingReporter(Reporter):
     """Passes the output of the ending to the attempt while it is printed."""
 
     def __init__(self, attempt: Attempt) -> None:
-        self._attempt, self._cleaner = attempt, Cleaner()
+        self._attempt = attempt
+        self._cleaner = Cleaner()
 
     def on_event(self, event: RunEvent) -> None:
         if isinstance(event, Printed):

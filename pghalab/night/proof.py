@@ -37,7 +37,8 @@ async def prove_night(
 
     plays = (("doing nothing loses", do_nothing, False), ("the solution wins", solve, True))
     for step, (claim, act, wins) in zip(list_proven_steps(night), plays, strict=True):
-        began, title = time.monotonic(), f"{night.name}: {claim}"
+        began = time.monotonic()
+        title = f"{night.name}: {claim}"
         try:
             await return_to_evening()
             result = await play(runner, Attempt(night), act, patience=PATIENCE if wins else 0.0)

@@ -81,7 +81,9 @@ def save_results(results: Mapping[str, SavedResult]) -> None:
 
 def save_if_best(attempt: Attempt) -> bool:
     """Save the result of a night that was won, unless a saved one is as good. Return whether it was saved."""
-    results, key, result = read_results(), _to_key(attempt.night.lesson), Result.of(attempt)
+    results = read_results()
+    key = _to_key(attempt.night.lesson)
+    result = Result.of(attempt)
     is_best = attempt.safe and (key not in results or _rank(result) < _rank(results[key]))
     if is_best:
         save_results(results | {key: result})

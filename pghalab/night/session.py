@@ -36,7 +36,8 @@ class NightSession:
     """Plays an attempt. A screen shows its attributes meanwhile."""
 
     def __init__(self, attempt: Attempt, open_lab: OpenLab) -> None:
-        self.attempt, self._open_lab = attempt, open_lab
+        self.attempt = attempt
+        self._open_lab = open_lab
         self.names = LabNames()
         self.is_first: bool | None = None
         """The evening has to be built; None until that is known."""
@@ -125,6 +126,7 @@ class NightSession:
 def _describe_solution(runner: Runner, attempt: Attempt) -> StepCommand:
     """Return the command of the solution, with `<leader>` for the leader."""
     step = attempt.night.solution
-    target, names = runner.fill_target(step, {}), {name: f"<{name}>" for name in MEMBER_PLACEHOLDERS}
+    target = runner.fill_target(step, {})
+    names = {name: f"<{name}>" for name in MEMBER_PLACEHOLDERS}
     command = step.kind.to_shell_command(target.command)
     return StepCommand(fill_placeholders(target.who, names), fill_placeholders(command, names))

@@ -26,12 +26,14 @@ class Countdown:
 
     def start(self, seconds: float) -> None:
         """Start a countdown for all pages together."""
-        self._total, self._per_page = seconds, None
+        self._total = seconds
+        self._per_page = None
         self.start_page()
 
     def start_page(self) -> None:
         """Start the share of the next page."""
-        self._elapsed, self._running = 0.0, True
+        self._elapsed = 0.0
+        self._running = True
 
     def stop(self) -> None:
         """Stop the countdown."""

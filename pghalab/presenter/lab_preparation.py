@@ -29,7 +29,9 @@ class LabPreparation:
     ) -> None:
         """`on_failure` is called with the reason if a command fails or cannot start, and `on_repair` with the reason
         for a repair before it begins."""
-        self._session, self._on_failure, self._on_repair = session, on_failure, on_repair
+        self._session = session
+        self._on_failure = on_failure
+        self._on_repair = on_repair
         self.has_result = False
         """The command that the last presentation entered for the prepared step has succeeded."""
         self._callback: Callback | None = None
@@ -46,7 +48,8 @@ class LabPreparation:
         """
 
         async def command(backend: Backend, report: Report) -> None:
-            runner, lesson = backend.runner, backend.runner.course.lesson_of(step.id)
+            runner = backend.runner
+            lesson = backend.runner.course.lesson_of(step.id)
             is_done = bool(entered) and await _finish_interrupted_step(runner, step, entered)
             # The lab is prepared for the next step then, so that this one's failure counts.
             goal = lesson.steps[min(lesson.steps.index(step) + is_done, len(lesson.steps) - 1)]
@@ -89,7 +92,8 @@ class LabPreparation:
         asyncio.get_running_loop().call_soon(self._end, reason)
 
     def _end(self, reason: str) -> None:
-        callback, self._callback = self._callback, None
+        callback = self._callback
+        self._callback = None
         if callback is None:
             return
         if reason:
@@ -104,6 +108,7 @@ async def _finish_interrupted_step(runner: Runner, step: Step, entered: float) -
     has_effect = bool(step.checks) and (step.disrupts or not step.reads_output)
     if not has_effect or not can_continue(runner.progress, runner.course, lesson):
         return False
-    output, waited = runner.get_output(step.id) or "", max(0.0, time.time() - entered)
+    output = runner.get_output(step.id) or ""
+    waited = max(0.0, time.time() - entered)
     async with aclosing(runner.judge(step.id, None, output, waited=waited)) as events:
         return any([isinstance(event, StepEnded) and event.outcome == "done" async for event in events])

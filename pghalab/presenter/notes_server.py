@@ -120,7 +120,8 @@ class NotesClient:
 
     def __init__(self, folder: Path, on_update: Callable[[NotesUpdate], object]) -> None:
         """`folder` is the lab's state folder; `on_update` is called with each update."""
-        self._folder, self._on_update = folder, on_update
+        self._folder = folder
+        self._on_update = on_update
         self._console: JsonLines | None = None
         self._last: PresentationStatus | None = None
 

@@ -13,7 +13,8 @@ class Notices:
     """The current messages. Each ends when it no longer applies."""
 
     def __init__(self, clock: Callable[[], float], on_change: Callable[[], object]) -> None:
-        self._clock, self._on_change = clock, on_change
+        self._clock = clock
+        self._on_change = on_change
         self._applies: dict[str, Callable[[], bool]] = {}
         """By message, oldest first."""
 

@@ -71,12 +71,16 @@ class Presentation(PresentationSwitches):
         """
         self.notices = Notices(clock, self._publish_change)
         super().__init__(typing_speed or TypingSpeed(), RecordedPlayback(clock, self.notices))
-        self.session, self.playlist, self.board = session, playlist, board
-        self.auto, self.loop = auto or loop, loop
+        self.session = session
+        self.playlist = playlist
+        self.board = board
+        self.auto = auto or loop
+        self.loop = loop
         self.phase: Phase = "moving"
         self.index = 0
         """The index of the current step in the playlist."""
-        self._start, self._lessons = start, playlist.lessons
+        self._start = start
+        self._lessons = playlist.lessons
         self._places: SavedPlaces | None = None
         """Where to save the current place; None if it is not saved."""
         self._continued_step = ""
@@ -88,7 +92,8 @@ class Presentation(PresentationSwitches):
         self.votes_by_step: dict[str, tuple[int, ...]] = {}
         self.estimates: dict[str, tuple[float, ...]] = {}
         """The audience's estimates, by the step that asked for them."""
-        self.clock, self.began = clock, clock()
+        self.clock = clock
+        self.began = clock()
         self.player = StepPlayer(
             session, board, self._set_phase, self._stop_step, self.notices, clock, random or Random()
         )
@@ -167,7 +172,8 @@ class Presentation(PresentationSwitches):
     def tick(self) -> float:
         """Do what is due, and return the seconds until the next call."""
         now = self.clock()
-        elapsed, self._last = (now - self._last) * self.typing_speed.speed, now
+        elapsed = (now - self._last) * self.typing_speed.speed
+        self._last = now
         if not self.is_suspended:
             if self._types_automatically:
                 if self.typing_speed.instant:
@@ -345,7 +351,8 @@ class Presentation(PresentationSwitches):
         if self.phase in ("moving", "over"):
             return
         self._leave_step()
-        self.is_preparing, self.repair_reason = True, ""
+        self.is_preparing = True
+        self.repair_reason = ""
         self._set_phase("moving")
         self._preparation.prepare(self.step, self._run_repaired_step)
         self._publish_change()
@@ -360,12 +367,16 @@ class Presentation(PresentationSwitches):
 
     def open(self) -> None:
         """Start with the chosen step, or where the last presentation of these lessons ended."""
-        backend, start, elapsed, entered = self.session.state.backend, self._start, 0.0, 0.0
+        backend = self.session.state.backend
+        start = self._start
+        elapsed = 0.0
+        entered = 0.0
         if backend is not None and backend.folder is not None and not self.loop:
             self._places = SavedPlaces(backend.folder)
             place = self._places.get(self._lessons) if start is None else None
             if place is not None and self.playlist.course.to_current_ids([place.step]):
-                start, elapsed = self.playlist.course.step(place.step), place.elapsed
+                start = self.playlist.course.step(place.step)
+                elapsed = place.elapsed
                 self._continued_step = start.id
                 # After other work on the lab, the checks could pass for another reason.
                 entered = place.entered if backend.runner.progress.last == start.id else 0.0
@@ -395,7 +406,10 @@ class Presentation(PresentationSwitches):
 
     def _prepare_step(self, position: int, *, keeps_failure: bool = False, entered: float = 0.0) -> None:
         """Run the missing steps before a step, then show it; the options are those of `LabPreparation.prepare`."""
-        self.index, self.is_preparing, self._interrupted, self.repair_reason = position, True, None, ""
+        self.index = position
+        self.is_preparing = True
+        self._interrupted = None
+        self.repair_reason = ""
         self._set_phase("moving")
         self._preparation.prepare(self.step, self._step_prepared, keeps_failure=keeps_failure, entered=entered)
 
@@ -427,7 +441,9 @@ class Presentation(PresentationSwitches):
         if position != self.index:
             self.repair_reason = ""
         # Together, because each change below publishes the status.
-        self.index, self.phase, self.stop_reason = position, phase, ""
+        self.index = position
+        self.phase = phase
+        self.stop_reason = ""
         self._rerun = self._enters_alone = self.is_preparing = False
         if self.is_continued:
             self.notices.add(CONTINUED, lambda: self.is_continued)
@@ -449,7 +465,8 @@ class Presentation(PresentationSwitches):
 
     def _advance(self) -> None:
         if self._interrupted is not None:
-            (position, phase), self._interrupted = self._interrupted, None
+            position, phase = self._interrupted
+            self._interrupted = None
             self._open_step(position, phase if phase in ("seen", "over") else "say")
         elif self.index + 1 < len(self.playlist.steps):
             following = self.index + 1
@@ -483,7 +500,8 @@ class Presentation(PresentationSwitches):
         self._countdown.stop()
 
     def _set_phase(self, phase: Phase) -> None:
-        self.phase, self.stop_reason = phase, ""
+        self.phase = phase
+        self.stop_reason = ""
         if not self.is_staging:
             self.history.at(self.step, phase)
         self.recorded_playback.set_running_step(self.step if phase == "running" else None)

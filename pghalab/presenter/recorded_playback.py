@@ -33,7 +33,8 @@ class RecordedPlayback:
     """Offers and plays the recorded run of the current step."""
 
     def __init__(self, clock: Callable[[], float], notices: Notices) -> None:
-        self._clock, self._notices = clock, notices
+        self._clock = clock
+        self._notices = notices
         self._step: Step | None = None
         self._step_started = 0.0
         self._offered = False

@@ -214,7 +214,9 @@ LONGEST_COMMAND = 1_000
 
 def build_status(presentation: Presentation) -> PresentationStatus:
     """Return the presentation's current status."""
-    session, playlist, step = presentation.session, presentation.playlist, presentation.step
+    session = presentation.session
+    playlist = presentation.playlist
+    step = presentation.step
     state = session.state
     lesson = playlist.course.lesson_of(step.id)
     next_step = playlist.find_page(presentation.index + 1)
@@ -260,7 +262,8 @@ def _shows_checks(presentation: Presentation) -> bool:
 def list_shown_goals(presentation: Presentation, step: Step) -> tuple[GoalStatus, ...]:
     """Return the goals of a step. Those of the current step are reached by this run only, not by an earlier one."""
     session = presentation.session
-    status, run = session.state.statuses[step.id], session.task_runner.runs.get(step.id)
+    status = session.state.statuses[step.id]
+    run = session.task_runner.runs.get(step.id)
     if step is presentation.page and presentation.is_staging:
         status = StepStatus()
     elif step is presentation.step and presentation.phase in ("seen", "over"):
@@ -339,7 +342,8 @@ def _describe_lab_error(state: SessionState) -> str:
 
 def _command(session: Session, step: Step) -> CommandStatus | None:
     """Return a step's command as it is typed, or the action that replaces it."""
-    card, command = step.kind.card, session.get_command(step)
+    card = step.kind.card
+    command = session.get_command(step)
     return None if card is None else CommandStatus(step.id, command.who, command.text or card.text)
 
 
@@ -396,18 +400,21 @@ def _describe_next_step(presentation: Presentation) -> str:
 
 
 def _question(presentation: Presentation) -> QuestionStatus | None:
-    kind, text = presentation.step.kind, presentation.session.state.text
+    kind = presentation.step.kind
+    text = presentation.session.state.text
     if not isinstance(kind, QuestionStep):
         return None
     revealed = presentation.phase not in ("moving", "say")
-    choices, explain = tuple(map(text, kind.choices)), tuple(map(text, kind.explain))
+    choices = tuple(map(text, kind.choices))
+    explain = tuple(map(text, kind.explain))
     return QuestionStatus(text(kind.text), choices, kind.right, explain, revealed, presentation.votes)
 
 
 def _warnings(presentation: Presentation, following: Step | None) -> tuple[str, ...]:
     """Return the warnings: why the presentation stopped, cluster problems, mismatches with the text, and notices."""
     session = presentation.session
-    state, warnings = session.state, [presentation.stop_reason] if presentation.stop_reason else []
+    state = session.state
+    warnings = [presentation.stop_reason] if presentation.stop_reason else []
     if repair := describe_repair(presentation):
         warnings.append(repair)
     if state.lab_error is not None:
@@ -417,7 +424,8 @@ def _warnings(presentation: Presentation, following: Step | None) -> tuple[str, 
     warnings += [alert.text for alert in alerts if alert.severity == "critical" or alert.kind == "node"]
     if blind := presentation.board.untracked_reason:
         warnings.append(f"Cannot follow commands: {blind}. Only the checks show their results.")
-    patroni, backend = state.cluster.patroni.value, state.backend
+    patroni = state.cluster.patroni.value
+    backend = state.backend
     leader = patroni.leader if patroni is not None else None
     not_run = presentation.phase in ("say", "moving")
     for label, step in (("this step", presentation.step if not_run else None), ("the next step", following)):

@@ -110,8 +110,12 @@ class EnteredCommand:
     ) -> None:
         """`following` are the step's other commands. Each is entered when the one before it has ended."""
         self._following = list(following)
-        self._step, self._session, self._board, self._clock = step, session, board, clock
-        self._entered, self._prompts = clock(), board.prompts
+        self._step = step
+        self._session = session
+        self._board = board
+        self._clock = clock
+        self._entered = clock()
+        self._prompts = board.prompts
         self._ended: float | None = None
         self._last_run = session.task_runner.runs.get(step.id)
 
@@ -166,9 +170,13 @@ class StepPlayer:
         clock: Callable[[], float],
         random: Random,
     ) -> None:
-        self._session, self._board = session, board
-        self._on_phase, self._on_stop = on_phase, on_stop
-        self._notices, self._clock, self._random = notices, clock, random
+        self._session = session
+        self._board = board
+        self._on_phase = on_phase
+        self._on_stop = on_stop
+        self._notices = notices
+        self._clock = clock
+        self._random = random
         self._background = Background(session.bus)
         self.commands: list[CommandStatus] = []
         """The commands entered so far."""

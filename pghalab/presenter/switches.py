@@ -13,7 +13,8 @@ class PresentationSwitches(ABC):
     """The switches of a presentation; every change is published."""
 
     def __init__(self, typing_speed: TypingSpeed, recorded_playback: RecordedPlayback) -> None:
-        self.typing_speed, self.recorded_playback = typing_speed, recorded_playback
+        self.typing_speed = typing_speed
+        self.recorded_playback = recorded_playback
         self.paused = False
         self.black = False
         """The audience sees a black screen."""

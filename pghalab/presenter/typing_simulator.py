@@ -11,7 +11,8 @@ RATE = 11.0
 """Characters per second at speed 1, for easy keys."""
 LONGEST = 20.0
 """Maximum seconds for one command at speed 1; longer commands are typed faster."""
-FASTEST, SLOWEST = 8.0, 0.25
+FASTEST = 8.0
+SLOWEST = 0.25
 STEP = 1.25
 """Factor by which one key press changes the speed."""
 _SPREAD = 0.7
@@ -71,7 +72,8 @@ class TypingSimulator:
 
     def __init__(self, text: str, delays: Sequence[float]) -> None:
         """`delays` are the seconds before each character."""
-        self._text, self._delays = text, delays
+        self._text = text
+        self._delays = delays
         self._position = 0
         self._elapsed = 0.0
         """Seconds since the last character."""

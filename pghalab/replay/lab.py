@@ -77,7 +77,8 @@ class RecordedNode:
     """A node of a recording."""
 
     def __init__(self, position: PlaybackPosition, name: str, address: str) -> None:
-        self.name, self.address = name, address
+        self.name = name
+        self.address = address
         self._position = position
 
     @property
@@ -209,7 +210,8 @@ class RecordedMonitor:
     """Publishes the recorded state of the cluster whenever the position changes."""
 
     def __init__(self, position: PlaybackPosition, publish: Publish) -> None:
-        self._position, self._publish = position, publish
+        self._position = position
+        self._publish = publish
         self._due = asyncio.Event()
         self._due.set()
         self._paused = False

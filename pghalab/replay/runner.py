@@ -82,7 +82,8 @@ class RecordedRunner(Runner):
 
         A step without a command goes to the moment before the next command, but never back within its lesson.
         """
-        now, played = self.position.at, self._recorded_step(step)
+        now = self.position.at
+        played = self._recorded_step(step)
         if played is not None and played.ended <= now:
             return played.ended
         steps = self.course.lesson_of(step.id).steps
@@ -130,7 +131,8 @@ class RecordedRunner(Runner):
         """Do nothing: a recording has one cluster."""
 
     def _status(self, step: Step) -> StepStatus:
-        state, played = self._state(step), self._recorded_step(step)
+        state = self._state(step)
+        played = self._recorded_step(step)
         return StepStatus(state, played.results if played is not None and state == "done" else (), at=self.position.at)
 
     async def diagnose(self, step_id: str) -> tuple[Diagnosis, ...]:
@@ -169,7 +171,8 @@ class RecordedRunner(Runner):
 
     def fill_target(self, step: Step, members: Mapping[str, str]) -> CommandTarget:
         """Return the recorded command of a step, and where it ran."""
-        recorded, target = self._recorded_step(step), super().fill_target(step, members)
+        recorded = self._recorded_step(step)
+        target = super().fill_target(step, members)
         if recorded is None or not target.command:
             return target
         # For a configuration change, the console shows the diff command, but the recording has the one that applies it.
@@ -195,7 +198,8 @@ class RecordedRunner(Runner):
     async def _execute(
         self, execution: StepExecution, is_done: Callable[[], Awaitable[bool]] | None
     ) -> AsyncGenerator[RunEvent, None]:
-        step, played = execution.step, self._recorded_step(execution.step)
+        step = execution.step
+        played = self._recorded_step(execution.step)
         if not step.kind.acts:
             async for event in super()._execute(execution, is_done):
                 yield event

@@ -177,7 +177,8 @@ class RecordedTerminal:
         self._prompt()
 
     async def _play(self, played: Run) -> None:
-        parts, wait = split_output(played.output), min(played.seconds, MAX_SECONDS)
+        parts = split_output(played.output)
+        wait = min(played.seconds, MAX_SECONDS)
         for number, piece in enumerate(parts, 1):
             await asyncio.sleep(wait / (len(parts) + 1))
             self._position.move(played.at + played.seconds * number / (len(parts) + 1))

@@ -97,7 +97,8 @@ class CourseEndScreen(ConsoleScreen):
         yield KeyLine()
 
     def _choose_next_steps(self) -> list[tuple[str, str]]:
-        policy, course = self.console.policy, self.console.session.state.course
+        policy = self.console.policy
+        course = self.console.session.state.course
         everywhere, at_home = (_NEXT_STEPS, _ON_OWN_MACHINE) if self._route is None else ((_HOME,), (_HANDOUT, _DRILL))
         steps = [
             (format_keys(self, key), words)
@@ -111,7 +112,8 @@ class CourseEndScreen(ConsoleScreen):
         """Fill in the summary."""
         self.query_one(KeyScroll).focus()
         self._show()
-        course, route = self.console.session.state.course, self._route
+        course = self.console.session.state.course
+        route = self._route
         can_play = self.console.recorded is None and self.console.policy.allows("end.night")
         if course is not None and route is not None and route.night and can_play:
             self._find_night(course, route.night)
@@ -145,7 +147,9 @@ class CourseEndScreen(ConsoleScreen):
 
     def _show_lessons(self, course: Course, course_summary: Summary) -> None:
         """Show what is finished, and the night that follows."""
-        state, route, is_finished = self.console.session.state, self._route, self._has_finished_route
+        state = self.console.session.state
+        route = self._route
+        is_finished = self._has_finished_route
         if route is None:
             head = "The end of the course"
             listed = list_lessons(course, state.steps, state.route)

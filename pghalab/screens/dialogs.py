@@ -50,7 +50,9 @@ class Confirm(ModalScreen[bool]):
 
     def __init__(self, question: str, yes: str, *, danger: bool = False) -> None:
         super().__init__()
-        self._question, self._yes, self._danger = question, yes, danger
+        self._question = question
+        self._yes = yes
+        self._danger = danger
 
     def compose(self) -> ComposeResult:
         """Create the question and two buttons."""
@@ -145,7 +147,8 @@ class EditCommand(FormDialog[str]):
 
     def __init__(self, who: str, command: str) -> None:
         super().__init__()
-        self._who, self._command = who, command
+        self._who = who
+        self._command = command
 
     def compose(self) -> ComposeResult:
         """Create the editor and two buttons."""
@@ -175,7 +178,8 @@ class Choose(ModalScreen[str | None]):
 
     def __init__(self, question: str, choices: Sequence[tuple[str, str]]) -> None:
         super().__init__()
-        self._question, self._choices = question, choices
+        self._question = question
+        self._choices = choices
 
     def compose(self) -> ComposeResult:
         """Create the box."""

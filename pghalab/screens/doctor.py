@@ -63,7 +63,8 @@ class DoctorScreen(ConsoleScreen):
         try:
             self._findings = await self.console.session.run_doctor(with_machine=self.console.policy.own_machine)
         except LabError as error:
-            self._findings, self._has_failed = [], True
+            self._findings = []
+            self._has_failed = True
             options.clear_options()
             options.add_option(Option(_render_text(f"✗ {error}", BAD)))
             self._show_title()

@@ -33,7 +33,8 @@ class HintController(LessonController):
 
     def action_hint(self) -> None:
         """Show the next hint. From the second hint on, diagnose the lab too."""
-        screen, view = self._screen, self._screen.step_view
+        screen = self._screen
+        view = self._screen.step_view
         if view.show_hint():
             self._session.progress_actions.save_hints(screen.step.id, view.hints_shown)
             # In an exercise, a diagnosis would name the fault before the hints do.
@@ -51,7 +52,8 @@ class HintController(LessonController):
         """Diagnose the lab after the user typed the step's command and it failed."""
         run = self._session.task_runner.runs.get(self._screen.step.id)
         if run is not None and (run.awaits_effect or run.outcome == "failed") and run.typed:
-            previous, self._diagnosed_run = self._diagnosed_run, (run, run.outcome)
+            previous = self._diagnosed_run
+            self._diagnosed_run = (run, run.outcome)
             if previous != self._diagnosed_run:
                 self.diagnose()
 
@@ -74,7 +76,9 @@ class HintController(LessonController):
         self._diagnosis = self._screen.run_worker(work, exclusive=True, group="diagnose", exit_on_error=False)
 
     async def _diagnose(self, asked: bool, scroll: bool) -> None:
-        step, session, view = self._screen.step, self._session, self._screen.step_view
+        step = self._screen.step
+        session = self._session
+        view = self._screen.step_view
         self._repeat = True
         while self._repeat and step is self._screen.step:
             self._repeat = False

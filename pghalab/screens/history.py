@@ -98,7 +98,9 @@ class HistoryScreen(ConsoleScreen):
     @work(group="journal", exit_on_error=False)
     async def _read_earlier(self, move: Move) -> None:
         """Read more of the journal, then move, unless the user has moved meanwhile."""
-        backend, history, place = self.console.session.state.backend, self._history, self._place
+        backend = self.console.session.state.backend
+        history = self._history
+        place = self._place
         if backend is None or history is None or self._reading:
             return
         self._reading = True
@@ -192,7 +194,8 @@ class HistoryScreen(ConsoleScreen):
 
     @work(group="output", exclusive=True, exit_on_error=False)
     async def _show_command(self) -> None:
-        last, history = self._last_command, self._history
+        last = self._last_command
+        history = self._history
         assert history is not None
         at = history.moments[self._place]
         self._output = ""
@@ -282,7 +285,8 @@ class HistoryScreen(ConsoleScreen):
 
     def action_log(self) -> None:
         """Open the full log of the command."""
-        last, backend = self._last_command, self.console.session.state.backend
+        last = self._last_command
+        backend = self.console.session.state.backend
         log = last.log if isinstance(last, Run) else None
         path = backend.runner.journal.folder / "logs" / log.name if backend and log is not None else None
         if path is not None and path.is_file():

@@ -128,7 +128,8 @@ class HomeScreen(ConsoleScreen):
         # Textual's `is_current` is also true for the screen below the current one.
         if not self.is_covered:
             self._show()
-            postponed, self._postponed = self._postponed, None
+            postponed = self._postponed
+            self._postponed = None
             if postponed is not None:
                 postponed()
 
@@ -147,7 +148,8 @@ class HomeScreen(ConsoleScreen):
     def _show(self) -> None:
         state = self.console.session.state
         course = state.course or self._titles
-        self._repair, self._without_engine = find_repair(state), state.without_engine
+        self._repair = find_repair(state)
+        self._without_engine = state.without_engine
         self._show_condition()
         self._show_notices()
         if course.definition.id != BUILTIN:
@@ -367,7 +369,8 @@ class HomeScreen(ConsoleScreen):
         session = self.console.session
         course = session.state.course
         assert course is not None
-        step, lesson = course.step(step_id), course.lesson_of(step_id)
+        step = course.step(step_id)
+        lesson = course.lesson_of(step_id)
 
         def retake() -> None:
             if session.retake_exercise(step):

@@ -152,7 +152,8 @@ class LessonScreen(PaneScreen):
 
     @work(exclusive=True, group="show step", exit_on_error=False)
     async def _show_step(self, *, again: bool = False) -> None:
-        session, step = self.console.session, self.step
+        session = self.console.session
+        step = self.step
         if self.is_active and not again and session.state.find_way_back(step.id) is None:
             offer_own_cluster(self.console, step)
         self._names = self._render_names()
@@ -210,7 +211,8 @@ class LessonScreen(PaneScreen):
 
     def show_state(self) -> None:
         """Show the status and the run of the step."""
-        session, step = self.console.session, self.step
+        session = self.console.session
+        step = self.step
         state = session.state
         self.step_view.show_status(state.statuses[step.id], done_by=state.describe_completion(step.id))
         is_due = state.is_done(step.id) or isinstance(step.kind, ReadStep)
@@ -247,7 +249,9 @@ class LessonScreen(PaneScreen):
 
     def _show_command(self) -> None:
         """Show the command that the step has run, or would run now: in the lesson, and above a shell that hides it."""
-        step, command, task = self.step, self.find_command(), self.query_one("#task", CommandView)
+        step = self.step
+        command = self.find_command()
+        task = self.query_one("#task", CommandView)
         self.step_view.show_command(command)
         if step.kind.exercise:
             task.show(None, self._describe_exercise())
@@ -259,7 +263,8 @@ class LessonScreen(PaneScreen):
 
     def find_command(self) -> StepCommand:
         """Return the step's command. Its known parts are asked for, until it runs or the user wants to see it."""
-        session, step = self.console.session, self.step
+        session = self.console.session
+        step = self.step
         command = session.get_command(step)
         has_run = step.id in session.task_runner.runs or session.command_tracker.find_running(step) is not None
         return command if has_run or step.id == self._revealed else ask_for_known(session.state, step, command)
@@ -271,7 +276,8 @@ class LessonScreen(PaneScreen):
 
     def _describe_exercise(self) -> Content:
         """Return the task of the exercise with its goals, unless they would name a hidden fault."""
-        state, step = self.console.session.state, self.step
+        state = self.console.session.state
+        step = self.step
         is_hidden = self.step_view.concealed and state.repairs_hidden_fault(step)
         goals = () if is_hidden else list_goals(step, state.statuses[step.id])
         lines = [

@@ -61,7 +61,8 @@ class DetailController(LessonController):
 
     def action_wide(self) -> None:
         """Show the actual and the expected output on the whole screen."""
-        session, step = self._session, self._step
+        session = self._session
+        step = self._step
         pages = _build_pages(session, step, self._screen.step_view)
         if pages:
             self._screen.console.push_screen(WideScreen(session.state.text(step.title), pages))

@@ -97,7 +97,8 @@ class ShellArea(ShellPane):
         return self.shell is not None and bool(self._describe_wrong_shell(self.shell))
 
     def _describe_wrong_shell(self, shell: Shell) -> str:
-        session, step = self._session, self._lesson.step
+        session = self._session
+        step = self._lesson.step
         if not _shows_command(step) or session.state.is_done(step.id):
             return ""
         needed = session.get_shell_location(step)
@@ -140,7 +141,8 @@ class ShellArea(ShellPane):
 
         A step that shows no command suggests its shell only once, and then leaves the choice to the user.
         """
-        session, step = self._session, self._lesson.step
+        session = self._session
+        step = self._lesson.step
         location = session.get_shell_location(step)
         is_chosen = self._entered_for == (step.id, location) and not _shows_command(step)
         self._entered_for = step.id, location
@@ -243,7 +245,8 @@ class ShellArea(ShellPane):
 
     async def _insert_command(self) -> None:
         screen = self._lesson
-        session, step = screen.console.session, screen.step
+        session = screen.console.session
+        step = screen.step
         await session.stage_work.wait()
         if session.stage_work.list_due(step):
             # The stage work has failed, and its line shows that.
@@ -256,7 +259,8 @@ class ShellArea(ShellPane):
             screen.notify(f"Cannot insert the command: {error}", severity="warning", markup=False)
             self._leave_placeholder()
             return
-        shell_target, command = self._find_shell_target(target), step.kind.to_shell_command(target.command)
+        shell_target = self._find_shell_target(target)
+        command = step.kind.to_shell_command(target.command)
         if shell_target is None:
             self._leave_placeholder()
             return
@@ -280,7 +284,8 @@ class ShellArea(ShellPane):
 
     def _find_shell_for_step(self, node: str, user: User) -> Shell | None:
         """Return a shell in which the step's command works, or None if a new one is needed."""
-        state, step = self._session.state, self._lesson.step
+        state = self._session.state
+        step = self._lesson.step
         return next((shell for shell in self.list_shells(node, user) if has_variables(state, shell, step)), None)
 
     async def _open_for_step(self, node: str, user: User) -> None:

@@ -19,8 +19,11 @@ class StepController(LessonController):
 
     def check_action(self, action: str) -> bool | None:
         """Return whether an action can be used on the step now, as `Screen.check_action` does."""
-        session, step = self._session, self._step
-        busy, card, run = session.task_runner.busy, step.kind.card, session.task_runner.runs.get(step.id)
+        session = self._session
+        step = self._step
+        busy = session.task_runner.busy
+        card = step.kind.card
+        run = session.task_runner.runs.get(step.id)
         match action:
             case "stop":
                 return busy
@@ -42,8 +45,11 @@ class StepController(LessonController):
 
     def action_run_step(self) -> None:
         """Run the step, or open the pending question of its last run."""
-        screen, state, step = self._screen, self._session.state, self._step
-        console, lesson = screen.console, screen.lesson
+        screen = self._screen
+        state = self._session.state
+        step = self._step
+        console = screen.console
+        lesson = screen.lesson
         if screen.focus_manager.reveal_step() or self._catch_up():
             return
         if state.statuses[step.id].prepared and offer_own_cluster(console, step, again=True):
@@ -70,7 +76,9 @@ class StepController(LessonController):
         """Offer to run a finished step again, or to restart its lesson if that has put everything back."""
         from pghalab.screens.dialogs import Confirm
 
-        session, press, lesson = self._session, self._screen.console.last_press, self._screen.lesson
+        session = self._session
+        press = self._screen.console.last_press
+        lesson = self._screen.lesson
         if session.has_ended(lesson):
             question = "This lesson has ended, and its changes are undone. To run a step again, restart the lesson."
             self._screen.console.confirm(question, "Restart lesson", partial(self._restart, lesson))
@@ -89,7 +97,8 @@ class StepController(LessonController):
         A run ends seconds after the key that started it, when the user may be typing elsewhere. So its question waits
         in the lesson, and the step's card names the key that opens it.
         """
-        work, status = self._session.task_runner, self._session.state.statuses[self._step.id]
+        work = self._session.task_runner
+        status = self._session.state.statuses[self._step.id]
         run = work.runs.get(self._step.id)
         question = run.question(status) if run is not None else ""
         if run is None or not question:
@@ -101,7 +110,8 @@ class StepController(LessonController):
         elif question == "again":
             self._start_worker(self._offer_repeat, "repeat")
         else:
-            nodes, names = run.without, " and ".join(run.without)
+            nodes = run.without
+            names = " and ".join(run.without)
             # Ask only once: the next run tries all nodes again.
             run.without = ()
             self._screen.console.confirm(
@@ -128,7 +138,9 @@ class StepController(LessonController):
         """Run the page's command, once it is visible. If none is left, show the rest of the page, then the next."""
         if self._screen.focus_manager.is_shell_focused or self._screen.focus_manager.reveal_step():
             return
-        session, step, view = self._session, self._step, self._screen.step_view
+        session = self._session
+        step = self._step
+        view = self._screen.step_view
         if offer_own_cluster(self._screen.console, step):
             return
         progress = session.stage_work.get_progress(step)
@@ -179,7 +191,8 @@ class StepController(LessonController):
         self._start_worker(self._copy_command, "copy")
 
     async def _copy_command(self) -> None:
-        session, step = self._session, self._step
+        session = self._session
+        step = self._step
         self._screen.reveal_command()
         try:
             target = await session.fetch_target(step)

@@ -47,7 +47,8 @@ class TypingController(LessonController):
 
     @property
     def _is_finished(self) -> bool:
-        state, step = self._session.state, self._step
+        state = self._session.state
+        step = self._step
         return state.is_done(step.id) or isinstance(step.kind, ReadStep) or state.find_earlier_guess(step) is not None
 
     @property
@@ -58,7 +59,8 @@ class TypingController(LessonController):
 
     def _show_unread(self) -> bool:
         """Show a page that the shell covers, or its next rows. Return False if nothing is left to read."""
-        screen, step = self._screen, self._step
+        screen = self._screen
+        step = self._step
         if not screen.focus_manager.is_shell_focused and screen.focus_manager.reveal_step():
             return True
         if not screen.focus_manager.is_page_covered:
@@ -80,7 +82,8 @@ class TypingController(LessonController):
             self._screen.hint_controller.diagnose()
 
     def _open_next_page(self) -> None:
-        screen, finished = self._screen, self._step
+        screen = self._screen
+        finished = self._step
         screen.navigator.go_on()
         if self._step is finished:
             # It was the last page, and the end of the route covers it.

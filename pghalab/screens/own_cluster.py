@@ -32,7 +32,8 @@ def offer_own_cluster(console: BaseApp, step: Step, *, again: bool = False) -> b
 
 
 async def _ask(console: BaseApp, lesson: Lesson, press: KeyPress) -> None:
-    session, state = console.session, console.session.state
+    session = console.session
+    state = console.session.state
     assert state.course is not None and state.backend is not None
     try:
         snapshot = find_snapshot(state.course, lesson, await state.backend.lab.snapshots())

@@ -115,7 +115,8 @@ async def save_snapshot(console: BaseApp) -> bool:
 
 
 async def manage_snapshots(console: BaseApp) -> bool:
-    controller, course = console.session.snapshot_controller, console.session.state.course
+    controller = console.session.snapshot_controller
+    course = console.session.state.course
     if not _is_allowed(console, console.session.task_runner.refusal()) or course is None:
         return False
     press = console.last_press
@@ -142,7 +143,8 @@ async def manage_snapshots(console: BaseApp) -> bool:
 async def restart_lesson(console: BaseApp) -> bool:
     if not _is_allowed(console, console.session.task_runner.refusal()):
         return False
-    session, press = console.session, console.last_press
+    session = console.session
+    press = console.last_press
     plan = await session.snapshot_controller.plan_restart()
     yes = "Reset its progress" if plan.end is None and plan.snapshot is None else "Start over"
     if not await _confirm(console, press, plan.describe(session.state.text), yes):

@@ -75,7 +75,9 @@ class LogScreen(ConsoleScreen):
         except OSError as error:
             self.query_one("#head", Static).update(plain(f"{self._path}: {error.strerror}", "$text-error"))
             return
-        self._page_count, self._page, self._total = max(1, -(-total // PAGE_BYTES)), page_number, total
+        self._page_count = max(1, -(-total // PAGE_BYTES))
+        self._page = page_number
+        self._total = total
         buffer = OutputBuffer(limit=PAGE_BYTES)
         buffer.feed(text)
         buffer.close()

@@ -23,7 +23,8 @@ async def export(settings: LabSettings, folder: Path, report: Report) -> None:
         from pghalab.lab.deploy import export
 
         plan = export.plan_export(settings)
-        compose, script = folder / f"{settings.name}.yaml", folder / f"{settings.name}.sh"
+        compose = folder / f"{settings.name}.yaml"
+        script = folder / f"{settings.name}.sh"
         export.write_file(compose, export.to_compose_file(plan), force=False)
         export.write_file(script, export.to_shell_script(plan), force=False, executable=True)
         return compose, script
@@ -37,7 +38,8 @@ class StepLines:
     """Runs steps, and writes a numbered line for each."""
 
     def __init__(self, runner: Runner, write: Report) -> None:
-        self._runner, self._write = runner, write
+        self._runner = runner
+        self._write = write
         self._total = self._number = 0
         self.failure = ""
         """Why the last step that failed did so."""
@@ -122,7 +124,8 @@ async def retake_exercise(runner: Runner, exercise: Step, report: Report = repor
 
     All other steps stay done. If this fails or is stopped, so does the exercise.
     """
-    lesson, progress = runner.course.lesson_of(exercise.id), runner.progress
+    lesson = runner.course.lesson_of(exercise.id)
+    progress = runner.progress
     before = progress.record(exercise.id)
     earlier = lesson.steps[: lesson.steps.index(exercise)]
     commands = [step for step in earlier if step.kind.acts and not step.optional]

@@ -51,7 +51,8 @@ class Layout:
             _log.warning("%s cannot be used: %s", path, error)
             return layout
         if isinstance(data, dict) and data.get("version") == VERSION:
-            hidden, zoomed = data.get("hidden"), data.get("zoomed")
+            hidden = data.get("hidden")
+            zoomed = data.get("zoomed")
             if isinstance(hidden, list):
                 layout.hidden = frozenset(name for name in HIDEABLE if name in hidden)
             if isinstance(zoomed, dict):
@@ -96,7 +97,9 @@ class Layout:
 
     def _set(self, hidden: frozenset[str], added: frozenset[str], zoomed: dict[str, str]) -> None:
         if (hidden, added, zoomed) != (self.hidden, self.added, self.zoomed):
-            self.hidden, self.added, self.zoomed = hidden, added, zoomed
+            self.hidden = hidden
+            self.added = added
+            self.zoomed = zoomed
             self._save()
 
     def _save(self) -> None:

@@ -60,7 +60,8 @@ class LessonStart:
     @cached_property
     def snapshot(self) -> str:
         """The name of its snapshot, which changes with the steps and files that build it, but not with their texts."""
-        course, lesson = self.course, self.lesson
+        course = self.course
+        lesson = self.lesson
         steps = [*find_building_steps(course, lesson), *filter(None, [self.then])]
         files = list_course_files(course)
         content = (
@@ -97,7 +98,8 @@ async def return_to_start(
     stays, and the preparation continues on it.
     """
     snapshots = {snapshot.name: snapshot for snapshot in await lab.snapshots()}
-    created, is_ours = await lab.data_created(), await has_prepared_data(lab)
+    created = await lab.data_created()
+    is_ours = await has_prepared_data(lab)
     if start.snapshot in snapshots:
         # The fault of `then` is for the user to find. It has left the cluster a leader.
         async with _report_causes(runner, report, STOPS_LEADER if start.then else STOPS_CLUSTER) as watched:

@@ -245,7 +245,8 @@ class Session:
     async def _reopen(self) -> None:
         """Close and open the lab again, with control if no other console has it."""
         await self.close()
-        self.state.backend, self.state.read_only_reason = None, ""
+        self.state.backend = None
+        self.state.read_only_reason = ""
         await self.open()
 
     def _set_lab_error(self, error: LabError | None) -> None:
@@ -346,7 +347,8 @@ class Session:
 
     def describe_ending(self, lesson: Lesson) -> str:
         """Return what the last step of the unfinished lesson does before `lesson` can begin; empty if there is none."""
-        course, backend = self.state.course, self.state.backend
+        course = self.state.course
+        backend = self.state.backend
         unfinished = backend.runner.find_unfinished_lesson() if backend is not None else None
         if course is None or unfinished is None or unfinished.id == lesson.id:
             return ""
@@ -362,7 +364,8 @@ class Session:
 
     async def describe_finished_step(self, step: Step) -> str:
         """Return when a step was done, and which of its checks fails now."""
-        status, backend = self.state.statuses[step.id], self.state.backend
+        status = self.state.statuses[step.id]
+        backend = self.state.backend
         done = f"Done at {time.strftime('%H:%M', time.localtime(status.at))}" if status.at else "Done"
         lost = await backend.runner.find_lost_result(step.id) if backend is not None else ""
         return f"{done}, but now: {self.state.text(lost)}." if lost else f"{done}."

@@ -89,7 +89,8 @@ async def restore_without_console(
     from pghalab.course.journal.journal import record_lab_command
 
     def restore_progress(place: CoursePosition) -> Sequence[str]:
-        progress, course = _progress(lab), load_course()
+        progress = _progress(lab)
+        course = load_course()
         progress.course = course.definition.id
         for step in course.steps:
             progress.migrate_aliases(step)
@@ -114,7 +115,8 @@ def adopt_progress(lab: SessionLab, source: SnapshotInfo) -> CoursePosition:
     """
     from pghalab.lab.deploy.recorded_settings import SUBNET
 
-    course, progress = load_course(), _progress(lab)
+    course = load_course()
+    progress = _progress(lab)
     names = LabNames(lab.prefix, lab.subnet, lab.auth_method, lab.network)
     others = replace(names, subnet=source.settings.get(SUBNET, names.subnet), network=source.network)
     done = [step for step in course.to_current_ids(source.place.done or ()) if course.step(step).checks]
@@ -198,7 +200,9 @@ class SnapshotController:
         auto_snapshots: AutoSnapshots,
         progress_actions: ProgressActions,
     ) -> None:
-        self._state, self._task_runner, self._auto_snapshots = state, task_runner, auto_snapshots
+        self._state = state
+        self._task_runner = task_runner
+        self._auto_snapshots = auto_snapshots
         self._progress_actions = progress_actions
 
     def refusal_to_save(self) -> str:
@@ -211,7 +215,8 @@ class SnapshotController:
 
     async def plan_restart(self) -> LessonRestart:
         """Return the effect of restarting the open lesson, or the next one; raises LabError."""
-        state, lab = self._state, self._lab
+        state = self._state
+        lab = self._lab
         assert state.course is not None and state.backend is not None
         next_one = state.next_step()
         if not state.current_step and next_one is None:
@@ -280,7 +285,9 @@ class AutoSnapshots:
 
     def __init__(self, state: SessionState, background: Background, running_command: Callable[[], str]) -> None:
         """`running_command` describes the command that is running in a shell; empty if there is none."""
-        self._state, self._background, self._running_command = state, background, running_command
+        self._state = state
+        self._background = background
+        self._running_command = running_command
         self._saved_lessons: set[str] = set()
         self._task: asyncio.Task[None] | None = None
         """A snapshot that is being saved in the background."""

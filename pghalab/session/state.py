@@ -226,7 +226,8 @@ class SessionState:
 
     def is_at_place(self, step_id: str) -> bool:
         """Return whether a step is in the lesson that the user works on."""
-        course, place = self.course, self.place
+        course = self.course
+        place = self.place
         return course is not None and bool(place) and course.lesson_of(place) is course.lesson_of(step_id)
 
     def find_way_back(self, step_id: str) -> tuple[Lesson, Step] | None:
@@ -247,7 +248,8 @@ class SessionState:
         A lesson beside the route leads back to where the user left it.
         """
         assert self.course is not None
-        route, lesson = self.course.find_route(self.route), self.course.lesson_of(step.id)
+        route = self.course.find_route(self.route)
+        lesson = self.course.lesson_of(step.id)
         lessons = route if lesson in route else (lesson,)
         steps = [step for lesson in lessons for step in lesson.steps]
         index = steps.index(step) + by

@@ -82,7 +82,8 @@ def compare_output(state: SessionState, run: LiveRun) -> Comparison | None:
 
     if state.course is None or state.backend is None or run.how != "exited":
         return None
-    step, names = state.course.step(run.step), state.backend.runner.names
+    step = state.course.step(run.step)
+    names = state.backend.runner.names
     return compare_step(step, run.buffer.lines, names, state.cluster.nodes.value or (), typed=run.typed)
 
 
@@ -140,7 +141,9 @@ class TaskRunner:
         before_step: Callable[[LiveRun], Awaitable[None]],
     ) -> None:
         """`before_step` is awaited before each step."""
-        self._state, self._cluster_watcher, self._before_step = state, cluster_watcher, before_step
+        self._state = state
+        self._cluster_watcher = cluster_watcher
+        self._before_step = before_step
         self.runs: dict[str, LiveRun] = {}
         """The last run of each step, by step id."""
         self.active: LiveRun | None = None
@@ -240,7 +243,8 @@ class TaskRunner:
             return self.lab_command
         if self._state.course is None:
             return self.active.step
-        lesson, step = self._state.course.lesson_of(self.active.step), self._state.course.step(self.active.step)
+        lesson = self._state.course.lesson_of(self.active.step)
+        step = self._state.course.step(self.active.step)
         return self._state.text(f"{lesson.title} › {step.title}")
 
     def activity(self) -> str:

@@ -52,7 +52,8 @@ def load_engine() -> Engine:
         import pyghostty  # slow, since it parses the interface of the library
     except (ImportError, OSError) as error:
         raise NoEngineError(f"this machine has no terminal engine ({error})") from error
-    ffi, lib = pyghostty.ffi, pyghostty.lib
+    ffi = pyghostty.ffi
+    lib = pyghostty.lib
     return Engine(
         pyghostty,
         ffi,

@@ -46,8 +46,12 @@ class InputEncoder:
 
     def __init__(self, screen: Screen) -> None:
         engine = load_engine()
-        self._screen, self._ffi, self._lib = screen, engine.ffi, engine.lib
-        new, lib, null = self._ffi.new, self._lib, self._ffi.NULL
+        self._screen = screen
+        self._ffi = engine.ffi
+        self._lib = engine.lib
+        new = self._ffi.new
+        lib = self._lib
+        null = self._ffi.NULL
         self._key_encoder = new("GhosttyKeyEncoder*")
         lib.ghostty_key_encoder_new(null, self._key_encoder)
         self._key_event = new("GhosttyKeyEvent*")
@@ -65,8 +69,10 @@ class InputEncoder:
     def key(self, name: str, modifiers: Modifiers = NO_MODIFIERS) -> bytes:
         """Return the bytes for a key, which is a name in NAMED or a character; none for an unknown key."""
         if modifiers.ctrl and name in _CTRL_ALIASES:
-            name, modifiers = _CTRL_ALIASES[name], modifiers._replace(ctrl=False)
-        lib, event = self._lib, self._key_event[0]
+            name = _CTRL_ALIASES[name]
+            modifiers = modifiers._replace(ctrl=False)
+        lib = self._lib
+        event = self._key_event[0]
         letter = name if len(name) == 1 else ""
         if not letter and name not in NAMED:
             return b""
@@ -98,7 +104,9 @@ class InputEncoder:
         return self._encode_mouse(self._lib.GHOSTTY_MOUSE_ACTION_MOTION, button, x, y, modifiers)
 
     def _encode_mouse(self, action: int, button: str, x: int, y: int, modifiers: Modifiers) -> bytes:
-        lib, event, encoder = self._lib, self._mouse_event[0], self._mouse_encoder[0]
+        lib = self._lib
+        event = self._mouse_event[0]
+        encoder = self._mouse_encoder[0]
         lib.ghostty_mouse_event_set_action(event, action)
         if button:
             lib.ghostty_mouse_event_set_button(event, BUTTONS[button])

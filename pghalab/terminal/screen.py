@@ -81,7 +81,8 @@ class RowDecoder:
 
     def _read_cells(self, iterator: Any) -> list[int]:
         """Return the packed cells of a row without the blank ones at its end."""
-        engine, lib = self._engine, self._lib
+        engine = self._engine
+        lib = self._lib
         lib.ghostty_render_state_row_get(iterator, lib.GHOSTTY_RENDER_STATE_ROW_DATA_CELLS_RAW, self._view)
         view = self._view[0]
         # Most cells of most rows are empty, and stripping bytes is faster than unpacking the cells.
@@ -94,11 +95,13 @@ class RowDecoder:
 
     def _read_text_run(self, cells: list[int], start: int) -> Run:
         """Return the run of characters with the same style that begins at a column."""
-        style, other_bits = cells[start] & self._style_bits, self._style_bits | self._special_bits
+        style = cells[start] & self._style_bits
+        other_bits = self._style_bits | self._special_bits
         stop = start + 1
         while stop < len(cells) and cells[stop] & other_bits == style:
             stop += 1
-        shift, mask = self._engine.codepoint.shift, self._engine.codepoint.mask
+        shift = self._engine.codepoint.shift
+        mask = self._engine.codepoint.mask
         text = "".join([chr(cell >> shift & mask or 32) for cell in cells[start:stop]])
         if not text.isprintable():
             text = "".join([remove_control_characters(letter) or " " for letter in text])
@@ -106,7 +109,8 @@ class RowDecoder:
 
     def _read_special_run(self, cells: list[int], start: int) -> Run:
         """Return the cluster, the wide character or the cells with only a background colour that begin at a column."""
-        wide, tail = self._engine.wide, self._lib.GHOSTTY_CELL_WIDE_SPACER_TAIL
+        wide = self._engine.wide
+        tail = self._lib.GHOSTTY_CELL_WIDE_SPACER_TAIL
         has_tail = start + 1 < len(cells) and wide.of(cells[start + 1]) == tail
         run = self._read_special_cell(start, cells[start], has_tail)
         if run.text != " " or run.width != 1:
@@ -118,7 +122,8 @@ class RowDecoder:
 
     def _read_special_cell(self, column: int, cell: int, has_tail: bool) -> Run:
         """Return the run for a special cell; `has_tail`: the next cell is the second half of a wide character."""
-        lib, content = self._lib, self._engine.content.of(cell)
+        lib = self._lib
+        content = self._engine.content.of(cell)
         if content == lib.GHOSTTY_CELL_CONTENT_BG_COLOR_PALETTE:
             lib.ghostty_cell_get(cell, lib.GHOSTTY_CELL_DATA_COLOR_PALETTE, self._index)
             return Run(" ", 1, Style(background=int(self._index[0])))
@@ -137,7 +142,8 @@ class RowDecoder:
 
     def _read_grapheme(self) -> str:
         """Return the cluster in the cell that `_style_at` selected; empty if it is too long."""
-        lib, key = self._lib, self._lib.GHOSTTY_RENDER_STATE_ROW_CELLS_DATA_GRAPHEMES_LEN
+        lib = self._lib
+        key = self._lib.GHOSTTY_RENDER_STATE_ROW_CELLS_DATA_GRAPHEMES_LEN
         length = self._engine.ffi.new("uint32_t*")
         if lib.ghostty_render_state_row_cells_get(self._cells[0], key, length) or length[0] > MAX_CODE_POINTS:
             return ""
@@ -242,9 +248,13 @@ class Screen:
 
     def __init__(self, columns: int, rows: int, reply: Callable[[bytes], None]) -> None:
         engine = load_engine()
-        self._engine, self._ffi, self._lib = engine, engine.ffi, engine.lib
-        new, lib = self._ffi.new, self._lib
-        self.columns, self.rows = max(MIN_SIZE, columns), max(MIN_SIZE, rows)
+        self._engine = engine
+        self._ffi = engine.ffi
+        self._lib = engine.lib
+        new = self._ffi.new
+        lib = self._lib
+        self.columns = max(MIN_SIZE, columns)
+        self.rows = max(MIN_SIZE, rows)
         self._terminal = engine.pyghostty.Terminal(cols=self.columns, rows=self.rows, scrollback=_MAX_LINES)
         self._terminal.on_reply(reply)
         self._filter = InputFilter()
@@ -298,7 +308,8 @@ class Screen:
 
     def update(self) -> list[int]:
         """Read the rows that changed since the last call, and return their numbers."""
-        lib, state = self._lib, self._state[0]
+        lib = self._lib
+        state = self._state[0]
         self._check(lib.ghostty_render_state_update(state, self.handle))
         if len(self.lines) != self.rows:
             self.lines = [()] * self.rows

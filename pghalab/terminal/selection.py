@@ -26,7 +26,10 @@ class Selection:
 
     def __init__(self, screen: Screen) -> None:
         engine = load_engine()
-        self._screen, self._ffi, self._lib, self._pyghostty = screen, engine.ffi, engine.lib, engine.pyghostty
+        self._screen = screen
+        self._ffi = engine.ffi
+        self._lib = engine.lib
+        self._pyghostty = engine.pyghostty
         self._anchor: Any = None
         self._anchor_screen: tuple[int, int, bool] = (0, 0, False)
         """The screen of the anchor: its size, and whether it is the alternate screen."""
@@ -62,7 +65,8 @@ class Selection:
         selection = self._new_struct("GhosttySelection")
         selection.start, selection.end = start[0], end[0]
         if self._unit is not Unit.CELL:
-            first, last = self._unit_at(start), self._unit_at(end)
+            first = self._unit_at(start)
+            last = self._unit_at(end)
             if first is None or last is None:
                 return
             down = self._order(selection) == self._lib.GHOSTTY_SELECTION_ORDER_FORWARD
@@ -76,7 +80,8 @@ class Selection:
 
     def _unit_at(self, ref: Any) -> Any:
         """Return the word or line around a cell; None if there is none."""
-        lib, terminal = self._lib, self._screen.handle
+        lib = self._lib
+        terminal = self._screen.handle
         unit = self._new_struct("GhosttySelection")
         if self._unit is Unit.WORD:
             options = self._new_struct("GhosttyTerminalSelectWordOptions")
@@ -142,7 +147,8 @@ class Selection:
         Return the number of the match, counted from the end, and the number of matches. The case of ASCII letters does
         not matter. A new text starts a new search at the end.
         """
-        lib, new = self._lib, self._ffi.new
+        lib = self._lib
+        new = self._ffi.new
         needle = needle[:MAX_NEEDLE]
         if needle != self._needle or self._search is None:
             self.end_search()
@@ -162,7 +168,8 @@ class Selection:
         lib.ghostty_search_run(self._search[0])
         direction = lib.GHOSTTY_SEARCH_OPT_SELECT_PREV if back else lib.GHOSTTY_SEARCH_OPT_SELECT_NEXT
         lib.ghostty_search_set(self._search[0], direction, self._ffi.NULL)
-        total, index = new("size_t*"), new("size_t*")
+        total = new("size_t*")
+        index = new("size_t*")
         lib.ghostty_search_get(self._search[0], lib.GHOSTTY_SEARCH_DATA_TOTAL_MATCHES, total)
         match = self._new_struct("GhosttySelection")
         self.clear()

@@ -33,7 +33,8 @@ class MapView(StableStatic):
 
     def show(self, cluster: ClusterState) -> None:
         """Show the state of the cluster. Nothing is repainted unless the drawing changes."""
-        earlier, self._cluster = self._cluster, cluster
+        earlier = self._cluster
+        self._cluster = cluster
         if not cluster.confirms(earlier):
             self._paint()
 

@@ -12,7 +12,8 @@ GAP = 3
 def arrange_in_columns(lines: Sequence[Content], width: int, *, height: int = 1) -> list[Content]:
     """Return the lines in two columns if these fit `width` and one column is higher than `height`, else unchanged."""
     half = (len(lines) + 1) // 2
-    left, right = lines[:half], lines[half:]
+    left = lines[:half]
+    right = lines[half:]
     if len(lines) <= max(height, 1):
         return list(lines)
     left_width, right_width = (max(line.cell_length for line in column) for column in (left, right))

@@ -59,9 +59,11 @@ class HomeList(Choices):
             if number:
                 rows[f"gap:{number}"] = _Row(None, Content(" "))
             rows.update(self._list_rows(section, ()))
-        before, self._rows = self._rows, rows
+        before = self._rows
+        self._rows = rows
         if list(rows) != list(before):
-            at, top = self.highlighted_option.id if self.highlighted_option else None, self.scroll_y
+            at = self.highlighted_option.id if self.highlighted_option else None
+            top = self.scroll_y
             self.set_options(Option(row.text, key, disabled=row.entry is None) for key, row in rows.items())
             self.scroll_y = top
             self.highlighted = list(rows).index(at) if at in rows else 0
@@ -141,7 +143,8 @@ class Preview(Widget):
 
     def render(self) -> Content:
         """Return the introduction, and below it the contents."""
-        entry, (width, height) = self._entry, self.size
+        entry = self._entry
+        width, height = self.size
         if entry is None or not width:
             return Content()
         about = paragraph(remove_emphasis(entry.about))

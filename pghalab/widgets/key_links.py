@@ -46,7 +46,8 @@ def _find_call(name: str) -> str:
     """Return an action as Textual runs it after a click; empty if a click cannot."""
     if name == "shell.leave":
         return "screen.area('lesson')"
-    place, call = name.partition(".")[0], ACTIONS[name].action
+    place = name.partition(".")[0]
+    call = ACTIONS[name].action
     if place in _OF_WIDGETS:
         return ""
     if place == "scroll" or call.startswith("app."):

@@ -36,7 +36,8 @@ class KeyTable:
     """The keys of a screen, as they are when its help opens."""
 
     def __init__(self, screen: Screen[Any], policy: ConsolePolicy) -> None:
-        self._screen, self._policy = screen, policy
+        self._screen = screen
+        self._policy = policy
         ids = (binding.id for binding in screen.BINDINGS if isinstance(binding, Binding) and binding.id)
         place = next(ids, "app").partition(".")[0]
         purposes = PURPOSES.get(place, {})

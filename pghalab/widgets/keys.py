@@ -83,7 +83,9 @@ def _keymap(node: DOMNode) -> Keymap:
 
 _ALWAYS_SHOWN = 2
 """The last keys, which are always shown: they leave a lesson and open the help."""
-_KEY, _LABEL, _OFF = "bold $footer-key-foreground", "$footer-description-foreground", "dim"
+_KEY = "bold $footer-key-foreground"
+_LABEL = "$footer-description-foreground"
+_OFF = "dim"
 _SEPARATOR = "$foreground 20%"
 """The separator before the key of the palette, at the right end."""
 _HOVERED = "$footer-key-foreground on $block-hover-background"
@@ -144,12 +146,14 @@ class KeyLine(Widget, can_focus=False):
                 by_action.setdefault(binding.action, LineKey(binding.key, name, binding.description, enabled))
         shown = list(by_action.values())
         shown[-_ALWAYS_SHOWN:-_ALWAYS_SHOWN] = self._list_reminders()
-        keys, palette = tuple(shown), None
+        keys = tuple(shown)
+        palette = None
         if self.app.ENABLE_COMMAND_PALETTE and self.app.COMMAND_PALETTE_BINDING in active:
             _, binding, enabled, _ = active[self.app.COMMAND_PALETTE_BINDING]
             palette = LineKey(binding.key, self.app.get_key_display(binding), binding.description, enabled)
         if (keys, palette) != (self._keys, self._palette):
-            self._keys, self._palette = keys, palette
+            self._keys = keys
+            self._palette = palette
             self.refresh()
 
     def _list_reminders(self) -> list[LineKey]:
@@ -166,7 +170,8 @@ class KeyLine(Widget, can_focus=False):
         keys = list(self._keys)
         while sum(key.width + 1 for key in keys) - 1 > room and len(keys) > _ALWAYS_SHOWN + 1:
             del keys[-_ALWAYS_SHOWN - 1]
-        places, column = [], 0
+        places = []
+        column = 0
         for key in keys:
             places.append((column, key))
             column += key.width + 1

@@ -80,7 +80,8 @@ class LivePane(KeyScroll):
 
     def show(self, cluster: ClusterState) -> None:
         """Show the state of the cluster."""
-        earlier, self.cluster = self.cluster, cluster
+        earlier = self.cluster
+        self.cluster = cluster
         if not self.is_mounted:
             return
         if cluster.confirms(earlier):
@@ -374,7 +375,8 @@ class PaneColumn(KeyScroll, can_focus=False):
 
     def hide(self, names: Collection[str], added: Collection[str] = ON_REQUEST) -> None:
         """Hide these panes, and name the keys that restore them. Of those on request, show only the `added` ones."""
-        self._hidden, self._added = names, added
+        self._hidden = names
+        self._added = added
         self._display_panes()
         missed = set(names) - self._on_request
         hidden = [f"{pane.key_label}{pane.TITLE}" for pane in self.query_children(LivePane) if pane.id in missed]

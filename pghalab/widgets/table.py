@@ -63,7 +63,8 @@ class Table(Static):
         if not room:
             return [[first, *others]]
         first = (first[0], min(first[1], room))
-        pages, space = [[first]], room - first[1]
+        pages = [[first]]
+        space = room - first[1]
         left = space
         for at, width in (
             sorted(others, key=lambda pair: self._columns[pair[0]].rank) if space > MIN_COLUMN_SPACE else ()

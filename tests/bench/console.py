@@ -125,14 +125,16 @@ async def measure_keys(lab, presses=120):
         assert runner.run_step("replicas-list-final", command=STREAM, again=True)
         output = runner.active.buffer
         await until(lambda: output.total > 20_000, 60)
-        began, printed = time.perf_counter(), output.total
+        began = time.perf_counter()
+        printed = output.total
         lesson = app.screen.query_one(StepView)
         lesson.focus()
         lesson.scroll_home(animate=False)
         for press in range(presses):
             await asyncio.sleep(0.1)
             answered = asyncio.Event()
-            at, pressed = lesson.scroll_y, time.perf_counter()
+            at = lesson.scroll_y
+            pressed = time.perf_counter()
 
             def painted(at=at, pressed=pressed, answered=answered):
                 if lesson.scroll_y != at and not answered.is_set():

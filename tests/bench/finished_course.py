@@ -13,7 +13,8 @@ from pghalab.lab.types import CommandResult
 
 def write_finished_course(folder):
     """Write the progress, and a journal with all commands and cluster states."""
-    recorded, journal = read_recording(SHIPPED), Journal(folder / "journal")
+    recorded = read_recording(SHIPPED)
+    journal = Journal(folder / "journal")
     for step in recorded.steps.values():
         journal.append(StepStarted(step.step, step.step))
         journal.append(CommandStarted(step.step, step.node, step.user, step.command, folder / "none.log"))

@@ -98,7 +98,8 @@ class StillMonitor(Monitor):
 
     def __init__(self, lab: FakeLab, publish: Publish, cluster: ClusterState) -> None:
         super().__init__(lab, publish, cluster)
-        self.publish, self.cluster = publish, cluster
+        self.publish = publish
+        self.cluster = cluster
         self.refreshed = 0
 
     def feed(self, update: Update) -> None:

@@ -50,7 +50,8 @@ class BashTerminal(FakeTerminal):
                 self.say((pasted or typed).replace(b"\n", b"\r\n"))
 
     def _enter(self) -> None:
-        line, self.line = self.line.decode(), b""
+        line = self.line.decode()
+        self.line = b""
         self.say(b"\r\n")
         if not line:
             self.prompt()
@@ -74,7 +75,8 @@ class FakeBoard:
         self._session = session
         self.shells: dict[tuple[str, User], Shell] = {}
         self.front: Shell | None = None
-        self.pages, self.page = 1, 1
+        self.pages = 1
+        self.page = 1
 
     def next_page(self) -> bool:
         """Show the next page. Return False if there is none."""

@@ -333,7 +333,8 @@ class FakeDocker:
         self._may("connect_container_to_network", one.name)
         if network in one.networks:
             raise refusal(403, f"endpoint with name {one.name} already exists in network {network}")
-        one.networks[network], one.aliases[network] = ipv4_address, aliases
+        one.networks[network] = ipv4_address
+        one.aliases[network] = aliases
 
     def disconnect_container_from_network(self, container: str, network: str, force: bool) -> None:
         """Disconnect a container."""

@@ -91,7 +91,8 @@ class Member(*(getattr(rpc, f"{name}Servicer") for name in SERVICES)):
 async def etcd_server(answers: Mapping[str, Any]) -> AsyncIterator[Member]:
     """Run a member with the given answers."""
     # Tests ping more often than a server allows.
-    server, member = grpc.aio.server(options=(("grpc.http2.max_ping_strikes", 0),)), Member(answers)
+    server = grpc.aio.server(options=(("grpc.http2.max_ping_strikes", 0),))
+    member = Member(answers)
     for name in SERVICES:
         getattr(rpc, f"add_{name}Servicer_to_server")(member, server)
     member.port = server.add_insecure_port("127.0.0.1:0")

@@ -117,7 +117,8 @@ class FakeLab:
 
     async def configure(self, settings: LabSettings) -> None:
         """Change the settings, which may replace the nodes."""
-        before, self.settings = self.settings, settings
+        before = self.settings
+        self.settings = settings
         if before.addresses != settings.addresses:
             self.nodes = self._made()
 

@@ -154,7 +154,8 @@ class FakeReader:
     """Reads from a service of a node, and gets no more data while the node hangs."""
 
     def __init__(self, node: FakeNode, reader: asyncio.StreamReader) -> None:
-        self._node, self._reader = node, reader
+        self._node = node
+        self._reader = reader
 
     async def read(self, n: int = -1) -> bytes:
         """Return the next data."""

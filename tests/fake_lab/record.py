@@ -117,7 +117,8 @@ class RecordingSources(ProbeSources):
 
 async def look(local: LocalLab, about: str) -> str:
     """Evaluate every check of the course, and return the answers as JSON with the lessons' node names."""
-    lab, sources = RecordingLab(local), RecordingSources()
+    lab = RecordingLab(local)
+    sources = RecordingSources()
     with tempfile.TemporaryDirectory() as folder:
         # Read-only: the checks alone decide which steps are done, and no check writes a row.
         progress = Progress.load(Path(folder) / "progress.json", read_only=True)

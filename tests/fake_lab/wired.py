@@ -13,7 +13,8 @@ class Wired:
     """Replaces the clients of etcd, Patroni and PostgreSQL. A service answers where its process runs."""
 
     def __init__(self, lab, sources, monkeypatch):
-        self._lab, self._sources = lab, sources
+        self._lab = lab
+        self._sources = sources
         self._watchers = set()
         for name in (
             "fetch_endpoint",

@@ -10,10 +10,15 @@ from pghalab.drill.models import Via
 from pghalab.failures import Failure
 from tests.paths import ROOT
 
-EXAMPLES, CLIENTS = ROOT / "examples" / "drill", ROOT / "tests" / "live" / "drill_clients"
+EXAMPLES = ROOT / "examples" / "drill"
+CLIENTS = ROOT / "tests" / "live" / "drill_clients"
 BACK = ""
-DEAD, FROZEN, IDLE = "waits-for-dead-server", "waits-for-frozen-server", "idle-connection"
-CONNECTING, READ_ONLY, ENDED = "still-connecting", "read-only-server", "program-ended"
+DEAD = "waits-for-dead-server"
+FROZEN = "waits-for-frozen-server"
+IDLE = "idle-connection"
+CONNECTING = "still-connecting"
+READ_ONLY = "read-only-server"
+ENDED = "program-ended"
 LEADER = "target_session_attrs=read-write"
 KEEPALIVES = "keepalives_idle=2&keepalives_interval=1&keepalives_count=3"
 TCP = f"tcp_user_timeout=5000&{KEEPALIVES}"
@@ -43,14 +48,20 @@ def expect(switchover=BACK, crash=BACK, power_cut=BACK, freeze=BACK):
 HANGS = {"switchover": BACK, "power-cut": DEAD, "freeze": FROZEN}
 FAILS = {"switchover": READ_ONLY, "power-cut": DEAD}
 PASSES = {"switchover": BACK, "power-cut": BACK}
-PSYCOPG, LISTEN = CLIENTS / "with_psycopg.py", CLIENTS / "with_listen.py"
-DJANGO, DJANGO_URL = CLIENTS / "with_django.py", "postgres://{user}:{password}@{hosts}:{port}/{database}"
-SQLALCHEMY, SQLALCHEMY_URL = CLIENTS / "with_sqlalchemy.py", "postgresql+psycopg:///{database}"
-PGX, NODE, RUBY = CLIENTS / "with_pgx.go", CLIENTS / "with_node.js", CLIENTS / "with_ruby.rb"
+PSYCOPG = CLIENTS / "with_psycopg.py"
+LISTEN = CLIENTS / "with_listen.py"
+DJANGO = CLIENTS / "with_django.py"
+DJANGO_URL = "postgres://{user}:{password}@{hosts}:{port}/{database}"
+SQLALCHEMY = CLIENTS / "with_sqlalchemy.py"
+SQLALCHEMY_URL = "postgresql+psycopg:///{database}"
+PGX = CLIENTS / "with_pgx.go"
+NODE = CLIENTS / "with_node.js"
+RUBY = CLIENTS / "with_ruby.rb"
 ASYNCPG = CLIENTS / "with_asyncpg.py"
 NODE_TRANSACTION = CLIENTS / "with_node_transaction.js"
 RUBY_URL = "postgresql:///{database}"
-PDO, PDO_URL = CLIENTS / "with_pdo.php", "pgsql:host={hosts};dbname={database}"
+PDO = CLIENTS / "with_pdo.php"
+PDO_URL = "pgsql:host={hosts};dbname={database}"
 CASES = {
     "psycopg": Case("psycopg", PSYCOPG, FAILS | {"freeze": FROZEN}),
     "psycopg-timeouts": Case("psycopg", PSYCOPG, PASSES | {"freeze": FROZEN}, f"{{url}}?{LEADER}&{TIMEOUTS}"),

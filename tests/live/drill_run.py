@@ -14,7 +14,8 @@ class Recorder:
     """A display that stores each trial, and when its measurement ended."""
 
     def __init__(self):
-        self.trials, self.ends = [], []
+        self.trials = []
+        self.ends = []
 
     def show_activity(self, text):
         print(f"{time.strftime('%X')} {text}", flush=True)

@@ -10,7 +10,8 @@ class Gate:
     """A socket that forwards connections to the engine while it is open."""
 
     def __init__(self, engine_socket, path):
-        self._target, self.path = engine_socket, path
+        self._target = engine_socket
+        self.path = path
         self._server: asyncio.Server | None = None
         self._tasks: set[asyncio.Task[None]] = set()
 

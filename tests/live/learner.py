@@ -67,7 +67,8 @@ async def complete(app, step):
 
 async def _run(app, step):
     """Run a step, and wait until it is done. The guard of an optional step may refuse it."""
-    runner, state = app.session.task_runner, app.session.state
+    runner = app.session.task_runner
+    state = app.session.state
     end = time.monotonic() + PATIENCE
     while not state.is_done(step.id):
         await until(lambda: runner.run_step(step.id) or runner.busy)

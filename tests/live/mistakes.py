@@ -49,8 +49,11 @@ class Mistake:
     """The mistake from which this one follows, if the one before it was not undone."""
 
 
-ETCD_YAML, VARS, YAML = "/pgha/config/etcd.yaml", "/pgha/config/patroniVars", "/pgha/config/patroni.yaml"
-HOSTS, PROFILE = "/etc/hosts", "/var/lib/postgresql/.profile"
+ETCD_YAML = "/pgha/config/etcd.yaml"
+VARS = "/pgha/config/patroniVars"
+YAML = "/pgha/config/patroni.yaml"
+HOSTS = "/etc/hosts"
+PROFILE = "/var/lib/postgresql/.profile"
 ETCD_DB = "/pgha/data/etcd/member/snap/db"
 ROLES = "/pgha/config/createRoles.sh"
 FILES = (
@@ -155,7 +158,8 @@ FIRST = (
 )  # fmt: skip
 BUBBA = "psql -X -q -h {first} -U bubba -d postgres"
 """The only superuser that pg_hba.conf accepts from another node."""
-HBA, WAL = "/pgdata/17/data/pg_hba.conf", "/pgdata/17/data/pg_wal"
+HBA = "/pgdata/17/data/pg_hba.conf"
+WAL = "/pgdata/17/data/pg_wal"
 # The server may still be starting after the mistake before.
 RELOAD = "until psql -c 'select pg_reload_conf()'; do sleep 0.3; done"
 PATRONI = (

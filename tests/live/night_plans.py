@@ -30,7 +30,8 @@ psql {LEADER} -c "insert into writes (writer, id) select 'shop', generate_series
     where writer = 'shop' on conflict do nothing"
 """
 RESET = "writer stop; writer start; writer start --name shop; shop open; rm -rf /var/lib/shop ~/writer; pkill -x writer"
-CLOSED, NO_COPY = "The shop is closed: ", "No server that answers has a complete copy"
+CLOSED = "The shop is closed: "
+NO_COPY = "No server that answers has a complete copy"
 TO_PGHA3 = "patronictl failover --candidate pgha3 --force"
 
 TRICKS = {

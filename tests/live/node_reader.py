@@ -35,7 +35,8 @@ class Reader:
     async def run(self, name, commands, stdin=None):
         """Run commands that all have to succeed, and return their output."""
         adapt = self.runner.names.adapt_command
-        commands, stdin = adapt(commands), stdin and adapt(stdin)
+        commands = adapt(commands)
+        stdin = stdin and adapt(stdin)
         done = await self._find_node(name).run(f"set -e\n{commands}", user="postgres", stdin=stdin, timeout=180)
         assert done.exit_status == 0, f"{name}: {commands}\n{done.stdout}{done.stderr}"
         return done.stdout.strip()

@@ -31,12 +31,14 @@ def read_blocks(readme: str) -> list[Block]:
     """Return the commands of the README in order. `On NAME and NAME:` precedes them, and `Expected:` follows."""
     blocks: list[Block] = []
     places: tuple[str, ...] = ()
-    section, in_turn = "", False
+    section = ""
+    in_turn = False
     for text in readme.split("\n\n"):
         if match := re.fullmatch(r"#+ (?:\d+\. )?([^\n]+)", text):
             section = match[1]
         elif match := re.fullmatch(r"On ([^\n]+?)(, one after another)?:", text):
-            places, in_turn = tuple(re.split(r", | and ", match[1])), bool(match[2])
+            places = tuple(re.split(r", | and ", match[1]))
+            in_turn = bool(match[2])
         elif text.startswith("    "):
             if places:
                 commands = "\n".join(line.removeprefix("    ") for line in text.splitlines())

@@ -16,7 +16,8 @@ SNAPSHOT = "start"
 
 class SnapshotSource:
     def __init__(self, engine, folder):
-        self._engine, self._folder = engine, folder
+        self._engine = engine
+        self._folder = folder
 
     def create(self, settings):
         """Build the tutorial's cluster, and keep only a snapshot of it."""

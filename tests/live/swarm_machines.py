@@ -36,7 +36,8 @@ class Machine:
 
     def __init__(self, name: str, number: int, folder: Path, driver: str) -> None:
         """`driver` is the storage driver of its engine."""
-        self.name, self.address = name, f"{NETWORK}.{number}"
+        self.name = name
+        self.address = f"{NETWORK}.{number}"
         self.folder = folder / name
         (self.folder / "docker").mkdir(parents=True)
         (self.folder / "daemon.json").write_text(json.dumps({"storage-driver": driver}))

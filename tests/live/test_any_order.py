@@ -43,7 +43,9 @@ class Learner:
     """A learner in the console, and the cluster as its nodes report it without pghalab."""
 
     def __init__(self, app, pilot, settings, engine):
-        self.app, self.pilot, self.session = app, pilot, app.session
+        self.app = app
+        self.pilot = pilot
+        self.session = app.session
         self.course = CourseLab(settings, engine)
         self.shell = Shell(engine, settings)
         self.board = StatusReporter(app.session)
@@ -72,7 +74,8 @@ class Learner:
     async def read_reports(self):
         """Return the problems that the console, the class's board, `pghalab status` and the doctor report."""
         await until(lambda: not self.session.task_runner.busy)
-        state, status = self.session.state, self.board.build_status()
+        state = self.session.state
+        status = self.board.build_status()
         printed, checked = await asyncio.gather(
             asyncio.to_thread(self.run, "status", "--json"), asyncio.to_thread(self.run, "doctor", "--lab", "--json")
         )
@@ -95,7 +98,8 @@ class Learner:
         healthy = {"console": None, "board": ["healthy"], "status": [0], "doctor": []}
         end = time.monotonic() + RECOVERY_SECONDS
         while self.is_whole:
-            cluster, reports = await asyncio.to_thread(self.read_cluster), await self.read_reports()
+            cluster = await asyncio.to_thread(self.read_cluster)
+            reports = await self.read_reports()
             if (cluster, reports) == ((1, 2, 5), healthy):
                 break
             assert cluster[0] < 2, f"{cluster[0]} servers accept writes"
@@ -164,7 +168,8 @@ async def check_end(runner, lesson):
     """Leave a lesson after each step: its last step is enough to begin any other lesson, also if it runs twice."""
     lines: list[str] = []
     assert await prepare_lab(runner, lesson.id, SilentReporter(), [], lines.append), lines
-    steps, end = [step for step in lesson.steps if step.kind.acts], runner.course.step(lesson.end)
+    steps = [step for step in lesson.steps if step.kind.acts]
+    end = runner.course.step(lesson.end)
     for count in range(1, steps.index(end) + 1):
         runner.tracker.reset_runs(lesson)
         for step in steps[:count]:

@@ -37,7 +37,8 @@ async def address(make_settings):
 @contextlib.asynccontextmanager
 async def join(address, name):
     """Join as the page does, and yield the console's screen and a function that types."""
-    cookies, headers = aiohttp.CookieJar(unsafe=True), {"Origin": str(address.origin())}
+    cookies = aiohttp.CookieJar(unsafe=True)
+    headers = {"Origin": str(address.origin())}
     async with aiohttp.ClientSession(cookie_jar=cookies, headers=headers, raise_for_status=True) as session:
         await (await session.get(address)).read()
         code = (await (await session.post(address / "join", json={"name": name})).json())["code"]

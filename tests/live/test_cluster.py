@@ -251,7 +251,8 @@ async def _lose_quorum(lab, monitor, log):
     shown = [reading.value.alive for kind, reading in log.updates[lost:] if kind == "etcd"]
     assert set(shown) <= {4, 3, 2}, "an impossible number of members was shown"
     await log.until(lambda: "no quorum" in (log.error("patroni") or ""))
-    said, stale = len(log.updates), log.last("patroni").taken_at
+    said = len(log.updates)
+    stale = log.last("patroni").taken_at
     await log.until(lambda: any(kind == "patroni" for kind, _ in log.updates[said:]))
     assert log.last("patroni").taken_at == stale
     assert not await etcd.check_health(lab.nodes[names[0]])

@@ -103,7 +103,8 @@ class MistakeTester:
 
     async def wait_for(self, name, words="", *, of=None, again=""):
         """Wait for a diagnosis with these words; run the commands `again` before each attempt."""
-        node, words = of or self.third, self.with_names(words)
+        node = of or self.third
+        words = self.with_names(words)
 
         found: list[Diagnosis] = []
 
@@ -318,7 +319,8 @@ async def check_password(tester):
 
 async def check_rules(tester):
     """The list lacks a rule, does not reach a node, or has one with a mask that there is none of."""
-    local, here = "local all all peer", "host all all 127.0.0.1/32 scram-sha-256"
+    local = "local all all peer"
+    here = "host all all 127.0.0.1/32 scram-sha-256"
     net = f"{tester.lab.subnet}.0/24"
     copies, app = (f"host {which} {net} scram-sha-256" for which in ("replication replicator", "all bubba"))
     own = "host replication replicator 127.0.0.1/32 scram-sha-256"

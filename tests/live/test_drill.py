@@ -27,7 +27,8 @@ class Drills:
     """Runs drills on a lab of the test."""
 
     def __init__(self, name, engine):
-        self.name, self.engine = name, engine
+        self.name = name
+        self.engine = engine
 
     def command(self, *words):
         return [*PGHALAB, "--lab", self.name, "drill", *map(str, words)]
@@ -126,7 +127,8 @@ def test_interrupted_drill_leaves_nothing_running(drills, tmp_path):
     def runs(pid):
         return "sleep" in subprocess.run(["ps", "-o", "args=", "-p", pid], capture_output=True, text=True).stdout
 
-    orphan, junit = None, tmp_path / "drill.xml"
+    orphan = None
+    junit = tmp_path / "drill.xml"
     for number in (signal.SIGKILL, signal.SIGTERM, signal.SIGINT):
         with subprocess.Popen(drills.command("--junit", junit, *program)) as drill:
             wait(started.exists, "the start of the program", 600, every=0.5)

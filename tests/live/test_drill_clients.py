@@ -85,7 +85,9 @@ def prepare_client(case, folder):
 
 async def drill(runner, case, failures, folder, settings=None):
     """Run a drill under a client, and return a row for each failure."""
-    spec, notes, recorder = prepare_client(case, folder / "packages"), folder / "notes", Recorder()
+    spec = prepare_client(case, folder / "packages")
+    notes = folder / "notes"
+    recorder = Recorder()
     result = await drill_on(
         runner, spec, Plan(failures, case.via, schema=SCHEMA, limits=LIMITS), notes, settings, recorder
     )

@@ -16,7 +16,8 @@ from pghalab.drill.program_spec import ProgramSpec
 from pghalab.lab.types import LabError
 from tests.live.conftest import objects
 
-ADMITTED, OTHER = 5432, 8008
+ADMITTED = 5432
+OTHER = 8008
 CLIENT = f"""
 import http.server, os, signal, socket, sys
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(7))
@@ -110,7 +111,8 @@ async def test_container_is_admitted_observed_and_removed(client_image, lab, eng
 @pytest.fixture
 def service(engine, client_image, lab):
     """The name of a network, as Compose creates one, with a web server whose name is `cache`."""
-    api, name = engine.api, f"{lab.name}_default"
+    api = engine.api
+    name = f"{lab.name}_default"
     network = api.create_network(name)["Id"]
     endpoints = api.create_networking_config({name: api.create_endpoint_config(aliases=["cache"])})
     options = {"host_config": api.create_host_config(network_mode=name), "networking_config": endpoints}

@@ -145,7 +145,8 @@ async def test_pasted_journal_builds_the_same_cluster(make_settings, engine, pla
         await session.close()
     after = await cluster(settings, place)
     if place == END:
-        before, after = before.whoever_leads, after.whoever_leads
+        before = before.whoever_leads
+        after = after.whoever_leads
     assert after == before
 
 

@@ -124,7 +124,8 @@ async def test_foreign_container_with_the_name_of_a_node_is_not_changed(lab, eng
 async def test_address_of_a_foreign_container_is_not_used(lab, engine, image):
     from docker.types import IPAMConfig, IPAMPool
 
-    api, network = engine.api, f"{lab.name}foreign"
+    api = engine.api
+    network = f"{lab.name}foreign"
     pool = IPAMPool(subnet=f"{lab.subnet}.0/24", iprange=f"{lab.subnet}.128/25")
     api.create_network(network, ipam=IPAMConfig(pool_configs=[pool]))
     endpoint = api.create_endpoint_config(ipv4_address=f"{lab.subnet}.10")

@@ -16,7 +16,8 @@ from tests.messages import RECORDING, find_lines, list_unprinted_messages
 
 pytestmark = pytest.mark.soak
 
-LOG, DATA = "/var/log/patroni/patroni.log", "/pgdata/17/data"
+LOG = "/var/log/patroni/patroni.log"
+DATA = "/pgdata/17/data"
 ALL_LOGS = f"cat /var/log/patroni/* /var/log/etcd/* {DATA}/log/*.log /tmp/*.out 2> /dev/null || true"
 STREAMING = "test $(patronictl list | grep -c streaming) = 2"
 VALUES = {"API_URL": "http://pgha2:8008", "PG_LOG": f"$(ls -t {DATA}/log/*.log | head -n 1)"}

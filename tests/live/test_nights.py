@@ -102,7 +102,8 @@ async def assert_numbers(runner, attempt, ended):
     rows = [(int(number), float(at), server) for number, at, server, _ in map(str.split, record.splitlines())]
     confirmed = {number: at for number, at, _ in rows if at < ended}
     is_closed = attempt.summary.startswith("The shop is closed")
-    missing, stored = [], {}
+    missing = []
+    stored = {}
     for server in ("pgha1", "pgha2", "pgha3") if is_closed else (rows[-1][2],):
         psql = f"psql 'host={server} connect_timeout=5' -AtF ' ' -c"
         result = await run_as_player(runner, f"""{psql} "select id, extract(epoch from at) from writes" """)
@@ -130,7 +131,8 @@ async def assert_numbers(runner, attempt, ended):
         return sum(max(0, end - begin) - max(0, min(end, failover[1]) - max(begin, failover[0])) for begin, end in gaps)
 
     last_bedtime = max(mark.at for mark in attempt.marks if mark.text == "You go to bed.")
-    least, most = count_seconds(last_bedtime), count_seconds(ended)
+    least = count_seconds(last_bedtime)
+    most = count_seconds(ended)
     print(f"COUNTED AGAIN: {orders} orders, {least:.0f} to {most:.0f} s")
     assert least - CLOCKS_DIFFER <= seconds <= most + CLOCKS_DIFFER
 

@@ -129,7 +129,8 @@ async def _open_shells(lab):
     await listening
     await wait_for_process(node, "sleep 47121", runs=False)
 
-    shell, shown = await node.shell("root", (200, 24)), bytearray()
+    shell = await node.shell("root", (200, 24))
+    shown = bytearray()
     shell.write(b"""sudo -E -u postgres /bin/bash -lc 'echo "$(whoami)[$NODELIST]$PGDATA"'; exit 6\n""")
     await shell.listen(lambda data: shown.extend(data))
     assert f"postgres[{lab.settings.nodelist}]/pgdata/17/data".encode() in shown

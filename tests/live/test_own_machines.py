@@ -213,7 +213,8 @@ async def _check_settings(past):
 
 async def _lose_slot(past, readme):
     """Patroni replaces a lost slot. The subscriber continues without a row, and only the log shows it."""
-    leader, search = await past.find_leader(), find_command(readme, "journalctl -u patroni |")
+    leader = await past.find_leader()
+    search = find_command(readme, "journalctl -u patroni |")
     assert past.machines.run(leader, search) == (1, "")
     await past.query("alter subscription reports disable", past.partner_address)
     await past.wait_until("select not active from pg_replication_slots where slot_name = 'reports'")

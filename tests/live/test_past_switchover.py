@@ -6,7 +6,8 @@ import pytest
 
 pytestmark = pytest.mark.soak
 
-LEADER, CANDIDATE = "pgha1", "pgha2"
+LEADER = "pgha1"
+CANDIDATE = "pgha2"
 UNSENT_INVOICES = 20
 
 

@@ -16,7 +16,8 @@ from tests.live.prose import find_command, read_lesson
 
 pytestmark = pytest.mark.soak
 
-LEADER, REPLICA = "pgha4", "pgha5"
+LEADER = "pgha4"
+REPLICA = "pgha5"
 NEW_WAL_DIR = "/pgdata/new-wal"
 NEW_TABLESPACE_DIR = "/pgdata/new-tablespace"
 SETTINGS = {**TUNED, "maintenance_work_mem": "77MB"}

@@ -45,7 +45,8 @@ def podman_engine(image, monkeypatch):
     # Podman takes short paths only.
     with TemporaryDirectory(prefix="pghalab-", dir="/var/tmp") as name:
         folder = Path(name)
-        socket, settings = folder / "socket", folder / "containers.conf"
+        socket = folder / "socket"
+        settings = folder / "containers.conf"
         settings.write_text(SETTINGS.format(folder=folder))
         monkeypatch.setenv("CONTAINERS_CONF", str(settings))
         podman = ["podman", "--root", f"{folder}/root", "--runroot", f"{folder}/run"]
@@ -84,7 +85,8 @@ async def test_lab_on_podman(podman_engine, monkeypatch):
     files["Dockerfile"] = f"FROM {BASE_TAG}\nCOPY rootfs/ /\n".encode()
     monkeypatch.setattr(build, "image_files", lambda: files)
     settings = await free_settings(podman_engine, "pghalab-podman:latest", 1)
-    lab, seen = LocalLab(settings), list[LinkChanged | Container]()
+    lab = LocalLab(settings)
+    seen = list[LinkChanged | Container]()
     await lab.open()
     lab.subscribe(seen.append)
     try:

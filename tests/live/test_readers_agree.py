@@ -35,7 +35,8 @@ class Readers:
     """Everything that shows the status of the open step, read at one moment."""
 
     def __init__(self, app):
-        self.app, self.session = app, app.session
+        self.app = app
+        self.session = app.session
         self.moments = 0
         course = app.session.state.course
         self.notes = Presentation(app.session, create_playlist(course, ()), FakeBoard(app.session))
@@ -54,7 +55,8 @@ class Readers:
         if not shows_step(screen) or not self.text(".title") or f"step:{screen.step.id}" not in self.outline:
             # A lesson that was just opened is not drawn yet.
             return
-        step, state = screen.step, self.session.state
+        step = screen.step
+        state = self.session.state
         run = self.session.task_runner.runs.get(step.id)
         title = self.text(".title").split("\n")[1]
         shown = STATES[re.findall(rf"  ([{''.join(STATES)}]) ", title)[-1]]

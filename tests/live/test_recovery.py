@@ -178,7 +178,8 @@ def writing(cluster):
     leader, _ = cluster.leader()
     cluster.run(leader, "psql -qXc 'drop table if exists written; create table written (n int primary key)'")
     writer = cluster.start(cluster.nodes[4], WRITER, HOST=leader)
-    acknowledged, failed = [], []
+    acknowledged = []
+    failed = []
 
     def read():
         for line in writer.stdout:
@@ -257,7 +258,8 @@ def _check_restored(cluster, name, was):
 
 def _restore_removed(cluster, name, was):
     """Remove the nodes and their data, and restore them."""
-    lab, node = cluster.lab, cluster.nodes[1]
+    lab = cluster.lab
+    node = cluster.nodes[1]
     log = cluster.run(node, "head -n 1 /var/log/etcd/etcd-standalone.log")
     before = lab.containers()
     lab.pghalab("down")
@@ -281,7 +283,8 @@ def _snapshot_volumes(lab):
 
 
 def _kill_snapshot(cluster):
-    lab, leader = cluster.lab, cluster.leader()
+    lab = cluster.lab
+    leader = cluster.leader()
     before = _snapshot_volumes(lab)
     with lab.killed("snapshot", "half") as program:
         wait(lambda: "paused" in _states(lab) or program.poll() is not None, "paused nodes")

@@ -41,7 +41,9 @@ class ShellTester:
     """A session on a real lab, and its events."""
 
     def __init__(self, session, settings, engine):
-        self.session, self.settings, self.engine = session, settings, engine
+        self.session = session
+        self.settings = settings
+        self.engine = engine
         self.events: list[SessionEvent] = []
         session.bus.listen(self.events.append)
         self.drawn: dict[int, bytes] = {}
@@ -121,7 +123,9 @@ async def test_shells_report_commands_and_return_with_their_nodes(tester):
 
 async def _report_commands_of_all_shells(tester):
     one, two = tester.settings.node_names
-    root, ours, far = f"root@{one}", f"postgres@{one}", f"postgres@{two}"
+    root = f"root@{one}"
+    ours = f"postgres@{one}"
+    far = f"postgres@{two}"
     shell = await tester.open(one, "root")
     assert tester.who(shell) == root
     assert await tester.enter(shell, "(exit 7)") == (root, "(exit 7)", 7)
@@ -145,7 +149,8 @@ async def _complete_steps(tester):
     node = tester.backend.lab.nodes[one]
     assert (await node.run(f"sudo -u postgres ssh {two} echo plain")).stdout == "plain\n", "marks in an output"
     tester.session.progress_actions.open_step("says")
-    ours, far = await tester.open(one, "postgres"), await tester.open(two, "postgres")
+    ours = await tester.open(one, "postgres")
+    far = await tester.open(two, "postgres")
     far.write(b"sleep 1; hostname\r")
     await tester.enter(ours, "echo nothing")
     assert tester.session.state.steps["says"] == "todo"
@@ -189,7 +194,8 @@ async def _keep_background_processes(tester):
 async def _return_with_their_nodes(tester):
     one, two = tester.settings.node_names
     containers = await ids(tester.engine, tester.settings)
-    frozen, stopped = await tester.open(one, "postgres"), await tester.open(two, "root")
+    frozen = await tester.open(one, "postgres")
+    stopped = await tester.open(two, "root")
     frozen.write(b"vi\r")
     await until(lambda: b"VIM" in tester.drawn[frozen.number])
     await asyncio.to_thread(tester.engine.pause_container, containers[one])

@@ -71,7 +71,8 @@ def _kill_runs(course, chance, kills):
     written: list[int] = []
     for kill in range(kills):
         # A random step among the next ones. The last steps are left for the final run.
-        steps, seconds = chance.randrange(2 * max(1, total // (kills + 1))), 2 * chance.random()
+        steps = chance.randrange(2 * max(1, total // (kills + 1)))
+        seconds = 2 * chance.random()
         at = min(len(_done(course)) + steps, total - 1)
         with subprocess.Popen(
             [*PGHALAB, "--lab", course.name, "run", "--all"], cwd=ROOT, stdin=subprocess.DEVNULL,
@@ -203,7 +204,9 @@ class Interfered:
 
     async def rows(self, interfere=None, after=0):
         """Run the step, and cause the fault after a number of rows."""
-        ended, seen, interfering = None, 0, None
+        ended = None
+        seen = 0
+        interfering = None
         async with contextlib.aclosing(self.runner.run("rows", again=True)) as events:
             if interfere is not None and after == 0:
                 await interfere()

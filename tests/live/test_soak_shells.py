@@ -46,7 +46,10 @@ class ConsoleTester:
     """The console with shells on each node of a lab."""
 
     def __init__(self, app, pilot, settings, engine):
-        self.app, self.pilot, self.settings, self.engine = app, pilot, settings, engine
+        self.app = app
+        self.pilot = pilot
+        self.settings = settings
+        self.engine = engine
         self.events: list[CommandTyped | Noticed] = []
         app.session.bus.listen(self._hear)
 
@@ -161,7 +164,8 @@ async def test_shells_bear_everything_for_long(make_settings, engine, chance, ca
     caplog.set_level(logging.ERROR)
     async with open_console(await make_settings(3), engine) as tester:
         acts: list[Callable[[random.Random], Awaitable[None]]] = [tester.flood, tester.failover, tester.reopen]
-        end, turn = time.monotonic() + 60 * MINUTES, 0
+        end = time.monotonic() + 60 * MINUTES
+        turn = 0
         held: list[int] = []
         while turn < len(acts) or time.monotonic() < end:
             act = acts[turn] if turn < len(acts) else chance.choice(acts)

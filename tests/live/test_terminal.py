@@ -79,7 +79,8 @@ class Presentation:
     """A presentation in a terminal, and its status as the presenter's notes receive it."""
 
     def __init__(self, settings, lessons, *options, size):
-        self._settings, self._lessons = settings, lessons
+        self._settings = settings
+        self._lessons = lessons
         argv = [sys.executable, "-m", "pghalab", "--lab", settings.name, "demo", *lessons, *options]
         self.screen = Drawn(argv, *size, {"PYTHONPATH": str(ROOT)})
         self.received = []
@@ -144,7 +145,8 @@ async def present_lessons(settings, lessons, columns, rows):
 @pytest.mark.parametrize("lessons", [ETCD[:1], ETCD[1:], CLUSTER], ids=str)
 async def test_remote_controls_a_presentation(settings, lessons):
     async with presentation_of(settings, lessons, "--speed", "8") as presentation:
-        screen, until = presentation.screen, presentation.until
+        screen = presentation.screen
+        until = presentation.until
         screen.press(BLACK)
         await until(lambda now: now.black, 10)
         screen.until(lambda text: not text.strip(), "a black screen")

@@ -18,7 +18,9 @@ from tests.shell_learner import ENTER, ShellLearner
 
 PAGES = [page for lesson in COURSE.lessons[:LAST_BUILDING_LESSON] for page in lesson.pages]
 NEED_VARIABLES = ("etcd-yaml-pgha1", "etcd-yaml-rest", "etcd-status")
-LINE_BY_LINE, AHEAD, RESTARTED = "line by line", "typed ahead", "after a restart"
+LINE_BY_LINE = "line by line"
+AHEAD = "typed ahead"
+RESTARTED = "after a restart"
 
 
 async def test_tutorial_is_typed(make_settings):

@@ -16,7 +16,8 @@ async def test_board_removes_old_messages_and_reports_the_end():
     base = await made.start()
     async with async_playwright() as playwright:
         browser = await playwright.chromium.launch(executable_path=chromium(), args=["--no-sandbox"])
-        page, errors = await browser.new_page(), []
+        page = await browser.new_page()
+        errors = []
         page.on("pageerror", lambda error: errors.append(str(error)))
         await page.clock.install()
         await page.goto(f"{base}/{BOARD}/")

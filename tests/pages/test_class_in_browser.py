@@ -22,7 +22,8 @@ from tests.recorded_class import BOARD, JOIN, RecordedClass
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 
 APP = (sys.executable, str(Path(__file__).parents[1] / "fake_lab" / "browser_app.py"))
-LAPTOP, TABLET = {"width": 1280, "height": 800}, {"width": 820, "height": 1180}
+LAPTOP = {"width": 1280, "height": 800}
+TABLET = {"width": 820, "height": 1180}
 
 
 @pytest_asyncio.fixture(loop_scope="module")
@@ -230,7 +231,8 @@ async def test_join_page_without_its_script_asks_for_a_reload(small, browsers):
     page = await browser.context.new_page()
     await page.route("**/join.js", lambda route: route.abort(), times=1)
     await page.goto(f"{base}/{JOIN}/")
-    advice, button = page.get_by_text("reload the page"), page.get_by_role("button", name="Join")
+    advice = page.get_by_text("reload the page")
+    button = page.get_by_role("button", name="Join")
     await expect(advice).to_be_visible()
     await expect(button).to_be_disabled()
     await page.reload()
@@ -271,7 +273,8 @@ async def test_handout_is_saved_after_the_server_has_ended(small, browsers):
     browser = await browsers()
     page, _ = await join(browser, base, "Ada")
     page.remove_listener("console", page.report)
-    lab, text = made.classroom.participants[0].lab, f"<h1>Ada's handout</h1>{'ä' * 2_000_000}"
+    lab = made.classroom.participants[0].lab
+    text = f"<h1>Ada's handout</h1>{'ä' * 2_000_000}"
     made.consoles.send(lab, "handout", text)
     await made.consoles.close(lab, "The class has ended.")
     await made.server.stop()

@@ -28,7 +28,8 @@ from tests.ui import views
 
 ROOT = Path(__file__).parents[2]
 CONSOLE = [sys.executable, "-m", "tests.fake_lab.console"]
-PHONE, LAPTOP = {"width": 390, "height": 844}, {"width": 1280, "height": 800}
+PHONE = {"width": 390, "height": 844}
+LAPTOP = {"width": 1280, "height": 800}
 
 
 @pytest.fixture
@@ -114,8 +115,10 @@ def test_audience_follows_copies_and_votes(console, url):
 @pytest.fixture
 async def served():
     """The page's content, its ballot and its address."""
-    content, ballot = PageState(), Ballot()
-    page_server, listening = PageServer(content, ballot, "abcd2345"), open_socket("127.0.0.1", 0)
+    content = PageState()
+    ballot = Ballot()
+    page_server = PageServer(content, ballot, "abcd2345")
+    listening = open_socket("127.0.0.1", 0)
     await page_server.start(listening)
     yield content, ballot, f"http://127.0.0.1:{listening.getsockname()[1]}/abcd2345/"
     await page_server.stop()
@@ -136,13 +139,15 @@ async def test_map_stays_large_beside_the_current_step(served):
         for size in (PHONE, {"width": PHONE["height"], "height": PHONE["width"]}, LAPTOP):
             page = await browser.new_page(viewport=size)
             await page.goto(url)
-            title, drawing = page.get_by_role("heading", name="Step 9"), page.locator("#map svg:visible")
+            title = page.get_by_role("heading", name="Step 9")
+            drawing = page.locator("#map svg:visible")
             await async_api.expect(title).to_be_in_viewport()
             await async_api.expect(drawing).to_be_in_viewport(ratio=1)
             await async_api.expect(drawing).to_contain_text("<b>shop</b>")
             assert "pgha1: leader" in await page.get_by_role("img").get_attribute("aria-label")
             assert not set("─│█") & set(await drawing.text_content()), "a font would leave gaps"
-            box, heading = await drawing.bounding_box(), await title.bounding_box()
+            box = await drawing.bounding_box()
+            heading = await title.bounding_box()
             assert heading["x"] >= box["x"] + box["width"] or heading["y"] >= box["y"] + box["height"]
             assert (await drawing.get_by_text("pgha2").first.bounding_box())["height"] >= 12
             assert await page.evaluate("document.documentElement.scrollWidth") == size["width"]

@@ -26,7 +26,8 @@ async def open_in(console, view):
 
 
 async def test_new_browser_continues_where_the_last_one_was(console):
-    first, second = ConsoleView((80, 24)), ConsoleView((80, 24))
+    first = ConsoleView((80, 24))
+    second = ConsoleView((80, 24))
     await open_in(console, first)
     console.type(first, "aä")
     await first.until_shown("typed <aä>")
@@ -44,7 +45,9 @@ async def test_new_browser_continues_where_the_last_one_was(console):
 
 
 async def test_second_tab_takes_over_and_watchers_only_see(console):
-    first, second, watcher = ConsoleView((80, 24)), ConsoleView((90, 20)), ConsoleView((90, 20))
+    first = ConsoleView((80, 24))
+    second = ConsoleView((90, 20))
+    watcher = ConsoleView((90, 20))
     await open_in(console, first)
     console.attach(watcher, read_only=True)
     assert ("size", (80, 24)) in watcher.messages
@@ -61,7 +64,9 @@ async def test_second_tab_takes_over_and_watchers_only_see(console):
 
 
 async def test_participant_sees_after_a_reload_that_the_instructor_may_type(console):
-    first, again, watcher = ConsoleView(), ConsoleView(), ConsoleView()
+    first = ConsoleView()
+    again = ConsoleView()
+    watcher = ConsoleView()
     console.attach(first, read_only=False)
     console.attach(watcher, read_only=True)
     console.ask_to_type(watcher)

@@ -377,7 +377,8 @@ def test_make_caches_bytecode(tmp_path):
 
 @pytest.mark.skipif(shutil.which("git") is None, reason="git is not installed")
 def test_clone_by_git_for_windows_runs(tmp_path):
-    original, clone = tmp_path / "original", tmp_path / "clone"
+    original = tmp_path / "original"
+    clone = tmp_path / "clone"
     for folder in ("scripts", "pghalab/image"):
         shutil.copytree(ROOT / folder, original / folder, ignore=shutil.ignore_patterns("__pycache__"))
     shutil.copy(ROOT / ".gitattributes", original)

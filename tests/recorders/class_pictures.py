@@ -38,7 +38,8 @@ TEAMS = (
 
 def build_status(course, recorded, step_id, minutes):
     """Return the status of a participant at a step, with the cluster that was recorded there."""
-    step, lesson = course.step(step_id), course.lesson_of(step_id)
+    step = course.step(step_id)
+    lesson = course.lesson_of(step_id)
     cluster = recorded.timeline.at(recorded.steps[step_id].at)
     return ParticipantStatus(
         lesson=lesson.id, number=lesson.number, lesson_title=lesson.title, step=step.id, title=step.title,
@@ -49,7 +50,8 @@ def build_status(course, recorded, step_id, minutes):
 
 def build_board():
     """Return an example class: one team has asked for help, one is late, and one has left two steps undone."""
-    course, recorded = shipped_course(), read_recording(SHIPPED)
+    course = shipped_course()
+    recorded = read_recording(SHIPPED)
     teams = [Participant(number, f"class-a{number}", "", name) for number, (name, _, _) in enumerate(TEAMS, 1)]
     statuses = {
         team.lab: build_status(course, recorded, *place) for team, (_, *place) in zip(teams, TEAMS, strict=True)

@@ -12,7 +12,8 @@ from tests.recorders.labs import RecordingFailed
 
 WIDTH, GIF_WIDTH = 1300, 1000
 """In pixels."""
-GIF_COLOURS, PNG_COLOURS = 64, 64
+GIF_COLOURS = 64
+PNG_COLOURS = 64
 _HAS_FONT = """() => new FontFace("probe", 'local("FiraCode-Regular")').load().then(() => true, () => false)"""
 
 

@@ -42,7 +42,9 @@ class RecordedLesson:
 
 def read_lessons(path, course):
     """Return the lessons of which a recording has steps, by their ids."""
-    recorded, history, lessons = read_recording(path), _read_history(path), {}
+    recorded = read_recording(path)
+    history = _read_history(path)
+    lessons = {}
     for lesson in course.lessons:
         if runs := [recorded.steps[step.id] for step in lesson.steps if step.id in recorded.steps]:
             part = RecordedLesson(recorded.head, runs, [])
@@ -52,7 +54,9 @@ def read_lessons(path, course):
 
 def join_lessons(head, lessons):
     """Return the content of a recording in which these lessons follow each other, from the time in `head` on."""
-    runs, history, begin = [], [], head.made - PAUSE
+    runs = []
+    history = []
+    begin = head.made - PAUSE
     for lesson in lessons:
         by = round(begin - lesson.begin, 3)
         runs += [replace(run, at=round(run.at + by, 3), ended=round(run.ended + by, 3)) for run in lesson.runs]
@@ -71,7 +75,8 @@ def without_hosts(line):
 
 def _read_history(path):
     """Return the events and the complete states in a recording, oldest first."""
-    states, history = {}, []
+    states = {}
+    history = []
     for entry in map(json.loads, zlib.decompress(path.read_bytes(), 31).splitlines()):
         if entry["event"] in ("ClusterStood", "ClusterMoved"):
             source = entry["source"]

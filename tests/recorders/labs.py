@@ -41,7 +41,8 @@ class Labs:
     """Gives each new lab a name and a subnet that nothing on the engine has."""
 
     def __init__(self):
-        self._names, self._subnets = iter(NAMES), iter(SUBNETS)
+        self._names = iter(NAMES)
+        self._subnets = iter(SUBNETS)
 
     @asynccontextmanager
     async def reserve(self, **changes):

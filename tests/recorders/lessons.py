@@ -60,7 +60,8 @@ class LessonRecorder:
     """Writes a recording for each lesson into a folder. A lesson that fails is run again whole, on a new lab."""
 
     def __init__(self, course, folder):
-        self._course, self._folder = course, folder
+        self._course = course
+        self._folder = folder
         self._labs = Labs()
         self._failures = Counter()
 
@@ -117,7 +118,8 @@ class LessonRecorder:
         await prepare(runner, lesson)
         # The recording shows the quiet cluster before and after the lesson, too.
         await asyncio.sleep(SETTLE_SECONDS)
-        started, reports = time.monotonic(), []
+        started = time.monotonic()
+        reports = []
         await reporting.run_steps(runner, lesson.steps, reporting.SilentReporter(), reports)
         if failure := describe_failure(reports):
             raise RecordingFailed(failure)
@@ -137,7 +139,8 @@ async def prepare(runner, lesson):
     """Prepare the lab for a lesson; raises RecordingFailed."""
     # A busy machine can make a step fail. These steps are not recorded, so the next attempt continues there.
     for _ in range(ATTEMPTS):
-        reports, lines = [], []
+        reports = []
+        lines = []
         if await reporting.prepare(runner, lesson.id, reporting.SilentReporter(), reports, lines.append):
             return
     raise RecordingFailed(f"cannot prepare the lab {runner.lab.name}: {describe_failure(reports) or lines[-1]}")

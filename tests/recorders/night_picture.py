@@ -14,7 +14,8 @@ from tests.recorders.screens import PATIENCE, enter_command, settle
 from tests.ui.night import see
 from tests.waiting import until
 
-NIGHT, COMMAND = "gitlab", "patronictl list"
+NIGHT = "gitlab"
+COMMAND = "patronictl list"
 SIZE = (160, 34)
 FIRST_START = 600.0
 """The most seconds until the night's lab is built."""
@@ -40,7 +41,8 @@ async def play(app):
     """Return the night's screen after the first command, as SVG."""
     async with app.run_test(size=SIZE) as pilot:
         await see(app, "The shop is open: ", seconds=FIRST_START)
-        attempt, parser = app.session.attempt, app.session.shell.parser
+        attempt = app.session.attempt
+        parser = app.session.shell.parser
         await until(lambda: attempt.shop is not None and len(attempt.shop.per_second) >= SOLD_FOR, PATIENCE)
         await enter_command(app, pilot, COMMAND)
         await until(lambda: parser.is_idle, PATIENCE)

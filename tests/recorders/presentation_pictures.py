@@ -59,7 +59,8 @@ async def take_page(page):
     await expect(step.locator(".values .value")).to_be_visible()
     # A short page has another layout, so measure on a tall one.
     await page.set_viewport_size({**PHONE, "height": 2 * PHONE["width"]})
-    header, article = await page.locator("header").bounding_box(), await step.bounding_box()
+    header = await page.locator("header").bounding_box()
+    article = await step.bounding_box()
     margin = 12
     await page.set_viewport_size({**PHONE, "height": int(header["height"] + article["height"]) + 2 * margin})
     await step.evaluate("(step, top) => scrollBy(0, step.getBoundingClientRect().top - top)", header["height"] + margin)

@@ -22,7 +22,8 @@ from pghalab.lab.ssh.node import SshNode
 from pghalab.lab.types import User
 
 FOLDER = Path(__file__).parents[1] / "recordings" / "terminal"
-COLUMNS, ROWS = 80, 24
+COLUMNS = 80
+ROWS = 24
 QUIET = 0.6
 """Seconds without output after which a moment is over."""
 LONGEST = 10.0

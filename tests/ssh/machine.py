@@ -144,7 +144,8 @@ class Machine:
         await self.proxy.start()
 
     async def stop(self) -> None:
-        proxy, self.proxy = self.proxy, None
+        proxy = self.proxy
+        self.proxy = None
         if proxy and self._acceptor:
             self._acceptor.close()
             for connection in self._connections:
@@ -275,7 +276,8 @@ class World:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.key, self.public = folder / "keys" / KEY_NAME, ensure_console_key(folder / "keys")
+        self.key = folder / "keys" / KEY_NAME
+        self.public = ensure_console_key(folder / "keys")
         self.nodes: list[SshNode] = []
         self.machines: list[Machine] = []
 

@@ -149,7 +149,8 @@ def test_session_buffer_is_limited():
         def resume_reading(self):
             self.paused = False
 
-    session, channel = CommandSession(), Channel()
+    session = CommandSession()
+    channel = Channel()
     session.connection_made(channel)
     packet = b"x" * 32768
     while not channel.paused:
@@ -328,10 +329,14 @@ async def test_next_console_ends_orphaned_commands_only(world, machine, tmp_path
 
     # A name of its own: in /proc of this machine are the processes of other tests' nodes too.
     lab = f"t{secrets.token_hex(6)}"
-    dead, mine, pid = controller_run_prefix(lab, "0a"), controller_run_prefix(lab, "0b"), tmp_path / "server"
+    dead = controller_run_prefix(lab, "0a")
+    mine = controller_run_prefix(lab, "0b")
+    pid = tmp_path / "server"
     server = begun(dead, f"nohup sleep 300 >/dev/null 2>&1 & echo $! >{pid}")
     server.wait()
-    killed, looks, own = begun(dead, "sleep 301; true"), begun("l", "sleep 302; true"), begun(mine, "sleep 303")
+    killed = begun(dead, "sleep 301; true")
+    looks = begun("l", "sleep 302; true")
+    own = begun(mine, "sleep 303")
     try:
         node = world.node(machine, run_prefix=mine)
         assert await node.run("true")

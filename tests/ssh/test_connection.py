@@ -205,7 +205,8 @@ async def test_refused_key_is_reported(world, machine, seen):
 async def test_changed_host_key_prevents_the_login(world, machine, seen):
     world.node(machine, seen, QUICK)
     await seen.until("up")
-    told, logins = len(seen), machine.logins
+    told = len(seen)
+    logins = machine.logins
     await machine.stop()
     machine.host_key = asyncssh.generate_private_key("ssh-ed25519")
     await machine.start()

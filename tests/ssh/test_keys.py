@@ -9,7 +9,8 @@ from pghalab.lab.ssh.keys import KEY_NAME, PINS_NAME, PinnedHostKeys, ensure_con
 
 
 def test_key_pair_is_private_and_created_once(tmp_path):
-    public, path = ensure_console_key(tmp_path / "lab"), tmp_path / "lab" / KEY_NAME
+    public = ensure_console_key(tmp_path / "lab")
+    path = tmp_path / "lab" / KEY_NAME
     assert path.stat().st_mode & 0o777 == 0o600
     assert public.startswith("ssh-ed25519 ")
     key = asyncssh.read_private_key(path)
@@ -25,7 +26,8 @@ def test_simultaneous_consoles_share_one_key(tmp_path):
 
 
 def test_key_mode_and_public_key_are_repaired(tmp_path):
-    public, path = ensure_console_key(tmp_path), tmp_path / KEY_NAME
+    public = ensure_console_key(tmp_path)
+    path = tmp_path / KEY_NAME
     path.chmod(0o644)
     path.with_name(f"{KEY_NAME}.pub").unlink()
     assert ensure_console_key(tmp_path) == public
@@ -34,7 +36,8 @@ def test_key_mode_and_public_key_are_repaired(tmp_path):
 
 
 def test_lost_private_key_is_recreated(tmp_path):
-    public, path = ensure_console_key(tmp_path), tmp_path / KEY_NAME
+    public = ensure_console_key(tmp_path)
+    path = tmp_path / KEY_NAME
     path.unlink()
     assert public_key(tmp_path) is None
     assert ensure_console_key(tmp_path) != public
@@ -42,7 +45,8 @@ def test_lost_private_key_is_recreated(tmp_path):
 
 
 def test_damaged_private_key_is_renamed_and_recreated(tmp_path):
-    public, path = ensure_console_key(tmp_path), tmp_path / KEY_NAME
+    public = ensure_console_key(tmp_path)
+    path = tmp_path / KEY_NAME
     path.write_text("rubbish")
     assert public_key(tmp_path) is None
     assert ensure_console_key(tmp_path) != public

@@ -94,7 +94,8 @@ async def test_open_connection_ends_with_the_node(world, machine, seen, echo):
 
 
 async def test_tunnel_has_the_reason_of_a_failed_connection(node, echo):
-    closed, nowhere = await node.tunnel(1, "127.0.0.1"), await node.tunnel(echo, "no-such-name.invalid")
+    closed = await node.tunnel(1, "127.0.0.1")
+    nowhere = await node.tunnel(echo, "no-such-name.invalid")
     assert closed.failure is None
     async with asyncio.timeout(60):
         assert (await ask(closed, b"x"), await ask(nowhere, b"x")) == (b"", b"")

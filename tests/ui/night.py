@@ -73,19 +73,22 @@ class Player:
         Wired(self.lab, sources, monkeypatch)
         save_results({})
         self.node = self.lab.nodes["pgha4"]
-        self.node.script, self.node.opens = self._run, EchoTerminal
+        self.node.script = self._run
+        self.node.opens = EchoTerminal
         self.node.answers |= {
             "postgres/note": "17:20  I took [bold]pgha3[/] out.\x1b[31m\n",
             "postgres/runbook": "A REPLICA IS BEHIND\n1. Delete its data.\n2. Wait.\n",
         }
-        self.evening, self.can_stop = asyncio.Event(), asyncio.Event()
+        self.evening = asyncio.Event()
+        self.can_stop = asyncio.Event()
         self.can_stop.set()
         self.ending = asyncio.Queue()
         """The lines of the ending; None ends it."""
         self.count = "0 orders lost, 31 s without the shop"
         self.node.answers[figures.READ] = json.dumps({self.count: {"outage": 31, "lost": 0}})
         self._limits = []
-        stop, timeout = self.lab.stop, asyncio.timeout
+        stop = self.lab.stop
+        timeout = asyncio.timeout
 
         @asynccontextmanager
         async def open_lab(*arguments):

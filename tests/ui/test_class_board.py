@@ -181,7 +181,8 @@ async def test_board_that_closes_ignores_its_server(folder):
 
 @pytest.mark.parametrize("size", [(80, 24), (120, 40), (200, 50)], ids=str)
 def test_board(folder, snap_compare, size):
-    app, tasks = board_app(folder), []
+    app = board_app(folder)
+    tasks = []
 
     async def serve():
         async with served(folder):

@@ -70,7 +70,8 @@ kind: read
 notes: "Asked: Is that all? For now."
 ```
 """
-TASK, SOLUTION = "Solve this yourself.", "etcd --config-file"
+TASK = "Solve this yourself."
+SOLUTION = "etcd --config-file"
 
 
 @pytest.fixture
@@ -157,7 +158,8 @@ async def test_own_commands_stand_beside_the_solution(console, runs_solution):
             console.app.session.step_watcher.check_soon()
         title = "✓ done with the solution" if runs_solution else r"✓ done with 1 hint in \d"
         await until(pilot, lambda: re.search(title, shown(console)))
-        ours, yours = f"Ours\npostgres@pgha1 $ nohup {SOLUTION}", "Yours\npostgres@pgha1 $ echo [bold]mine\n"
+        ours = f"Ours\npostgres@pgha1 $ nohup {SOLUTION}"
+        yours = "Yours\npostgres@pgha1 $ echo [bold]mine\n"
         text = shown(console)
         assert (text.index(yours) < text.index(ours)) is runs_solution, "the status follows the command that ran last"
 

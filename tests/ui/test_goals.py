@@ -62,7 +62,8 @@ def console(folder, tmp_path):
 
 async def draw(*statuses, width=60, **how):
     """Return the lines of a view that has shown these statuses."""
-    app, view = App(), ChecksView()
+    app = App()
+    view = ChecksView()
     async with app.run_test(size=(width, 24)) as pilot:
         await app.mount(view)
         await until(pilot, lambda: view.size.width == width)
@@ -99,7 +100,9 @@ async def test_reasons_appear_after_an_attempt(console):
 async def test_title_and_goal_stay_beside_the_shell_and_output_stands_once(console):
     async with console.app.run_test(size=(120, 40)) as pilot:
         screen = await at_step(console, pilot, "one-start")
-        view, goals, title = screen.step_view, screen.query_one(ChecksView), screen.query_one("StepView > .title")
+        view = screen.step_view
+        goals = screen.query_one(ChecksView)
+        title = screen.query_one("StepView > .title")
         await until(pilot, lambda: view.max_scroll_y > 5)
         terminal = await entered(console, pilot)
         await until(pilot, lambda: goals.region.height and view.content_region.contains_region(goals.region))

@@ -227,7 +227,8 @@ async def test_lesson_opens_while_a_lab_command_runs(folder):
 
 async def test_running_command_is_shown_everywhere_and_stopped_once(folder):
     console = Console(folder)
-    cleaned, cleaning = asyncio.Event(), []
+    cleaned = asyncio.Event()
+    cleaning = []
 
     async def endless(node, command):
         try:
@@ -275,7 +276,8 @@ async def test_running_command_is_shown_everywhere_and_stopped_once(folder):
 
 async def test_output_is_followed_until_the_reader_scrolls(folder):
     console = Console(folder)
-    resume, end = asyncio.Event(), asyncio.Event()
+    resume = asyncio.Event()
+    end = asyncio.Event()
 
     async def prints(node, command):
         yield Output("stdout", "".join(f"line {number}\n" for number in range(30)))
@@ -286,7 +288,9 @@ async def test_output_is_followed_until_the_reader_scrolls(folder):
 
     async with console.app.run_test(size=(80, 18)) as pilot:
         screen = await at_step(console, pilot, "second-start")
-        view, output, checks = screen.query_one(StepView), screen.query_one(OutputView), screen.query_one(ChecksView)
+        view = screen.query_one(StepView)
+        output = screen.query_one(OutputView)
+        checks = screen.query_one(ChecksView)
         console.lab.nodes["pgha1"].script = prints
         await pilot.press("r")
         await until(pilot, lambda: 0 < checks.region.bottom <= view.content_region.bottom and "line 29" in output.text)

@@ -125,7 +125,8 @@ async def test_player_wins_with_hints_and_tries_the_solution(player):
 
 
 async def test_time_runs_out_and_the_phone_rings_again(player):
-    app, player.count = player.app, "583 orders lost"
+    app = player.app
+    player.count = "583 orders lost"
     async with app.run_test(size=(160, 40)) as pilot:
         await player.wake()
         await see(app, "The phone wakes you", "I took", "A REPLICA IS BEHIND")

@@ -97,7 +97,8 @@ async def test_column_that_the_text_names_is_visible(folder, size, width):
     async with console.app.run_test(size=size) as pilot:
         await opened(console, pilot)
         console.feed(views.nodes(), views.etcd(), views.patroni())
-        state, run = console.app.session.state, LiveRun("inherited-list")
+        state = console.app.session.state
+        run = LiveRun("inherited-list")
         run.buffer.feed(state.course.step(run.step).expect)
         run.end("done", "", 1.0)
         console.app.session.task_runner.runs[run.step] = run
@@ -116,7 +117,8 @@ def is_wrapped(view: OutputView, width: int) -> bool:
 
 @pytest.mark.parametrize(("follow", "row", "at"), [(True, 24, "end"), (True, 3, "3"), (False, 0, "0")])
 async def test_resize_keeps_the_place(follow, row, at):
-    app, view = App[None](), OutputView()
+    app = App[None]()
+    view = OutputView()
     async with app.run_test(size=(100, 24)) as pilot:
         await app.mount(view)
         view.show([f"{number} {'word ' * 16}" for number in range(40)], follow=follow)

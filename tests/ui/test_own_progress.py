@@ -109,7 +109,8 @@ async def test_building_lesson_can_begin_from_its_snapshot(folder):
         await pilot.press("r")
         await asks(console, pilot, Choose)
         await pilot.press("down", "enter")
-        state, work = console.app.session.state, console.app.session.task_runner
+        state = console.app.session.state
+        work = console.app.session.task_runner
         await until(pilot, lambda: work.lab_command == "Restore early" and not work.busy)
         assert state.statuses.prepared == set(before) and list_counted(console) == {"failover": "done"}
         assert isinstance(console.app.screen, LessonScreen) and console.app.screen.step is state.course.step(

@@ -20,7 +20,8 @@ from tests.ui.test_lesson import areas
 from tests.ui.test_shell_pane import area, drawn, entered
 
 KEYS = {"0": "map", "2": "nodes", "5": "etcd", "6": "patroni", "7": "events"}
-LARGE, SMALL = (120, 40), (80, 24)
+LARGE = (120, 40)
+SMALL = (80, 24)
 
 
 async def begun(console, pilot):
@@ -170,7 +171,8 @@ async def test_step_keeps_its_place_when_the_size_changes(folder):
     console = Console(folder)
     async with console.app.run_test(size=(120, 14)) as pilot:
         screen = await begun(console, pilot)
-        view, column = screen.query_one(StepView), screen.query_one(PaneColumn)
+        view = screen.query_one(StepView)
+        column = screen.query_one(PaneColumn)
         await until(pilot, lambda: view.max_scroll_y > 6)
         view.scroll_to(y=5, animate=False)
         await until(pilot, lambda: view.scroll_y == 5)
@@ -196,7 +198,8 @@ async def test_focus_selection_and_places_survive_a_small_size(folder):
         await pilot.press("7", "G")
         await until(pilot, lambda: column.scroll_y == column.max_scroll_y > 0)
         screen.selections = {title: Selection(Offset(0, 0), Offset(10, 0))}
-        at, selected = column.scroll_y, screen.get_selected_text()
+        at = column.scroll_y
+        selected = screen.get_selected_text()
         assert selected
         pane = screen.focused
         await pilot.resize_terminal(*SMALL)
@@ -226,7 +229,8 @@ async def test_shell_keeps_its_text_and_selection(folder):
         view.scroll(-15)
         await until(pilot, lambda: "row 59" not in drawn(console))
         view.find("row 40")
-        first, selected = drawn(console).split("\n")[0], view.terminal.selection.text
+        first = drawn(console).split("\n")[0]
+        selected = view.terminal.selection.text
         for size in (SMALL, LARGE):
             await pilot.resize_terminal(*size)
             await until(pilot, lambda size=size: console.app.size == size and terminal.sizes[-1] == view.content_size)
@@ -250,7 +254,8 @@ async def test_map_and_watched_pane_are_whole_beside_the_shell(folder, watched):
     async with console.app.run_test(size=LARGE) as pilot:
         screen = await begun(console, pilot)
         console.feed(views.writes())
-        column, step = screen.query_one(PaneColumn), screen.query_one(StepView)
+        column = screen.query_one(PaneColumn)
+        step = screen.query_one(StepView)
         column.put_first([watched])
         await entered(console, pilot)
         await until(pilot, lambda: "rows/s" in shown(console) or " lost" in shown(console))

@@ -65,7 +65,8 @@ def titles(table: Table) -> str:
 
 async def test_pane_without_data_shows_why():
     clock = Clock()
-    etcd, nodes = EtcdPane(clock=clock), NodesPane()
+    etcd = EtcdPane(clock=clock)
+    nodes = NodesPane()
     async with PaneApp(etcd, nodes).run_test():
         assert etcd.state == "none"
         assert "You start etcd in the course" in text(etcd)
@@ -79,7 +80,8 @@ async def test_pane_without_data_shows_why():
 
 async def test_pane_shows_its_age_only_when_it_is_stale():
     clock = Clock()
-    nodes, events = NodesPane(clock=clock), EventsPane(clock=clock)
+    nodes = NodesPane(clock=clock)
+    events = EventsPane(clock=clock)
     async with PaneApp(nodes, events).run_test():
         _, reading = views.nodes()
         cluster = ClusterState(Reading(reading.value, None, clock.now))
@@ -123,13 +125,15 @@ async def test_empty_pane_reports_stopped_services(folder):
         nothing = Reading(None, None, time.monotonic())
         rows = tuple(replace(row, member=True, managed=row.patroni != "none") for row in nodes.value or ())
         console.feed(("etcd", nothing), ("patroni", nothing), (kind, replace(nodes, value=rows)))
-        etcd, patroni = screen.query_one(EtcdPane), screen.query_one(PatroniPane)
+        etcd = screen.query_one(EtcdPane)
+        patroni = screen.query_one(PatroniPane)
         await until(pilot, lambda: "etcd is not running. Its data is on every node" in text(etcd))
         await until(pilot, lambda: "Patroni is not running. Its data is on pgha1" in text(patroni))
 
 
 async def test_copied_pane_is_complete():
-    etcd, events = EtcdPane(), EventsPane()
+    etcd = EtcdPane()
+    events = EventsPane()
     app = PaneApp(etcd, events)
     async with app.run_test(size=(40, 24)) as pilot:
         etcd.show(ClusterState(etcd=views.etcd(alive=3)[1]))
@@ -232,7 +236,9 @@ def test_headline_summarizes_the_lab():
     def line(cluster, *more, **options) -> str:
         return theme.line_content(build_headline("pgha", cluster, *more, **options)).plain
 
-    nodes, etcd, patroni = views.nodes()[1], views.etcd()[1], views.patroni()[1]
+    nodes = views.nodes()[1]
+    etcd = views.etcd()[1]
+    patroni = views.patroni()[1]
     assert line(ClusterState()) == "lab pgha · reading…"
     assert "✗ No engine answers." in line(ClusterState(), "No engine answers.\nInstall it.")
     assert line(ClusterState(nodes, etcd, patroni)) == (

@@ -43,7 +43,9 @@ def before(console, *keys):
             await until(pilot, lambda: isinstance(console.app.screen, LessonScreen) and "step 1" in shown(console))
             for pane in console.app.screen.query(LivePane):
                 pane._clock = lambda: 1004.0
-        (_, nodes), (_, etcd), (_, patroni) = views.nodes(), views.etcd(alive=4, silent=True), views.patroni()
+        _, nodes = views.nodes()
+        _, etcd = views.etcd(alive=4, silent=True)
+        _, patroni = views.patroni()
         console.feed(("nodes", replace(nodes, taken_at=1000.0)), ("etcd", replace(etcd, taken_at=1000.0)))
         console.feed(("patroni", replace(patroni, taken_at=985.0)))
         console.feed(views.event("pgha1 is the leader, timeline 1"))
@@ -132,7 +134,8 @@ def test_audience_sees_a_command(console, snap_compare):
 
 
 def test_presenter_notes(folder, snap_compare):
-    app, tasks = NotesApp("pgha", folder), []
+    app = NotesApp("pgha", folder)
+    tasks = []
 
     async def present():
         async with notes_host(folder) as host:

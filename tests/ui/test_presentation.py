@@ -73,7 +73,10 @@ class PresentationTester:
     """A presentation on the screen."""
 
     def __init__(self, console, pilot, screen):
-        self.console, self.pilot, self.screen, self.show = console, pilot, screen, screen.presentation
+        self.console = console
+        self.pilot = pilot
+        self.screen = screen
+        self.show = screen.presentation
         self.press = pilot.press
 
     async def until(self, condition):
@@ -304,7 +307,8 @@ async def test_named_pane_is_shown_with_its_step(console, size, beside):
         await tester.type_command()
         await tester.wait_for_text(START[:46], "[5] etcd", "members 5, majority 3")
         assert "[6] Patroni" not in tester.text and "hidden" not in tester.text
-        pane, shells = tester.screen.query_one("#etcd").region, tester.screen.shells.region
+        pane = tester.screen.query_one("#etcd").region
+        shells = tester.screen.shells.region
         assert pane.x >= shells.right if beside else pane.y >= shells.bottom
         assert shells.width >= 80 and shells.height >= 3, "room for the command"
         await tester.press("right")
@@ -465,7 +469,8 @@ async def test_automatic_presentation_closes_its_console(console):
 
 
 async def test_lesson_is_presented_from_the_current_step(console, monkeypatch):
-    at_end, end = [], console.app.show_private_data
+    at_end = []
+    end = console.app.show_private_data
     monkeypatch.setattr(
         console.app, "show_private_data", lambda: (at_end.append(console.app.session.state.shown), end())
     )
@@ -524,7 +529,8 @@ async def test_end_of_the_output_stays_visible_above_the_checks() -> None:
     run.buffer.feed("".join(f"line {number}\n" for number in range(60)))
     app = CardApp()
     async with app.run_test(size=(80, 24)) as pilot:
-        card, below = app.query_one(AudienceCard), app.query_one("CardApp Vertical > Static", Static)
+        card = app.query_one(AudienceCard)
+        below = app.query_one("CardApp Vertical > Static", Static)
         view = card.query_one(OutputView)
         card.show(BUILD, StepCommand(), run)
         await until(pilot, lambda: view.max_scroll_y > 0 and view.is_vertical_scroll_end)

@@ -294,7 +294,8 @@ async def test_shell_survives_other_screens_and_a_restart_of_its_node(folder):
         assert not terminal.closed and [tab.shell.state for tab in screen.query(Tab)] == ["open"]
 
         def link(state, reason=""):
-            node.link, node.link_reason = state, reason
+            node.link = state
+            node.link_reason = reason
             console.lab.tell(LinkChanged("pgha1", state, reason))
 
         link("down", "ssh does not answer")

@@ -85,7 +85,8 @@ async def test_stage_work_with_a_result_is_a_page_that_waits(console):
 async def test_enter_by_habit_does_not_run_the_next_command(shop):
     async with shop.app.run_test(size=(80, 24)) as pilot:
         await at_step(shop, pilot, "shop-begin")
-        session, now = shop.app.session, [0.0]
+        session = shop.app.session
+        now = [0.0]
         session.stage_work._clock = lambda: now[0]
         gate, shop.runner.recognise_cluster = held_back(shop.runner.recognise_cluster)
         await pilot.press("enter")
@@ -139,7 +140,8 @@ async def test_failed_stage_work_can_be_read_and_repeated(shop):
     async with shop.app.run_test(size=(120, 40)) as pilot:
         await at_step(shop, pilot, "shop-begin")
         node = shop.lab.nodes["pgha4"]
-        works, node.script = node.script, lambda *_: [Output("stderr", "no room\n"), CommandResult("exited", 1, 0.1)]
+        works = node.script
+        node.script = lambda *_: [Output("stderr", "no room\n"), CommandResult("exited", 1, 0.1)]
         await pilot.press("enter")
         await until(pilot, lambda: progress(shop) == "✗ Open the shop · failed · Enter shows why")
         assert shop.app.screen.step.id == "kill"
@@ -171,7 +173,8 @@ async def test_enter_shows_the_rest_of_a_page_before_it_leaves(folder, tmp_path)
 async def test_stage_work_waits_for_the_preparation(shop):
     async with shop.app.run_test(size=(120, 40)) as pilot:
         await at_step(shop, pilot, "shop-begin")
-        session, prepared = shop.app.session, asyncio.Event()
+        session = shop.app.session
+        prepared = asyncio.Event()
         assert session.task_runner.run_lab_command("Prepare lesson 1", lambda backend, report: prepared.wait())
         await pilot.press("enter")
         await until(pilot, lambda: progress(shop) == "○ Open the shop · after “Prepare lesson 1”")

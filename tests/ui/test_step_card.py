@@ -20,7 +20,8 @@ PSQL = StepCommand("postgres@pgha1", "psql")
 class CardApp(App):
     def __init__(self, command):
         super().__init__()
-        self.card, self.command = StepCard(StepCardSpec("command", editable=True, copyable=True)), command
+        self.card = StepCard(StepCardSpec("command", editable=True, copyable=True))
+        self.command = command
 
     def compose(self):
         yield self.card
@@ -79,7 +80,8 @@ async def test_command_is_wrapped_again_and_selected_without_its_marks():
 
 async def test_card_can_be_emptied_while_its_output_is_laid_out():
     """The user leaves a step that is still printing."""
-    app, run = CardApp(PSQL), LiveRun("one")
+    app = CardApp(PSQL)
+    run = LiveRun("one")
     async with app.run_test() as pilot:
         run.buffer.feed("two\n")
         app.card.show(run, may_run=True, busy=True, status=StepStatus())
@@ -89,7 +91,8 @@ async def test_card_can_be_emptied_while_its_output_is_laid_out():
 
 
 async def test_long_command_counts_the_rows_that_it_leaves_out():
-    app, view = App(), CommandView(most_rows=3)
+    app = App()
+    view = CommandView(most_rows=3)
     async with app.run_test() as pilot:
         await app.mount(view)
         view.show(StepCommand("postgres@pgha1", "ls\n" * 5))

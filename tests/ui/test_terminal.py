@@ -17,7 +17,8 @@ from pghalab.widgets.shell import terminal
 from pghalab.widgets.shell.terminal import MAX_BACKLOG, TerminalView
 from tests.ui.console import until
 
-COLUMNS, ROWS = 40, 8
+COLUMNS = 40
+ROWS = 8
 
 
 class Alone(App[None]):
@@ -56,7 +57,8 @@ class Alone(App[None]):
 
     def took(self) -> bytes:
         """Return the input since the last call."""
-        typed, self.typed = self.typed, b""
+        typed = self.typed
+        self.typed = b""
         return typed
 
 

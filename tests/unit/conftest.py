@@ -18,7 +18,8 @@ from tests.unit.monitored_lab import MonitoredLab
 @pytest.fixture(autouse=True, scope="session")
 def _shipped_lessons_are_read_once() -> Iterator[None]:
     """Read each shipped lesson once. Otherwise most commands read all of them again."""
-    read, read_once = loader.load_lesson, cache(loader.load_lesson)
+    read = loader.load_lesson
+    read_once = cache(loader.load_lesson)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(
             loader,

@@ -83,7 +83,8 @@ def test_running_step_shows_its_progress():
     ],
 )
 async def test_lifecycle_commands_report_each_part_once(verb, first, each, last):
-    docker, parts = FakeDocker(), list[ProgressText]()
+    docker = FakeDocker()
+    parts = list[ProgressText]()
     docker.deploy(SETTINGS)
 
     def report(text):

@@ -38,7 +38,9 @@ def test_first_part_shares_a_lab_and_the_longest_lesson_follows():
 
 @pytest.mark.parametrize(("failures", "failed"), [(1, []), (ATTEMPTS, ["failover"])])
 async def test_failed_lesson_is_repeated_on_a_new_lab(failures, failed, tmp_path, monkeypatch):
-    names, attempts, removed = iter(range(100)), [], []
+    names = iter(range(100))
+    attempts = []
+    removed = []
 
     @asynccontextmanager
     async def reserve(self, **changes):
@@ -95,7 +97,8 @@ def test_unchanged_lesson_is_replaced_whole_and_the_others_stay(shipped, parts, 
     old = parts["lag"]
     head = replace(old.head, made=old.head.made + 86_400, versions=replace(old.head.versions, pghalab="99.0"))
     longer = [*old.runs[:-1], replace(old.runs[-1], ended=old.runs[-1].ended + 100, reason="recorded again")]
-    new, result = tmp_path / "lag.gz", tmp_path / "course.gz"
+    new = tmp_path / "lag.gz"
+    result = tmp_path / "course.gz"
     new.write_bytes(join_lessons(head, [replace(old, runs=longer)]))
     result.write_bytes(replace_lessons(COURSE, SHIPPED, {"lag": new}))
     updated = read_recording(result)
@@ -107,7 +110,8 @@ def test_unchanged_lesson_is_replaced_whole_and_the_others_stay(shipped, parts, 
 
 
 def test_lesson_does_not_inherit_a_source_that_it_has_not_read(parts, tmp_path):
-    bare, joined = tmp_path / "bare.gz", tmp_path / "joined.gz"
+    bare = tmp_path / "bare.gz"
+    joined = tmp_path / "joined.gz"
     bare.write_bytes(write_recording(parts["lag"].head, [json.dumps(to_played(parts["lag"].runs[0])).encode()]))
     joined.write_bytes(join_lessons(parts["lag"].head, [parts["backup"], read_lessons(bare, COURSE)["lag"]]))
     recorded = read_recording(joined)

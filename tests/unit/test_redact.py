@@ -14,7 +14,8 @@ from tests.shipped import shipped_course
 SCRIPTS = ROOT / "pghalab" / "image" / "rootfs"
 OWN = "Tr0ub4dor&3"
 ODD = "o'b:r\\ien"
-BEGIN, END = "-----BEGIN OPENSSH PRIVATE KEY-----", "-----END OPENSSH PRIVATE KEY-----"
+BEGIN = "-----BEGIN OPENSSH PRIVATE KEY-----"
+END = "-----END OPENSSH PRIVATE KEY-----"
 _KEY = f"{BEGIN}\nb3BlbnNzaC1rZXktdjEAAAAABG5vbmU\nAAAABG5vbmUAAAAA==\n{END}"
 
 
@@ -117,7 +118,9 @@ def test_stream_is_redacted_like_the_whole_text():
     assert OWN not in whole and "hunter2" not in whole and "b3Blbn" not in whole
     for seed in range(30):
         random.seed(seed)
-        stream, told, at = StreamRedactor(secrets), [], 0
+        stream = StreamRedactor(secrets)
+        told = []
+        at = 0
         while at < len(text):
             size = random.choice((1, 2, 3, 7, 50))
             told.append(stream.feed(text[at : at + size]))
@@ -128,7 +131,8 @@ def test_stream_is_redacted_like_the_whole_text():
 @pytest.mark.parametrize("before", [0, MAX_LINE - 5, 3 * MAX_LINE])
 @pytest.mark.parametrize("secret", ["password=hunter2", f"x={OWN}"])
 def test_long_line_is_redacted_in_parts(before, secret):
-    stream, line = StreamRedactor(Secrets([OWN])), "." * before + f" {secret} " + "." * 4 * MAX_LINE
+    stream = StreamRedactor(Secrets([OWN]))
+    line = "." * before + f" {secret} " + "." * 4 * MAX_LINE
     told = ""
     held = 0
     for at in range(0, len(line), 997):
@@ -163,7 +167,8 @@ def test_spans_of_secrets():
     ["password='", "://", "-----BEGIN ", "\x1b[31m", "a:5432:", "eyJaaaaaaaaaa.", "password=\\", "\n"],
 )  # fmt: skip
 def test_time_is_linear(piece):
-    text, secrets = piece * (400_000 // len(piece)), Secrets([OWN, ODD])
+    text = piece * (400_000 // len(piece))
+    secrets = Secrets([OWN, ODD])
     began = time.process_time()
     secrets.redact(text)
     stream = StreamRedactor(secrets)

@@ -79,8 +79,10 @@ async def test_finished_course_is_still_the_users_work(tmp_path, lab, sources, r
     session = Session("pgha", connect=Bench(tmp_path, lab, sources).connect)
     await session.open()
     try:
-        state, course = session.state, session.state.course
-        own, skipped = state.steps, state.skipped
+        state = session.state
+        course = session.state.course
+        own = state.steps
+        skipped = state.skipped
         assert not state.notices and not state.statuses.prepared and state.place
         assert [name for name in json.loads(saved)["steps"] if own[course.step(name).id] != "done"] == []
         done = [lesson.number for lesson in course.lessons if lesson_state(lesson, own, skipped)[0] == "done"]

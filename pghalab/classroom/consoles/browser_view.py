@@ -37,8 +37,10 @@ class BrowserView:
         `on_help` is called when the participant asks the instructor for help (true), or no longer needs it.
         """
         self._on_help = on_help
-        self.size, self.tab = size, tab
-        self._browser, self._console = browser, console
+        self.size = size
+        self.tab = tab
+        self._browser = browser
+        self._console = console
         self._output = bytearray()
         self._messages: list[str] = []
         self._is_last = False
@@ -91,7 +93,8 @@ class BrowserView:
                 await self._waiting.wait()
                 self._waiting.clear()
                 messages, output = self._messages, bytes(self._output)
-                self._messages, self._output = [], bytearray()
+                self._messages = []
+                self._output = bytearray()
                 async with asyncio.timeout(WRITE_TIMEOUT):
                     if output:
                         await self._browser.send_bytes(output)

@@ -161,7 +161,8 @@ class ConsoleProcess:
     def ask_to_type(self, view: BrowserView) -> None:
         """Ask the participant whether a watcher may type, too, or do so when their browser is back."""
         if view in self._watchers:
-            self._helper, self._shared = view, False
+            self._helper = view
+            self._shared = False
             if self.typist is not None:
                 self.typist.send("asked")
 

@@ -11,7 +11,8 @@ from typing import Any
 from pghalab.lab.host import disk_space
 from pghalab.lab.settings import NodeLimits
 
-MIB, GIB = 1024**2, 1024**3
+MIB = 1024**2
+GIB = 1024**3
 
 PARALLEL = max(1, os.cpu_count() or 1)
 """How many labs are changed at the same time. Starting PostgreSQL and Patroni keeps about one processor busy."""
@@ -46,7 +47,8 @@ class Resource:
 
     def __str__(self) -> str:
         unit, size = ("GiB", GIB) if self.needed >= MIB else ("processors", 1)
-        available, needed = self.available / size, self.needed / size
+        available = self.available / size
+        needed = self.needed / size
         return f"{self.name}: {available:.1f} {unit} for {self.labs} labs, each {needed:.2g} {unit}"
 
 

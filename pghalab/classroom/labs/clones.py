@@ -51,7 +51,8 @@ async def create_labs(
     node; by default, they are the limits of a class.
     """
     with contextlib.closing(await asyncio.to_thread(Engine.connect)) as engine:
-        survey, info = await planning.survey_engine(engine), await engine.info()
+        survey = await planning.survey_engine(engine)
+        info = await engine.info()
     course = await asyncio.to_thread(read_chosen_definition)
     stored = [fit_settings(settings, course) if course else settings for settings in map(load_settings, names)]
     for settings in plan_labs(stored, survey, limits or choose_limits(info)):
@@ -128,7 +129,8 @@ async def restore_lab(lab: LocalLab, snapshot: SnapshotInfo, report: Report) -> 
     """Restore a snapshot, and return its name in this lab."""
     position = None
     if not fits(lab.settings, snapshot):
-        source, snapshot = snapshot, await lab.clone(snapshot, report)
+        source = snapshot
+        snapshot = await lab.clone(snapshot, report)
         if source.lab != lab.name:
             # First, so that an interrupted restore needs no more than to be finished.
             # Loading the course would interrupt the terminals that the server of a class serves.

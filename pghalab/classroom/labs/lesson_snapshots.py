@@ -45,7 +45,8 @@ async def prepare_lesson(lesson: str, report: Report, group: str = FIRST_GROUP) 
     before this one. After an interruption, the next call continues.
     """
     course = load_course()
-    target, lesson = lesson, find_shared(course, lesson)
+    target = lesson
+    lesson = find_shared(course, lesson)
     prepared = await _read_prepared(course, group)
     if lesson not in prepared:
         activity = f"Preparing lesson {next(lesson.number for lesson in course.lessons if lesson.id == target)}"
@@ -63,7 +64,8 @@ async def _prepare(
     course: Course, lesson: Lesson, prepared: Mapping[str, SnapshotInfo], activity: str, report: Report, group: str
 ) -> None:
     """Run everything before a lesson in a lab of its own, and save its snapshot; raises LabError."""
-    name, start = name_lab(lesson.id, group), LessonStart("lesson", course, lesson)
+    name = name_lab(lesson.id, group)
+    start = LessonStart("lesson", course, lesson)
     await build_nodes_image(name, course, report)
     async with open_lab(name, course.definition, doing=COURSE) as lab:
         if any(start.is_outdated(snapshot.name) for snapshot in await lab.snapshots()):

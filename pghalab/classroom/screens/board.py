@@ -53,7 +53,8 @@ class BoardScreen(Screen[None]):
     def __init__(self, folder: Path, course: Course, watch: Watch) -> None:
         """`folder` is the folder of the class."""
         super().__init__()
-        self._course, self._watch_lab = course, watch
+        self._course = course
+        self._watch_lab = watch
         self._client = BoardClient(folder, self._receive)
         self._board: Board | None = None
 
@@ -302,7 +303,9 @@ class BoardApp(CompanionApp):
     def __init__(self, folder: Path, course: Course, watch: Watch) -> None:
         """`folder` is the folder of the class, `watch` opens a participant's console."""
         super().__init__()
-        self._folder, self._course, self._watch_lab = folder, course, watch
+        self._folder = folder
+        self._course = course
+        self._watch_lab = watch
 
     def get_default_screen(self) -> Screen[None]:
         """The board."""

@@ -116,9 +116,11 @@ def render_row(row: BoardRow, columns: Columns) -> Content:
     symbol, health, tone = _HEALTH[row.health]
     cluster = row.cluster if columns.full and row.cluster else f"{symbol} {health}"
     if row.in_drill:
-        cluster, tone = cluster if columns.full else ON_PURPOSE, QUIET
+        cluster = cluster if columns.full else ON_PURPOSE
+        tone = QUIET
     if row.activity or row.paused:
-        cluster, tone = row.activity or "‖ paused", WARN
+        cluster = row.activity or "‖ paused"
+        tone = WARN
     line = _join(
         columns,
         [

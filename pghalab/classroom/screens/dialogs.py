@@ -30,7 +30,8 @@ class ClassText(ModalScreen[None]):
 
     def __init__(self, title: str, text: Content | Coroutine[Any, Any, str]) -> None:
         super().__init__()
-        self._title, self._text = title, text
+        self._title = title
+        self._text = text
 
     def compose(self) -> ComposeResult:
         """Create the title and the text."""

@@ -31,7 +31,9 @@ class StatusClient:
 
         `read_last` returns the last status that the server knows; a new console continues with it.
         """
-        self._folder, self._on_status, self._read_last = folder, on_status, read_last
+        self._folder = folder
+        self._on_status = on_status
+        self._read_last = read_last
         self._console: JsonLines | None = None
         self._late_notice: tuple[float, str] | None = None
         """The last message that could not be sent yet, and when that was."""

@@ -49,7 +49,8 @@ class StatusReporter:
 
     def __init__(self, session: Session, clock: Callable[[], float] = time.time) -> None:
         """`clock` returns the time like `time.time`."""
-        self._session, self._clock = session, clock
+        self._session = session
+        self._clock = clock
         self.help_since = 0.0
         """When the participant asked for help, as `time.time`; 0 if they need none."""
         self._visits: dict[str, _Visit] = {}
@@ -118,7 +119,8 @@ class StatusReporter:
 
     async def find_problems(self) -> tuple[LabProblem, ...]:
         """Return the problems of the open step, then the problems of the lab; raises LabError."""
-        state, problems = self._session.state, []
+        state = self._session.state
+        problems = []
         if state.current_step:
             problems = [
                 LabProblem(diagnosis.problem, diagnosis.todo)
@@ -195,13 +197,15 @@ class StatusReporter:
     def build_status(self) -> ParticipantStatus:
         """Return the current status."""
         state = self._session.state
-        course, step_id = state.course, state.current_step
+        course = state.course
+        step_id = state.current_step
         headline = cluster_line(self._session)
         is_known = state.lab_error is None and state.cluster.nodes.value is not None
         health: Health = judge_health(state.cluster) if is_known else "unknown"
         if course is None or not step_id:
             return ParticipantStatus(headline=headline, health=health, help_since=self.help_since, undone=self._undone)
-        step, lesson = course.step(step_id), course.lesson_of(step_id)
+        step = course.step(step_id)
+        lesson = course.lesson_of(step_id)
         visit = self._visit(step.id)
         self._undone = self._list_undone(course, step)
         return ParticipantStatus(
@@ -214,7 +218,8 @@ class StatusReporter:
 
     def _list_undone(self, course: Course, open_step: Step) -> tuple[UndoneStep, ...]:
         """Return the steps that are not done, although they have failed or the participant is past them."""
-        state, undone = self._session.state, []
+        state = self._session.state
+        undone = []
         self._failed = {step for step in self._failed if not state.is_done(step)}
         runner = None if state.backend is None else state.backend.runner
         running = () if runner is None else runner.running

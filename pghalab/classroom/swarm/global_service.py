@@ -78,7 +78,8 @@ async def find_other_nodes(engine: Engine) -> list[SwarmNode]:
     for node in await engine.query("Listing the machines of the swarm", engine.api.nodes):
         if node["ID"] == read_node_id(info) or node["Spec"]["Availability"] != "active":
             continue
-        name, status = node["Description"]["Hostname"], node["Status"]
+        name = node["Description"]["Hostname"]
+        status = node["Status"]
         # The leader may not know its own address, but it knows where the other managers reach it.
         leader = (node.get("ManagerStatus") or {}).get("Addr", "").rpartition(":")[0].strip("[]")
         if status["State"] != "ready":
@@ -182,7 +183,8 @@ async def read_tasks(engine: Engine) -> dict[str, ServerTask]:
 
 
 def _read_task(task: Mapping[str, Any]) -> ServerTask:
-    status, labels = task["Status"], task["Spec"]["ContainerSpec"].get("Labels") or {}
+    status = task["Status"]
+    labels = task["Spec"]["ContainerSpec"].get("Labels") or {}
     return ServerTask(status["State"], status.get("Err", ""), labels.get(IMAGES_LABEL, IMAGE))
 
 

@@ -53,7 +53,8 @@ class MachineClient:
         while True:
             try:
                 async for snapshot in self._read_snapshots():
-                    self.snapshot, self.connected = snapshot, True
+                    self.snapshot = snapshot
+                    self.connected = True
             except (aiohttp.ClientError, OSError, TimeoutError, ValueError) as error:
                 log.info("no connection to %s: %r", self.machine.name, error)
             finally:

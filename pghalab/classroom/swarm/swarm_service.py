@@ -70,7 +70,8 @@ class SwarmService(ClassService):
 
     def _read_other(self, other: MachineClient) -> ClassSnapshot:
         """Return the state of another machine, or the last known one with the reason why it is not connected."""
-        name, last = other.machine.name, other.snapshot
+        name = other.machine.name
+        last = other.snapshot
         if other.connected:
             activity, problem = (f"{name}: {text}" if text else "" for text in (last.activity, last.problem))
             return replace(last, activity=activity, problem=problem)

@@ -56,7 +56,8 @@ class Canvas:
 
         The ends themselves are not drawn. Where two connections cross, the vertical line stays whole.
         """
-        left, right = min(ends), max(ends)
+        left = min(ends)
+        right = max(ends)
         for x in range(left, right + 1):
             directions = {"w"} if x > left else set()
             directions |= {"e"} if x < right else set()

@@ -160,7 +160,8 @@ class _Drawing:
         return y + len(lines)
 
     def _draw_box(self, machine: Machine, top: int) -> None:
-        size, left = self._size, self._left[machine.name]
+        size = self._size
+        left = self._left[machine.name]
         self._canvas.frame(
             left, top, size.width, size.height, machine.tone, dashed=machine.is_cut_off or machine.role == NO_MACHINE
         )
@@ -256,7 +257,8 @@ class _Drawing:
         """Draw the links from one server. `upper` and `lower` are the rows of the frames that they meet."""
         links = [link for link in self._links if link.source == source]
         best = min(links, key=lambda link: list(_ARROWS).index(link.state))
-        tone, start = _ARROWS[best.state][2], self._find_port(source, sends=True)
+        tone = _ARROWS[best.state][2]
+        start = self._find_port(source, sends=True)
         ends = {start: lower if source in self._lower else upper}
         self._canvas.write(start, ends[start], Cell("┴" if source in self._lower else "┬", tone))
         for link in links:

@@ -118,7 +118,8 @@ def _describe_quorum(view: EtcdView, *, brief: bool) -> Cell:
 
 def draw_key(cluster: ClusterState, width: int) -> Line:
     """Return the holder of the leader key, and its countdown if it is not renewed; empty without a cluster."""
-    view, label = cluster.patroni.value, Cell("key".ljust(LABEL), bold=True)
+    view = cluster.patroni.value
+    label = Cell("key".ljust(LABEL), bold=True)
     if view is None or not view.exists:
         return ()
     if cluster.patroni.error:

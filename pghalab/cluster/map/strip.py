@@ -18,14 +18,16 @@ def draw_strip(cluster: ClusterState, width: int) -> tuple[Line, ...]:
     """Return the shop's line, a column for each machine, and etcd with the leader key."""
     if (missing := describe_missing(cluster)) is not None:
         return ((missing,),)
-    canvas, column = Canvas(width), width // FIRST_ROW
+    canvas = Canvas(width)
+    column = width // FIRST_ROW
     writers = legend.list_writers(cluster)
     share = width // max(1, len(writers))
     shops = [legend.draw_shop(cluster, [writer], share - 2, names_server=True)[0] for writer in writers]
     shops = shops or legend.draw_shop(cluster, (), width)
     for index, line in enumerate(shops):
         canvas.write(index * share, 0, *line)
-    rows, links = list_rows(cluster), {link.target: link for link in list_links(cluster)}
+    rows = list_rows(cluster)
+    links = {link.target: link for link in list_links(cluster)}
     first = 1 if shops else 0
     for y, row in enumerate(rows, first):
         for index, machine in enumerate(row):

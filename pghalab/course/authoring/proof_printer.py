@@ -17,7 +17,8 @@ class ProofPrinter:
 
     def __init__(self, total: int, reports: list[StepReport] | None = None) -> None:
         """The result of each proof is added to `reports`, for a JUnit report."""
-        self._total, self._reports = total, [] if reports is None else reports
+        self._total = total
+        self._reports = [] if reports is None else reports
         self._proofs: list[Proof] = []
         self._started = time.monotonic()
         say("TAP version 14")
@@ -33,7 +34,8 @@ class ProofPrinter:
 
     def finish(self, *, skipped_are_proven: bool = False) -> int:
         """Print the summary, and return the exit status."""
-        reached, failed = len(self._proofs), [proof for proof in self._proofs if not proof.ok]
+        reached = len(self._proofs)
+        failed = [proof for proof in self._proofs if not proof.ok]
         if reached < self._total:
             say(f"Bail out! {f'{failed[-1].report.step.id} failed' if failed else 'Not every step was reached.'}")
         skipped = 0 if skipped_are_proven else sum(bool(proof.skipped) for proof in self._proofs)

@@ -179,7 +179,8 @@ async def _find_false_diagnoses(runner: Runner, step: Step) -> str:
 
 async def _run_again(runner: Runner, step: Step) -> str:
     """Run the step again and describe what it did; empty if it did nothing."""
-    did, outcome = "", ""
+    did = ""
+    outcome = ""
     async for event in runner.run(step.id):
         if isinstance(event, CommandStarted):
             did = f"the second run executed: {event.command}"

@@ -31,7 +31,8 @@ async def evaluate(spec: CheckSpec, ctx: CheckContext) -> tuple[CheckResult, ...
     if check is None:
         return (CheckResult(spec.name, False, "unknown check", "a known check"),)
     params = ctx.names.adapt_value(spec.params)
-    title, expected = str(params.get("words") or spec.name.replace("_", " ")), NO_EXPECTATION
+    title = str(params.get("words") or spec.name.replace("_", " "))
+    expected = NO_EXPECTATION
     try:
         results = tuple(await check.run(ctx, params))
     except LabError as error:

@@ -22,7 +22,8 @@ _NO_ANSWERS = ("null", "false", "f", "None")
 
 async def command(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
     """Check that a command exits with 0 and prints a text; `words` describe that to the user."""
-    text, prints = str(params["command"]), str(params.get("prints", "")).strip()
+    text = str(params["command"])
+    prints = str(params.get("prints", "")).strip()
     user = cast(User, params.get("user", "postgres"))
     timeout = float(params.get("timeout", TIMEOUT))
     words = str(params.get("words", ""))

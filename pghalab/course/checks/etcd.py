@@ -98,7 +98,8 @@ async def _check_members(
     ctx: CheckContext, expected: int, members: Sequence[EtcdEndpoint], missing: list[str]
 ) -> CheckResult:
     """Check the number of started members in the member list."""
-    check, expected_text = "etcd has its members", format_count(expected, "started member")
+    check = "etcd has its members"
+    expected_text = format_count(expected, "started member")
     if not members:
         return CheckResult(check, False, _explain_no_answer(missing), expected_text)
     listed = await ctx.probe.etcd_members(ctx.probe.lab.nodes[members[0].node])
@@ -110,7 +111,8 @@ async def _check_members(
 async def _check_quorum_lost(
     ctx: CheckContext, members: Sequence[EtcdEndpoint], unseen: int, missing: list[str]
 ) -> CheckResult:
-    check, expected = "etcd has lost its quorum", "fewer running members than a majority"
+    check = "etcd has lost its quorum"
+    expected = "fewer running members than a majority"
     if not members:
         return CheckResult(check, False, _explain_no_answer(missing), expected, known=False)
     total = len(await ctx.probe.etcd_members(ctx.probe.lab.nodes[members[0].node]))
@@ -185,7 +187,8 @@ def _explain_no_answer(missing: list[str]) -> str:
 
 
 def _check_leader(members: Sequence[EtcdEndpoint], missing: list[str]) -> CheckResult:
-    check, expected = ONE_LEADER, "one leader, one term"
+    check = ONE_LEADER
+    expected = "one leader, one term"
     if not members:
         return CheckResult(check, False, _explain_no_answer(missing), expected)
     leaders = [endpoint.node for endpoint in members if endpoint.is_leader]
@@ -213,7 +216,8 @@ async def dcs_key(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
 
 async def etcd_key(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
     """Check that every running etcd member has this value for a key, with or without a quorum."""
-    key, expected = str(params["key"]), str(params["equals"])
+    key = str(params["key"])
+    expected = str(params["equals"])
     # The probe fetches each prefix only once.
     folder = key[: key.rfind("/") + 1] or key
 
@@ -233,7 +237,8 @@ async def etcd_key(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Che
     answers = await asyncio.gather(*map(fetch_value, ctx.probe.lab.nodes.values()))
     values = sorted({value or "no such key" for value in answers if value is not None})
     saw = " and ".join(values) or "no etcd member answers"
-    ok, known = values == [expected] and not silent, not silent or bool(set(values) - {expected})
+    ok = values == [expected] and not silent
+    known = not silent or bool(set(values) - {expected})
     return [CheckResult(f"the etcd key {key}", ok, "; ".join([saw, *sorted(silent)]), expected, known=known)]
 
 

@@ -46,7 +46,8 @@ def _parse(text: str, *, of_etcd: bool) -> Any:
 
 def _limit_values(root: Any) -> None:
     """Raise YamlError if a document has too many values."""
-    waiting, count = [root], 0
+    waiting = [root]
+    count = 0
     while waiting:
         node = waiting.pop()
         if isinstance(node.value, list):

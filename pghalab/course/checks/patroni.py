@@ -30,7 +30,8 @@ async def patroni(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
 
     The role `member` matches a leader and a streaming replica.
     """
-    expected_role, expected_state = params.get("role"), params.get("state")
+    expected_role = params.get("role")
+    expected_state = params.get("state")
 
     async def check_node(node: Node) -> tuple[bool, str]:
         status = await ctx.probe.patroni(node)
@@ -142,7 +143,8 @@ async def failover(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Che
     saw = f"{situation.leader} is the leader" if situation.leader else "the cluster has no leader"
     saw += f"; former leader down: {', '.join(down)}" if down else "; no former leader is down"
     unseen = [member.reason for member in situation.members if member.data == "unknown"]
-    ok, conclusive = bool(down and situation.leader), bool(down) or not unseen
+    ok = bool(down and situation.leader)
+    conclusive = bool(down) or not unseen
     expected = "the former leader is down and another node is the leader"
     return [CheckResult("another server has taken over", ok, "; ".join([saw, *unseen]), expected, known=conclusive)]
 

@@ -32,7 +32,8 @@ _ARRIVAL_TIMEOUT = 3.0
 
 async def setting(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
     """Check the value of a setting on each node."""
-    name, given = str(params["name"]), params["value"]
+    name = str(params["name"])
+    given = params["value"]
     value = ("on" if given else "off") if isinstance(given, bool) else str(given)
     if not _SETTING.fullmatch(name):
         raise LabError(f"`{name}` is not a valid setting name")
@@ -110,8 +111,10 @@ async def login(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckR
 
     It uses the lab's password, or with `password: wrong` a wrong one.
     """
-    (via,), (to,) = await ctx.targets(params["from"]), await ctx.targets(params["to"])
-    user, database = str(params.get("user", "postgres")), str(params.get("database", "postgres"))
+    (via,) = await ctx.targets(params["from"])
+    (to,) = await ctx.targets(params["to"])
+    user = str(params.get("user", "postgres"))
+    database = str(params.get("database", "postgres"))
     accepted = bool(params.get("accepted", True))
     message = str(params.get("message", ""))
     wrong = params.get("password") == "wrong"
@@ -156,7 +159,8 @@ async def marker(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Check
     replicas = [node for node in ctx.probe.data_nodes() if node.name != leader.name]
     ready = {node.name for node in await ctx.probe.streaming()}
     idle = [node.name for node in replicas if node.name not in ready]
-    check, expected = "a new row reaches every replica", f"the row just written on {leader.name}"
+    check = "a new row reaches every replica"
+    expected = f"the row just written on {leader.name}"
     if idle or not replicas:
         return [CheckResult(check, False, f"{name} is not streaming", expected, name) for name in idle] or [
             CheckResult(check, False, "there is no replica", expected)
@@ -227,7 +231,9 @@ ONE_NODE = Param((str,), required=True, nodes=True)
 
 async def relation(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
     """Check that a table or view exists in a database on each node, and that it has this number of rows."""
-    database, name, expected_rows = str(params["database"]), str(params["name"]), params.get("rows")
+    database = str(params["database"])
+    name = str(params["name"])
+    expected_rows = params.get("rows")
     if expected_rows is not None and not _SETTING.fullmatch(name):
         raise LabError(f"`{name}` is not a valid table name")
 
@@ -282,7 +288,8 @@ async def find_unused_slot(probe: ClusterProbe, node: Node) -> tuple[str, int]:
 
 async def wal_kept(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
     """Check how much WAL the leader keeps for an unused replication slot, in MB."""
-    least, most = params.get("least", 0), params.get("most")
+    least = params.get("least", 0)
+    most = params.get("most")
     leader = await ctx.probe.leader()
     _, size = await find_unused_slot(ctx.probe, leader)
     expected = f"at least {least} MB" if most is None else f"at most {most} MB"

@@ -227,9 +227,11 @@ class ClusterProbe:
             if node.link in ("down", "refused"):
                 kind: ErrorKind = "refused" if node.link == "refused" else "unreachable"
                 raise await self._describe_unreachable(node, node.link_reason, kind)
-            command, limit = _PROCESSES, FIRST_TIMEOUT
+            command = _PROCESSES
+            limit = FIRST_TIMEOUT
             if files or paths:
-                command, limit = f"{_PROCESSES}\n{build_files_command(files, paths, separator)}", FIRST_FILES_TIMEOUT
+                command = f"{_PROCESSES}\n{build_files_command(files, paths, separator)}"
+                limit = FIRST_FILES_TIMEOUT
             began = time.monotonic()
             deadline = self._create_deadline(self._extend_timeout(node, limit))
             try:

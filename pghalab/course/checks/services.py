@@ -58,7 +58,8 @@ _NOHUP_NOTICES = ("nohup: ignoring input", "nohup: appending output", "nohup: re
 
 async def service(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
     """Check that a service runs and stays running; if it has stopped, the result quotes its logs."""
-    name, user = str(params["name"]), params.get("user")
+    name = str(params["name"])
+    user = params.get("user")
     label = LABELS[name]
     logs = (*([str(params["log"])] if "log" in params else []), *LOGS[name])
     starting: set[str] = set()
@@ -223,7 +224,8 @@ def _parse_log_line(line: str) -> tuple[bool, str]:
 
 async def job(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
     """Check that a process of postgres whose command line starts with `command` runs, or does not."""
-    command, running = str(params["command"]), bool(params.get("running", True))
+    command = str(params["command"])
+    running = bool(params.get("running", True))
     # Without the path and the interpreter: `writer run`.
     name = _name_job(command.rpartition("/")[2])
 

@@ -263,7 +263,8 @@ class Detection:
 
     def describe(self, nodes: Sequence[Node], names: LabNames, *, step: bool) -> Diagnosis:
         """Return the diagnosis. With `step`, a step is open and `nodes` are those that it is about."""
-        mistake, symptom = self.mistake, self.symptom
+        mistake = self.mistake
+        symptom = self.symptom
         meant = join_words([node.name for node in nodes])
         todo = mistake.todo_in_step if step and mistake.todo_in_step else mistake.todo
         return Diagnosis(

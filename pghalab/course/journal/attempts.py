@@ -51,7 +51,8 @@ def choose_attempts(attempts: Iterable[Attempt]) -> dict[str, Attempt]:
 
 def is_lesson_command(step: Step, names: LabNames, text: str) -> bool:
     """Return whether a command is that of the lesson, with any values for its placeholders."""
-    command, words = names.adapt_command(step.kind.target.command), " ".join(split_command(text))
+    command = names.adapt_command(step.kind.target.command)
+    words = " ".join(split_command(text))
     for form in {command, step.kind.to_shell_command(command)}:
         parts = " ".join(split_command(PLACEHOLDER.sub("\0", form))).split("\0")
         if words and re.fullmatch(r"(?:[\w.:/+@-]+|'[^']*')".join(map(re.escape, parts)), words):
@@ -63,7 +64,9 @@ class AttemptFinder:
     """Assigns the verdicts of the console to the commands that they are about."""
 
     def __init__(self, course: Course, names: LabNames, read_output: Callable[[Run], str]) -> None:
-        self._course, self._names, self._read_output = course, names, read_output
+        self._course = course
+        self._names = names
+        self._read_output = read_output
         self.attempts: list[Attempt] = []
         """Oldest first."""
         self.checks: list[Run] = []
@@ -126,9 +129,13 @@ class AttemptFinder:
         others = tuple(run for run in open_runs if run.typed and run not in runs and not self._is_own(step, (run,)))
         for run in others:
             # The output of a dialogue is compared before the journal has its command.
-            run.fits, run.summary, run.misfits = None, "", ()
+            run.fits = None
+            run.summary = ""
+            run.misfits = ()
         if runs and (runs[-1].typed or runs[-1].outcome is None):
-            runs[-1].outcome, runs[-1].reason, runs[-1].results = "done", "", verdict.results
+            runs[-1].outcome = "done"
+            runs[-1].reason = ""
+            runs[-1].results = verdict.results
         elif open_runs:
             self._add_checks(verdict)
         self._add(Attempt(step.id, True, runs, () if runs else others))
@@ -137,7 +144,9 @@ class AttemptFinder:
         runs = next((lines for lines in self._list_commands(step) if self._is_own(step, lines)), ())
         if runs and runs[-1].typed and runs[-1].outcome is None:
             reason = next((explain(result) for result in verdict.results if not result.ok), "")
-            runs[-1].outcome, runs[-1].reason, runs[-1].results = "failed", reason, verdict.results
+            runs[-1].outcome = "failed"
+            runs[-1].reason = reason
+            runs[-1].results = verdict.results
             self._add(Attempt(step.id, False, runs))
 
     def _list_commands(self, step: Step) -> Iterator[tuple[Run, ...]]:

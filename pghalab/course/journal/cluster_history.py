@@ -105,7 +105,8 @@ class ClusterStateReader:
 
     def apply(self, entry: Mapping[str, Any], at: float) -> bool:
         """Apply the next entry, and return whether it changed the state. Other and invalid entries are ignored."""
-        source, number = entry.get("source"), entry.get("number")
+        source = entry.get("source")
+        number = entry.get("number")
         if source not in SOURCES or not isinstance(number, int):
             return False
         before = self._numbered_states.pop(source, None)
@@ -118,7 +119,8 @@ class ClusterStateReader:
                 return False
         except (ValueError, LookupError, TypeError):
             return False
-        self._numbered_states[source], self._states[source] = (number, state), (at, state)
+        self._numbered_states[source] = (number, state)
+        self._states[source] = (at, state)
         self._readings.pop(source, None)
         return True
 

@@ -176,7 +176,9 @@ def select_entries(
     rehearsals are only included with `rehearsals`.
     """
     content = read_journal(journal)
-    entries, before, begin = content.entries, 0, 0.0
+    entries = content.entries
+    before = 0
+    begin = 0.0
     if not whole and content.created:
         begin = content.created
         entries = [entry for entry in entries if entry.at >= content.created]
@@ -184,7 +186,8 @@ def select_entries(
             isinstance(entry, Run) and bool(entry.command) and entry.at < content.created for entry in content.entries
         )
     created = 0.0 if since else content.created
-    first, last = _parse_place(course, since), _parse_place(course, until, end=True)
+    first = _parse_place(course, since)
+    last = _parse_place(course, until, end=True)
     selected = _select_between(entries, first, last, course)
     begin = _time_of(first, selected[:1], begin)
     end = _time_of(last, selected[-1:], math.inf)
@@ -293,7 +296,8 @@ def _select_between(entries: Iterable[JournalEntry], since: Place, until: Place,
     of_lessons = [entry for entry in selected if getattr(entry, "step", "") in step_ids]
     if not of_lessons:
         return []
-    begin, end = of_lessons[0].at, max(entry.at + getattr(entry, "seconds", 0.0) for entry in of_lessons)
+    begin = of_lessons[0].at
+    end = max(entry.at + getattr(entry, "seconds", 0.0) for entry in of_lessons)
     return [
         entry
         for entry in selected

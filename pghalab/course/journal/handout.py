@@ -61,7 +61,8 @@ class _Handout:
     """Renders each lesson that was begun, with all its steps."""
 
     def __init__(self, export: JournalExport, answers: Iterable[AudienceAnswers], name: str) -> None:
-        self._export, self._name = export, name
+        self._export = export
+        self._name = name
         self._class = {answer.step: answer for answer in answers}
         self._attempts = choose_attempts(export.attempts)
         self._typed_in: set[str] = set()
@@ -145,7 +146,8 @@ class _Handout:
 
     def _describe(self) -> str:
         """Describe when and on what the user worked."""
-        entries, versions = self._export.entries, self._export.versions
+        entries = self._export.entries
+        versions = self._export.versions
         days = dict.fromkeys(format_time(entry.at, "%Y-%m-%d") for entry in (entries[0], entries[-1]))
         image = versions.image if versions is not None else {}
         programs = ", ".join(f"{self._export.text(name)} {self._export.text(image[name])}" for name in sorted(image))
@@ -203,7 +205,8 @@ class _Handout:
 
     def _render_lesson_command(self, step: Step) -> Iterator[str]:
         """Yield the command as the lesson has it. A value that is unknown has its name: `<leader>`."""
-        target, names = step.kind.target, self._export.names
+        target = step.kind.target
+        names = self._export.names
         if not target.command or step.kind.stage_work:
             return
         values = {name: f"<{name}>" for name in find_placeholders(target.command)} | quote_values(self._kept)
@@ -216,7 +219,8 @@ class _Handout:
 
     def _render_question(self, step: str, question: QuestionStep) -> Iterator[str]:
         yield f"<p>{self._line(question.text)}</p>\n<ul>\n"
-        given, of_class = self._answers.get(step, []), self._class.get(step)
+        given = self._answers.get(step, [])
+        of_class = self._class.get(step)
         first, answer = (given[0], given[-1]) if given else (None, None)
         labels = [("right", question.right), ("your answer", answer)]
         if first != answer:

@@ -212,7 +212,8 @@ def read_info(journal: Journal) -> JournalInfo:
 
 async def record_lab_command(journal: Journal, title: str, command: Awaitable[None]) -> None:
     """Await a lab command, and add its result to the journal, also when it fails or is cancelled."""
-    began, succeeded = time.monotonic(), False
+    began = time.monotonic()
+    succeeded = False
     try:
         await command
         succeeded = True

@@ -127,7 +127,8 @@ class _NewestEntries(deque[JournalEntry]):
 def read_journal(journal: Journal, most: int = MAX_ENTRIES) -> JournalContent:
     """Read the newest commands and events of a journal, at most `most` of each. Unknown entries are skipped."""
     gaps: list[Gap] = []
-    commands, events = _NewestEntries(maxlen=most), _NewestEntries(maxlen=most)
+    commands = _NewestEntries(maxlen=most)
+    events = _NewestEntries(maxlen=most)
     versions, created = _read_cluster_entries(journal.cluster_file.entries(gaps, without=_OTHER_STATES), events)
     verdicts = _read_entries(journal.commands_file.entries(gaps), commands, gaps)
     for lines, newest in ((journal.commands_file, commands), (journal.cluster_file, events)):
@@ -156,7 +157,9 @@ def read_commands(entries: Iterable[Mapping[str, Any]]) -> list[JournalEntry]:
 def _read_cluster_entries(
     entries: Iterable[Mapping[str, Any]], events: _NewestEntries
 ) -> tuple[Versions | None, float]:
-    versions, created, states = None, 0.0, ClusterStateReader()
+    versions = None
+    created = 0.0
+    states = ClusterStateReader()
     for entry in entries:
         at = get_time(entry)
         if at is None:
@@ -216,7 +219,8 @@ def _add_entry(
     def read(kind: Any, key: str) -> Any:
         return from_json(kind, entry.get(key), LONGEST)
 
-    step, rehearsal = text("step"), entry.get("rehearsal") is True
+    step = text("step")
+    rehearsal = entry.get("rehearsal") is True
     run = running.get(step)
     match entry.get("event"):
         case "StepStarted":
@@ -224,7 +228,8 @@ def _add_entry(
                 kept.append(run)  # interrupted by a crash
             running[step] = Run(step, at, rehearsal=rehearsal, title=text("title"))
         case "CommandStarted":
-            typed, log = entry.get("typed") is True, Path(text("log"))
+            typed = entry.get("typed") is True
+            log = Path(text("log"))
             begun = Run(step, rehearsal=rehearsal, title="" if run is None else run.title)
             begun.apply(
                 CommandStarted(
@@ -259,7 +264,8 @@ def _add_entry(
                 kept.append(run)
                 last[step] = run
         case "StepSeen" if entry.get("state") in ("done", "todo"):
-            done, results = entry["state"] == "done", read(tuple[CheckResult, ...], "results")
+            done = entry["state"] == "done"
+            results = read(tuple[CheckResult, ...], "results")
             if done and run is not None and not run.command:
                 run.apply(StepSeen(step, "done", results), at)
             return StepVerdict(at, step, done, results, rehearsal)
@@ -359,8 +365,10 @@ class History:
 def read_history(journal: Journal, lines: int = RECENT_LINES) -> History:
     """Read the newest moments of a journal, from the last `lines` lines of each file."""
     gaps: list[Gap] = []
-    states, done = journal.cluster_file.newest(gaps), journal.commands_file.newest(gaps)
-    recent_states, recent_done = list(islice(states, lines)), list(islice(done, lines))
+    states = journal.cluster_file.newest(gaps)
+    done = journal.commands_file.newest(gaps)
+    recent_states = list(islice(states, lines))
+    recent_done = list(islice(done, lines))
     since = max(_find_first_time(recent) if len(recent) == lines else 0.0 for recent in (recent_states, recent_done))
     timeline = ClusterTimeline([*reversed(recent_states + _read_base_states(recent_states, states))])
     commands = read_commands(filter(None, map(parse_entry, reversed(recent_done))))

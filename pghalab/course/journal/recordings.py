@@ -27,7 +27,8 @@ from pghalab.course.templating import require_width, use_lesson_names
 from pghalab.lab.types import LabError
 from pghalab.text import map_texts
 
-COLUMNS, ROWS = 120, 32
+COLUMNS = 120
+ROWS = 32
 LINES = 60
 """The most lines of an output."""
 LONGEST_WAIT = 3.0
@@ -101,7 +102,8 @@ def to_recording(export: JournalExport) -> bytes:
             f"No steps of the course were run on lab {export.lab}.",
             todo=f"Run the course first: pghalab --lab {export.lab} run --all",
         )
-    begin, end = ordered[0].at, max(run.ended for run in ordered) + MARGIN
+    begin = ordered[0].at
+    end = max(run.ended for run in ordered) + MARGIN
     stood, nodes = _read_states(export, begin, end)
     head = RecordingHeader(round(begin, 3), nodes, export.versions or Versions("", "", {}))
     return write_recording(head, [*(_to_line(export, _to_played(export, run)) for run in ordered), *stood])
@@ -134,7 +136,10 @@ def _to_played(export: JournalExport, run: Run) -> dict[str, Any]:
 
 def _read_states(export: JournalExport, begin: float, end: float) -> tuple[list[bytes], int]:
     """Return the lines with the cluster states between two moments, and the number of nodes."""
-    states, recorder, lines, nodes = ClusterStateReader(), ClusterStateRecorder(), list[bytes](), 0
+    states = ClusterStateReader()
+    recorder = ClusterStateRecorder()
+    lines = list[bytes]()
+    nodes = 0
 
     def add_states(at: float) -> None:
         nonlocal nodes

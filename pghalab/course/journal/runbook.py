@@ -26,7 +26,8 @@ _OUTCOMES = {"failed": "failed", "stopped": "stopped", "refused": "refused", "pa
 def to_markdown(export: JournalExport) -> Iterator[str]:
     """Yield the parts of the runbook."""
     yield from _render_header(export)
-    lesson, step = "", None
+    lesson = ""
+    step = None
     shown_steps: set[str] = set()
     unfinished = _find_unfinished(export)
     for entry in export.entries:
@@ -42,7 +43,8 @@ def to_markdown(export: JournalExport) -> Iterator[str]:
             continue
         title = export.lesson_title(entry.step) or "Outside the lessons"
         if title != lesson:
-            lesson, step = title, None
+            lesson = title
+            step = None
             yield f"## {escape_markdown(title)}\n\n"
         if entry.step != step:
             step = entry.step
@@ -79,7 +81,8 @@ def _render_header(export: JournalExport) -> Iterator[str]:
     if not export.entries:
         yield "The journal is empty.\n"
         return
-    first, last = export.entries[0].at, export.entries[-1].at
+    first = export.entries[0].at
+    last = export.entries[-1].at
     until = format_time(
         last, "%H:%M:%S" if format_time(first, "%Y-%m-%d") == format_time(last, "%Y-%m-%d") else "%Y-%m-%d %H:%M:%S"
     )

@@ -70,7 +70,8 @@ def read_newest(path: Path, gaps: list[Gap] | None = None) -> Iterator[bytes]:
     """Yield the lines of a regular file, newest first, and read only as much as needed."""
     try:
         with open_regular(path) as file:
-            end, rest = file.seek(0, os.SEEK_END), b""
+            end = file.seek(0, os.SEEK_END)
+            rest = b""
             while end:
                 begin = max(0, end - _BLOCK)
                 file.seek(begin)
@@ -98,9 +99,11 @@ def read_entries(
 
     Lines whose beginning matches `without` are skipped.
     """
-    first, removed = math.inf, ""
+    first = math.inf
+    removed = ""
     for path in paths:
-        last, damaged = 0.0, 0
+        last = 0.0
+        damaged = 0
         for line in read_lines(path, gaps):
             if line.isspace() or (without is not None and without.match(line)):
                 continue
@@ -111,7 +114,9 @@ def read_entries(
             at = get_time(entry) or last
             if damaged:
                 gaps.append(Gap(path.name, "", damaged, last, at))
-            first, last, damaged = min(first, at), at, 0
+            first = min(first, at)
+            last = at
+            damaged = 0
             if entry.get("event") == REMOVED:
                 removed = path.name
             else:
@@ -181,7 +186,8 @@ class JsonLinesFile:
                     self.path.replace(self.before)
                     new_handle = self._open()
                     os.close(handle)
-                    handle, size = new_handle, 0
+                    handle = new_handle
+                    size = 0
                 if self._removed:
                     data = json.dumps({"at": round(at, 3), "event": REMOVED}).encode() + b"\n" + data
                 if size and os.pread(handle, 1, size - 1) != b"\n":
@@ -298,7 +304,8 @@ class LogFile:
         self._close_file()
 
     def _close_file(self) -> None:
-        file, self._file = self._file, None
+        file = self._file
+        self._file = None
         if file is not None:
             try:
                 file.close()
@@ -330,7 +337,8 @@ def create_log(folder: Path, step: str, limit: int, secrets: Secrets) -> LogFile
 
 def _prune(folder: Path) -> None:
     """Remove the oldest logs, but never the newest. Their names start with the time, so they sort by age."""
-    kept, oldest = 0, time.time() - MAX_AGE
+    kept = 0
+    oldest = time.time() - MAX_AGE
     try:
         for number, log in enumerate(sorted(folder.glob("*.log"), reverse=True)):
             info = log.lstat()

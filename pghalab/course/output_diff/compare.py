@@ -308,7 +308,8 @@ def _get_cells(lines: Iterable[Line], column: str) -> list[str]:
 
 def _rate_similarity(expected: tuple[str, frozenset[str]], printed: tuple[str, frozenset[str]]) -> float:
     """Return the share of common words, from 0 to 1, for two lines of the same kind."""
-    (kind, expected_words), (printed_kind, printed_words) = expected, printed
+    kind, expected_words = expected
+    printed_kind, printed_words = printed
     if kind != printed_kind:
         return 0.0
     return 2 * len(expected_words & printed_words) / (len(expected_words) + len(printed_words) or 1)

@@ -54,7 +54,8 @@ def find_effort(progress: Progress, course: Course, step: Step) -> Effort | None
     """Return what an exercise took; None if it is not done, or if the progress does not say how."""
     if (solved := get_solved(progress, step)) is None:
         return None
-    record, steps = progress.record(step.id), course.lesson_of(step.id).steps
+    record = progress.record(step.id)
+    steps = course.lesson_of(step.id).steps
     before = progress.record(steps[max(0, steps.index(step) - 1)].id)
     return Effort(solved, record.hints, record.at - before.at if 0 < before.at < record.at else None)
 

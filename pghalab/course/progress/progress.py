@@ -115,7 +115,8 @@ class Progress:
 
     @last.setter
     def last(self, step: str) -> None:
-        self._last[self.course], self.shown = step, ""
+        self._last[self.course] = step
+        self.shown = ""
 
     @classmethod
     def load(cls, path: Path, *, read_only: bool = False) -> Progress:
@@ -160,7 +161,9 @@ class Progress:
         """Read the file again, which another console may have written, if this one is read-only."""
         if self.read_only and self.path.exists():
             saved = Progress.load(self.path, read_only=True)
-            self._records, self._last, self.notices = saved._records, saved._last, saved.notices
+            self._records = saved._records
+            self._last = saved._last
+            self.notices = saved.notices
 
     def _set_aside(self, reason: str) -> None:
         _log.warning("progress %s cannot be used: %s", self.path, reason)
@@ -227,11 +230,14 @@ class Progress:
         record.is_due_again = False
         record.prepared = prepared and not _is_own(record)
         if not record.done:
-            record.done, record.at = True, time.time()
+            record.done = True
+            record.at = time.time()
 
     def set_cluster(self, cluster: str, nodes: str) -> bool:
         """Set the current cluster and its containers, and return whether it replaces another cluster."""
-        before, self.cluster, self.nodes = self.cluster, cluster, nodes
+        before = self.cluster
+        self.cluster = cluster
+        self.nodes = nodes
         self.cluster_removed = False
         return before not in ("", cluster)
 
@@ -263,7 +269,8 @@ class Progress:
     def adopt(self, done: Iterable[str], other: Progress, adapt: Callable[[str], str]) -> None:
         """Mark steps as done that were done in another lab, with their outputs there, which `adapt` changes."""
         for step in done:
-            record, theirs = self.record(step), other.record(step)
+            record = self.record(step)
+            theirs = other.record(step)
             if record.done:
                 continue
             record.output = None if theirs.output is None else adapt(theirs.output)
@@ -277,7 +284,10 @@ class Progress:
         for record in map(self.record, steps):
             record.was_own = _is_own(record)
             record.done = record.prepared = record.is_due_again = False
-            record.at, record.exit_status, record.output, record.values = 0.0, None, None, {}
+            record.at = 0.0
+            record.exit_status = None
+            record.output = None
+            record.values = {}
             record.ran_by = record.ran = ""
 
     def forget_runs(self, steps: Iterable[str]) -> None:
@@ -289,7 +299,8 @@ class Progress:
             # The user still knows them on another cluster.
             record.by_heart = before.by_heart
             if not before.done:
-                record.hints, record.solved = before.hints, "solution" if before.solved == "solution" else ""
+                record.hints = before.hints
+                record.solved = "solution" if before.solved == "solution" else ""
             self._records[step] = record
 
     def forget_all_runs(self, keep: Container[str]) -> None:

@@ -23,7 +23,8 @@ class ProgressTracker:
     """Marks steps as done and opens them again. It never touches the lab."""
 
     def __init__(self, course: Course, progress: Progress) -> None:
-        self.course, self.progress = course, progress
+        self.course = course
+        self.progress = progress
         self.statuses = StepStatuses(course)
         self.preparing: set[str] = set()
         """The running steps that prepare the lab for another one."""
@@ -111,8 +112,10 @@ class ProgressTracker:
             self.mark_done(run.step, self.statuses[run.step].results)
         elif run.outcome == "done":
             self.mark_done(run.step, run.results)
-            record, figures = self.progress.record(run.step), run.figures or Figures()
-            record.outage, record.lost = figures.outage, figures.lost
+            record = self.progress.record(run.step)
+            figures = run.figures or Figures()
+            record.outage = figures.outage
+            record.lost = figures.lost
             exercise = find_exercise(self.course, self.course.step(run.step))
             if exercise is not None and not self.progress.record(exercise.id).done:
                 # The time of the exercise starts now, also if the step was done before.

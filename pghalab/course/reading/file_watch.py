@@ -39,7 +39,8 @@ class FileWatch:
 
     def has_changed(self) -> bool:
         """Return whether files have changed since the last report, and not since the last call."""
-        before, self._last = self._last, self._read()
+        before = self._last
+        self._last = self._read()
         if self._last != before or self._last == self._reported:
             return False
         self._reported = self._last

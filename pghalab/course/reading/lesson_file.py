@@ -151,7 +151,8 @@ def _build_lesson(path: Path, front: LocatedMapping, intro: str, sections: list[
     optional = front.data.get("optional", False)
     if not isinstance(optional, bool):
         raise LessonError(front.line("optional"), "`optional` must be true or false")
-    credit, remember = front.data.get("credit", ""), front.data.get("remember", "")
+    credit = front.data.get("credit", "")
+    remember = front.data.get("remember", "")
     for key, value in (("credit", credit), ("remember", remember)):
         if not isinstance(value, str):
             raise LessonError(front.line(key), f"`{key}` must be text")
@@ -333,7 +334,8 @@ def _read_check(entry: object, line: int, optional_keys: Sequence[str]) -> Check
     params = {} if params is None else params
     if not isinstance(params, dict):
         raise LessonError(line, f"the parameters of `{names[0]}` must be a mapping (`{{}}` if there are none)")
-    otherwise, goal = entry.get("otherwise", ""), entry.get("goal", "")
+    otherwise = entry.get("otherwise", "")
+    goal = entry.get("goal", "")
     for key, text in (("otherwise", otherwise), ("goal", goal)):
         if not isinstance(text, str):
             raise LessonError(line, f"`{key}` must be text")

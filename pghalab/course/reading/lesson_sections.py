@@ -45,7 +45,9 @@ def _find_code_blocks(lines: list[str], start: int) -> list[_CodeBlock]:
     A comment leaves its lines empty, so that line numbers stay.
     """
     blocks: list[_CodeBlock] = []
-    opening, first, comment = None, start, 0
+    opening = None
+    first = start
+    comment = 0
     for index in range(start, len(lines)):
         if opening is None:
             was_open = bool(comment)
@@ -55,7 +57,8 @@ def _find_code_blocks(lines: list[str], start: int) -> list[_CodeBlock]:
         if fence is None:
             continue
         if opening is None:
-            opening, first = fence, index
+            opening = fence
+            first = index
         elif fence[1].startswith(opening[1]) and not fence[2].strip():
             blocks.append(_CodeBlock(first, index, opening[2].lower().split()))
             opening = None

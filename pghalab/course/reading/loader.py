@@ -171,7 +171,8 @@ def _load_lessons(folder: Path, definition: CourseDefinition, problems: list[Pro
 
 def _load_answers(folder: Path, course: Course) -> Course:
     """Return a course with the valid answers of its folder, and the errors of the others."""
-    answers, problems = list(course.answers), list(course.problems)
+    answers = list(course.answers)
+    problems = list(course.problems)
     paths = list_answer_files(folder)
     if len(paths) > MOST_ANSWERS:
         problems.append(Problem(paths[0].parent, 1, f"more than {MOST_ANSWERS} answers; the rest are ignored"))

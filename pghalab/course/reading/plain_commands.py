@@ -50,7 +50,9 @@ def find_script_parts(command: str, *, is_solution: bool = False, allows_ssh: bo
 def _split_commands(text: str) -> list[list[str]]:
     """Return the words of each command or pipeline; raises ValueError."""
     lexer = shlex.shlex(text, posix=True, punctuation_chars="();|&\n")
-    lexer.whitespace, lexer.whitespace_split, lexer.commenters = " \t", True, ""
+    lexer.whitespace = " \t"
+    lexer.whitespace_split = True
+    lexer.commenters = ""
     commands: list[list[str]] = [[]]
     for word in lexer:
         if word and set(word) <= set(";\n"):

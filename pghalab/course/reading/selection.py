@@ -164,7 +164,8 @@ def read_setting() -> tuple[str, list[str]]:
         try:
             [(name, value)] = tomllib.loads(row).items()
         except (ValueError, RecursionError):
-            name, value = "", ""
+            name = ""
+            value = ""
         if name == "default" and isinstance(value, str):
             default = value
         else:

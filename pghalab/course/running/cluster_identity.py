@@ -31,8 +31,10 @@ class ClusterIdentity:
     """Opens the steps again that were done on a cluster which the lab no longer has."""
 
     def __init__(self, evaluator: StepEvaluator, tracker: ProgressTracker) -> None:
-        self._evaluator, self._tracker = evaluator, tracker
-        self._course, self._progress = tracker.course, tracker.progress
+        self._evaluator = evaluator
+        self._tracker = tracker
+        self._course = tracker.course
+        self._progress = tracker.progress
 
     async def recognise(self) -> None:
         """Forget what was done on an earlier cluster, if the lab has another one now."""
@@ -87,7 +89,8 @@ async def _forget_other_cluster(course: Course, evaluator: StepEvaluator) -> boo
 
 async def _is_removed(evaluator: StepEvaluator) -> bool:
     """Return whether the saved progress belongs to a cluster whose nodes and data are gone."""
-    lab, progress = evaluator.lab, evaluator.progress
+    lab = evaluator.lab
+    progress = evaluator.progress
     had_cluster = progress.cluster or _has_servers(evaluator.course, progress)
     try:
         if not had_cluster or any(container.state != "absent" for container in await lab.containers()):

@@ -157,7 +157,8 @@ class StepEvaluator:
         """
         deadline = Deadline(CONNECT_TIMEOUT, self.lab.speed)
         while True:
-            began, links = time.monotonic(), self.links()
+            began = time.monotonic()
+            links = self.links()
             value = await check()
             current = tuple(results(value))
             starting = any(result.begins for result in current)

@@ -26,7 +26,9 @@ class HandWork:
     def open_step(self, step_id: str) -> None:
         """Follow the step that is on the screen now."""
         if step_id != self._step:
-            self._step, self._typed, self._failed = step_id, False, False
+            self._step = step_id
+            self._typed = False
+            self._failed = False
 
     def command_typed(self, step_id: str) -> None:
         """Note that a command began that is not the step's own."""

@@ -133,10 +133,15 @@ class Preparation:
         The last step of an unfinished lesson of another course may delete data that the user needs, so it runs only
         with `ends_any`. `without` is as in `Runner.run`. Raises KeyError for an unknown place.
         """
-        self._runner, self._run, self._report = runner, run, report
-        self._report_total, self._ends_any = report_total, ends_any
-        self._report_problem, self._without = report_problem or report, without
-        self._announce_repair, self._keeps_failure = announce_repair, keeps_failure
+        self._runner = runner
+        self._run = run
+        self._report = report
+        self._report_total = report_total
+        self._ends_any = ends_any
+        self._report_problem = report_problem or report
+        self._without = without
+        self._announce_repair = announce_repair
+        self._keeps_failure = keeps_failure
         self.goal = find_goal(runner.course, place)
         """The step at which the user continues."""
         self._lesson = runner.course.lesson_of(self.goal.id)
@@ -149,7 +154,8 @@ class Preparation:
             return await self._prepare()
 
     async def _prepare(self) -> bool:
-        runner, earlier = self._runner, self._list_earlier_steps()
+        runner = self._runner
+        earlier = self._list_earlier_steps()
         try:
             if needs_lab(self._lesson):
                 await runner.identity.forget_removed()
@@ -184,7 +190,8 @@ class Preparation:
 
     async def _has_failure(self, earlier: Sequence[Step]) -> bool:
         """Return whether the last disruption that was done is to be kept, and its checks still pass."""
-        runner, disruptions = self._runner, [step for step in earlier if step.disrupts and self._is_done(step)]
+        runner = self._runner
+        disruptions = [step for step in earlier if step.disrupts and self._is_done(step)]
         if not (self._keeps_failure and disruptions and can_continue(runner.progress, runner.course, self._lesson)):
             return False
         # On a stopped lab, a check for a stopped service passes too.
@@ -219,7 +226,8 @@ class Preparation:
     async def _end_lesson(self, unfinished: Lesson | None) -> bool:
         if unfinished is None:
             return True
-        text, end = self._runner.names.adapt_text, self._runner.course.step(unfinished.end)
+        text = self._runner.names.adapt_text
+        end = self._runner.course.step(unfinished.end)
         title = f"Lesson {unfinished.number}, “{text(unfinished.title)}”, is unfinished."
         if not self._ends_any and get_course_id(unfinished.id) != BUILTIN:
             todo = f"Run its last step first, “{text(end.title)}” ({end.id}). It may delete data."
@@ -230,7 +238,8 @@ class Preparation:
 
     async def _build(self, started: bool) -> bool:
         """Run the building steps that were never done, then those whose result is gone, until the cluster is there."""
-        runner, condition = self._runner, self._condition
+        runner = self._runner
+        condition = self._condition
         is_there, lack = await self._wait_for_cluster(started)
         if is_there:
             # A condition knows nothing of what the lessons of another course add to the cluster.
@@ -260,7 +269,8 @@ class Preparation:
 
     async def _wait_for_cluster(self, started: bool) -> tuple[bool, Lack | None]:
         """Wait for a starting cluster. Return whether the lesson can begin, and what a wait left missing."""
-        runner, condition = self._runner, self._condition
+        runner = self._runner
+        condition = self._condition
         built = is_built(runner, self._building)
         may_start = started or (condition is not None and self._was_complete())
         if condition is not None and built:

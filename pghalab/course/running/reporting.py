@@ -152,7 +152,8 @@ class TextReporter(ActivityBar, Reporter):
         """Print the result of a step, with details if it failed."""
         self._titles.pop(report.step.id, None)
         # A step that had to run early comes again in its usual place.
-        counts, again = self._counts(report.step), report.step.id in self._numbers
+        counts = self._counts(report.step)
+        again = report.step.id in self._numbers
         number = self._numbers.setdefault(report.step.id, len(self._numbers) + 1) if counts else 0
         total = max(number, self._total or 0)
         place = f"{number:>{len(str(total))}}/{total}"
@@ -185,7 +186,9 @@ async def run_step(
     free_subnet: bool = False,
 ) -> StepReport:
     """Run a step like `Runner.run`, report it and return the result. Changes need no confirmation."""
-    run, output, comparison = Run(step.id), HeadTailBuffer(), None
+    run = Run(step.id)
+    output = HeadTailBuffer()
+    comparison = None
     running = runner.run(step.id, without=without, again=again, concurrent=concurrent, free_subnet=free_subnet)
     async with aclosing(running) as events:
         async for event in events:
@@ -266,7 +269,8 @@ async def run_steps(
             continue
         lesson = runner.course.lesson_of(step.id).id
         if lesson != prepared and step.kind.acts and not runner.statuses[step.id].done:
-            prepared, lines = lesson, list[str]()
+            prepared = lesson
+            lines = list[str]()
             # A lesson that has to start again is run up to this step.
             place = step.id if list_needed_steps(runner.progress, runner.course.lesson_of(step.id)) else lesson
             if not await prepare(

@@ -22,7 +22,8 @@ async def restart_cluster(runner: Runner, report: Callable[[str], object], witho
 
     A fault that a lesson has caused on purpose stays. `without` is as in `Runner.run`.
     """
-    condition, faulty = find_built_condition(runner), _find_lesson_with_fault(runner)
+    condition = find_built_condition(runner)
+    faulty = _find_lesson_with_fault(runner)
     try:
         if faulty is not None and not await _was_restarted(runner, faulty):
             if condition is not None and await runner.find_missing(condition):

@@ -202,7 +202,8 @@ class Runner:
 
     def _find_open_lessons(self) -> set[str]:
         """Return the ids of the unfinished lesson and of the one that was last on the screen."""
-        unfinished, last = self.find_unfinished_lesson(), self.progress.shown or self.progress.last
+        unfinished = self.find_unfinished_lesson()
+        last = self.progress.shown or self.progress.last
         return {
             lesson.id
             for lesson in self.course.lessons
@@ -249,7 +250,8 @@ class Runner:
         A lesson that has ended begins again, since its steps need each other's effects. In other lessons, only the
         exercise after the step is open again. No check, typed command or other run opens a finished step.
         """
-        step, lesson = self.course.step(step_id), self.course.lesson_of(step_id)
+        step = self.course.step(step_id)
+        lesson = self.course.lesson_of(step_id)
         if step.id != lesson.end and self.progress.record(step.id).done and has_ended(self.progress, lesson):
             self.tracker.reset_runs(lesson)
         elif (exercise := find_exercise(self.course, step)) is not None:

@@ -70,7 +70,8 @@ def fill_target(step: Step, names: LabNames, values: Mapping[str, str]) -> Comma
 
     Unknown placeholders stay in the text.
     """
-    target, values = step.kind.target, {**values, "auth_method": names.auth_method}
+    target = step.kind.target
+    values = {**values, "auth_method": names.auth_method}
     return CommandTarget(
         fill_placeholders(names.adapt_text(target.node), values),
         target.user,
@@ -84,7 +85,8 @@ async def fetch_target(step: Step, evaluator: StepEvaluator, command: str | None
     Raises LabError if a placeholder such as the leader is unknown.
     """
     text = step.kind.target.command if command is None else command
-    placeholders, values = find_placeholders(step.kind.target.node, text), evaluator.values
+    placeholders = find_placeholders(step.kind.target.node, text)
+    values = evaluator.values
     if unknown := (placeholders & evaluator.course.keeping_steps.keys()) - values.keys():
         problem = evaluator.names.adapt_text(describe_unknown_value(evaluator.course, min(unknown)))
         raise LabError(f"{problem}.", todo="Run that step first.")
@@ -137,8 +139,14 @@ class StepExecution:
         self.step = step
         self.run = Run(step.id)
         """All that is known about the run so far."""
-        self._course, self._evaluator, self._start_order, self._journal = course, evaluator, start_order, journal
-        self._command, self._confirm, self._free_subnet, self._without = command, confirm, free_subnet, without
+        self._course = course
+        self._evaluator = evaluator
+        self._start_order = start_order
+        self._journal = journal
+        self._command = command
+        self._confirm = confirm
+        self._free_subnet = free_subnet
+        self._without = without
         self._prepares = prepares
         self._output = HeadTailBuffer()
         self._started = time.monotonic()
@@ -200,8 +208,10 @@ class StepExecution:
 
     async def find_refusal(self) -> StepEnded | None:
         """End the run if another lesson, the step's guard or the start order of Patroni forbids it now."""
-        progress, names = self._evaluator.progress, self._evaluator.names
-        unfinished, lesson = find_unfinished_lesson(progress, self._course), self._course.lesson_of(self.step.id)
+        progress = self._evaluator.progress
+        names = self._evaluator.names
+        unfinished = find_unfinished_lesson(progress, self._course)
+        lesson = self._course.lesson_of(self.step.id)
         if unfinished is not None and unfinished is not lesson:
             reason = describe_unfinished_lesson(unfinished, self._course, names.adapt_text)
             todo = complete_commands(f"Run `pghalab goto {lesson.id}` to run it and to prepare this lesson.")
@@ -321,7 +331,9 @@ class StepExecution:
 
     async def _stream(self, target: CommandTarget, source: CommandStream) -> AsyncGenerator[RunEvent, None]:
         """Yield the events of a running command, and save its output and exit status."""
-        step, result, user = self.step.id, None, target.user if target.node else ""
+        step = self.step.id
+        result = None
+        user = target.user if target.node else ""
         with self._journal.log(step) as log:
             yield self.report(CommandStarted(step, target.node, user, target.command, log.path))
             async with aclosing(source) as pieces:
@@ -391,7 +403,8 @@ class StepExecution:
         most_passed = 0
         attempt = 0
         while True:
-            began, links = time.monotonic(), self._evaluator.links()
+            began = time.monotonic()
+            links = self._evaluator.links()
             (groups,) = await self._evaluator.check_steps([self.step])
             current = tuple(result for group in groups for result in group)
             if (passed := sum(result.ok for result in current)) > most_passed:

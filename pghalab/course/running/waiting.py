@@ -134,6 +134,7 @@ async def wait_for_condition(
             seen = {(cause.name, cause.nodes) for cause in earlier}
             if confirmed := tuple(cause for cause in causes if (cause.name, cause.nodes) in seen):
                 return Lack(missing, confirmed)
-            earlier, diagnosed = causes, time.monotonic()
+            earlier = causes
+            diagnosed = time.monotonic()
         await asyncio.sleep(RETRY_EVERY)
     return None

@@ -58,7 +58,8 @@ class AnswerIndex:
         found_words: Counter[int] = Counter()
         matching: set[int] = set()
         for meaning in meanings:
-            rows, in_text = self._phrases.find(meaning.terms), self._texts.find(meaning.terms)
+            rows = self._phrases.find(meaning.terms)
+            in_text = self._texts.find(meaning.terms)
             asked = Counter(self._answer_of_phrase[row] for row in rows)
             weight = self._weigh(meaning, len(asked), len(in_text - asked.keys()))
             for number, count in asked.items():
@@ -74,7 +75,8 @@ class AnswerIndex:
                 matching.update(asked, in_text)
         best_phrases: defaultdict[int, float] = defaultdict(float)
         for row, score in phrase_scores.items():
-            number, share = self._answer_of_phrase[row], min(1, max(1, found_words[row]) / self._lengths[row])
+            number = self._answer_of_phrase[row]
+            share = min(1, max(1, found_words[row]) / self._lengths[row])
             best_phrases[number] = max(score * share, best_phrases[number])
         ranked = sorted(matching, key=lambda number: (-scores[number] - best_phrases[number], number))
         return [self._answers[number] for number in ranked]

@@ -104,7 +104,8 @@ def _list_entries(course: Course) -> Iterator[tuple[StepHit, tuple[str, str, str
             details = [step.expect, step.notes, *step.hints, "" if step.kind.stage_work else step.kind.target.command]
             prose = step.prose
             if isinstance(step.kind, QuestionStep):
-                prose, details = f"{prose}\n{step.kind.text}", [*details, *step.kind.explain]
+                prose = f"{prose}\n{step.kind.text}"
+                details = [*details, *step.kind.explain]
             # The text after an exercise explains its solution.
             shown, hidden = ("", step.after) if step.kind.exercise else (step.after, "")
             texts = step.title, f"{prose} {shown}", " ".join((hidden, *details))

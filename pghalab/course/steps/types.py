@@ -143,7 +143,8 @@ class QuestionStep(StepType):
 
     def mark_completed(self, record: Record) -> None:
         """Save the correct answer."""
-        record.choice, record.right = self.right, True
+        record.choice = self.right
+        record.right = True
 
 
 Unit = Literal["seconds", "rows"]
@@ -171,7 +172,8 @@ class EstimateStep(StepType):
     @classmethod
     def read(cls, block: LocatedMapping) -> EstimateStep:
         """Read the question from a step's block; raises LessonError."""
-        line, data = block.line("estimate"), block.data["estimate"]
+        line = block.line("estimate")
+        data = block.data["estimate"]
         if set(data) != set(_ESTIMATE_KEYS) or not all(isinstance(value, str) for value in data.values()):
             raise LessonError(line, f"an estimate needs the texts {', '.join(_ESTIMATE_KEYS)}, and nothing else")
         if data["unit"] not in get_args(Unit):

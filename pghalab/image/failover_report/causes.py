@@ -29,10 +29,12 @@ class Evidence:
 
     def __init__(self, outage: Outage, events: List[Event], times: List[float], logs: List[Log], until: float) -> None:
         """`times` are those of the events, and `until` is the start of the next outage."""
-        self.outage, self.logs = outage, logs
+        self.outage = outage
+        self.logs = logs
         self.old = outage.old or "the old leader"
         self.start = outage.start.when
-        healthy, reason = outage.healthy, outage.reason
+        healthy = outage.healthy
+        reason = outage.reason
         beats = events[bisect.bisect(times, healthy.when - 45) : bisect.bisect(times, healthy.when)] if healthy else []
         self.is_steady = len({event.when for event in beats if event.kind == "leads" and event.node == outage.old}) >= 3
         """Whether the leader logged each cycle. In an extract, or with deduplicate_heartbeat_logs, a gap is normal."""
@@ -125,7 +127,9 @@ def _weigh_stated(evidence: Evidence) -> Iterator[Finding]:
 
 def _weigh_system(evidence: Evidence) -> Iterator[Finding]:
     """These count whatever Patroni's reason is, but a stop after that reason is only a repair or an effect."""
-    old, reasons, memory = evidence.old, evidence.outage.reasons, evidence.find_own("memory")
+    old = evidence.old
+    reasons = evidence.outage.reasons
+    memory = evidence.find_own("memory")
     until = reasons[0].when + 1 if reasons else float("inf")
     ordered = [event for event in evidence.find_own("ordered") if event.when <= until]
     killed = [event for event in evidence.find_own("killed") if event.when <= until]
@@ -144,7 +148,8 @@ def _weigh_system(evidence: Evidence) -> Iterator[Finding]:
 
 
 def _weigh_postgres(evidence: Evidence) -> Iterator[Finding]:
-    old, reason = evidence.old, evidence.outage.reason
+    old = evidence.old
+    reason = evidence.outage.reason
     assert reason is not None
     if evidence.was_restarted and evidence.pulse[0].when <= evidence.outage.reasons[0].when:
         # After a start of Patroni, a stopped PostgreSQL is normal.
@@ -191,7 +196,8 @@ def _weigh_key(evidence: Evidence) -> Iterator[Finding]:
 
 def _weigh_stall(evidence: Evidence) -> Iterator[Finding]:
     """Patroni queries PostgreSQL before it renews the key, so a query that hangs lets the key expire."""
-    old, began = evidence.old, evidence.outage.healthy if evidence.is_steady else None
+    old = evidence.old
+    began = evidence.outage.healthy if evidence.is_steady else None
     for event in itertools.takewhile(lambda event: event.kind not in (*STORE_TROUBLE, *REASON_KINDS), evidence.pulse):
         began = event if event.kind in ("owner", "started") else began
         if event.kind == "stalled" and began and event.when - began.when > 2 * CYCLE:
@@ -202,10 +208,14 @@ def _weigh_stall(evidence: Evidence) -> Iterator[Finding]:
 
 
 def _weigh_store(evidence: Evidence) -> Iterator[Finding]:
-    old, outage, elsewhere = evidence.old, evidence.outage, evidence.elsewhere
+    old = evidence.old
+    outage = evidence.outage
+    elsewhere = evidence.elsewhere
     read_store = "Read the log of {store}."
-    denied, conflict = evidence.find_trouble("denied"), evidence.find_trouble("conflict")
-    electing, errors = evidence.find_trouble("electing"), evidence.find_trouble("store_error")
+    denied = evidence.find_trouble("denied")
+    conflict = evidence.find_trouble("conflict")
+    electing = evidence.find_trouble("electing")
+    errors = evidence.find_trouble("store_error")
     failures = evidence.find_trouble("tried", "unreachable", "offline")
     others = {event.node for event in elsewhere}
     cut_off = [event for event in elsewhere if event.kind in ("unreachable", "electing", "store_error")]
@@ -250,7 +260,9 @@ def _weigh_store(evidence: Evidence) -> Iterator[Finding]:
 
 
 def _weigh_freeze(evidence: Evidence) -> Iterator[Finding]:
-    healthy, old, reason = evidence.outage.healthy, evidence.old, evidence.outage.reason
+    healthy = evidence.outage.healthy
+    old = evidence.old
+    reason = evidence.outage.reason
     if not healthy or not evidence.pulse or evidence.was_restarted:
         return
     lines = [healthy, *(event for event in evidence.pulse if event.when <= (reason or evidence.pulse[0]).when)]
@@ -274,11 +286,13 @@ def _weigh_freeze(evidence: Evidence) -> Iterator[Finding]:
 
 def _weigh_absence(evidence: Evidence) -> Iterator[Finding]:
     """The leader gave no reason in time, so only its system and the other nodes can show one."""
-    old, outage = evidence.old, evidence.outage
+    old = evidence.old
+    outage = evidence.outage
     journal = _JOURNAL.format(old=old)
     refused, hanging, silent = (evidence.find_requests(kind) for kind in ("refused", "hanging", "silent"))
     shutdown = [event for event in evidence.find_own("shutdown") if event.when <= evidence.start]
-    booted, chosen = evidence.find_own("booted", late=AFTER), evidence.find("chosen")
+    booted = evidence.find_own("booted", late=AFTER)
+    chosen = evidence.find("chosen")
     delay = evidence.start - outage.healthy.when if outage.healthy and evidence.is_steady else None
     is_quiet = evidence.was_restarted or not any(event.when < evidence.start for event in evidence.pulse)
     # A key that is free before it could expire was probably given back.

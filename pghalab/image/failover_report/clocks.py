@@ -51,7 +51,8 @@ class Clocks:
         )
 
     def _align(self, pending: Dict[str, Landmarks], placed: Landmarks, stated: Dict[str, int]) -> None:
-        is_utc, found = True, list(stated.values())
+        is_utc = True
+        found = list(stated.values())
         while pending:
             usual = Counter(found).most_common(1)[0][0] if found else 0
             matches = ((node, _find_offset(pending[node], placed, stated.get(node, usual))) for node in sorted(pending))
@@ -59,7 +60,8 @@ class Clocks:
                 ((node, offset) for node, offset in matches if offset is not None), (min(pending), None)
             )
             if offset is None:
-                is_utc, offset = False, stated.get(node, usual)
+                is_utc = False
+                offset = stated.get(node, usual)
             elif offset != stated.get(node, usual):
                 zone = (
                     f"is in the zone {format_zone(offset)}" if is_utc else f"differs by {(offset - usual) / HOUR:+g} h"
@@ -127,7 +129,8 @@ def _find_landmarks(groups: Iterable[List[Event]]) -> Landmarks:
     landmarks: Landmarks = defaultdict(list)
     for group in groups:
         events = sorted((event for event in group if has_time(event.when)), key=lambda event: event.when)
-        owner, seen_at = "", 0.0
+        owner = ""
+        seen_at = 0.0
         last: Dict[str, float] = {}
         for event in events:
             names = []
@@ -136,7 +139,8 @@ def _find_landmarks(groups: Iterable[List[Event]]) -> Landmarks:
                 # A node that was away learns of the change late.
                 if event.kind == "promoted" or (owner not in ("", named) and event.when - seen_at < MINUTE):
                     names += [f"leader {named}", f"gone {owner}"]
-                owner, seen_at = named, event.when
+                owner = named
+                seen_at = event.when
             if event.kind in ("promoted", "returned", "timeline"):
                 names.append(f"promotion {event.node}")
             elif event.kind in ("spawned", "booting"):

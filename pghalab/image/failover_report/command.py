@@ -95,7 +95,8 @@ def build_report(
 
     read_around(logs, _select_times(select(find_outages(clocks.merge(events))), clocks))
     events = clocks.merge(assign_nodes(logs))
-    outages, times = select(find_outages(events)), [event.when for event in events]
+    outages = select(find_outages(events))
+    times = [event.when for event in events]
     printer = Printer(logs, clocks)
     lines = [f"Since {format_time(since.wall)}:"] if since else []
     for outage, until in zip(outages, [*(later.first.when for later in outages[1:]), float("inf")]):

@@ -188,9 +188,12 @@ def _join_lines(lines: Iterable[bytes]) -> Iterator[bytes]:
 
 def _flatten_json(stream: IO[bytes]) -> Iterator[bytes]:
     """Yield a line for each object of a JSON array, or of `journalctl -o json-pretty`."""
-    decoder, gap, text = json.JSONDecoder(), re.compile(r"[\s,\[\]\ufeff]*"), ""
+    decoder = json.JSONDecoder()
+    gap = re.compile(r"[\s,\[\]\ufeff]*")
+    text = ""
     for chunk in codecs.iterdecode(iter(lambda: stream.read(BLOCK_SIZE), b""), "utf-8", "replace"):
-        text, position = text + chunk, 0
+        text = text + chunk
+        position = 0
         while True:
             spaces = gap.match(text, position)
             position = spaces.end() if spaces else position
@@ -210,7 +213,8 @@ def _flatten_journal(stream: IO[bytes]) -> Iterator[bytes]:
     """Yield a line of JSON for each entry of `journalctl -o export` or `-o verbose`."""
     record: Dict[str, str] = {}
     for line in iter(lambda: stream.readline(BLOCK_SIZE), b""):
-        field, heading = _JOURNAL_FIELD.match(line), re.match(rb"(\w.*) \[s=[0-9a-f]+;", line)
+        field = _JOURNAL_FIELD.match(line)
+        heading = re.match(rb"(\w.*) \[s=[0-9a-f]+;", line)
         if (heading or not line.strip()) and "MESSAGE" in record:
             yield json.dumps(record).encode() + b"\n"
             record = {}

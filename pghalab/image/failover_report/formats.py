@@ -74,7 +74,8 @@ def _split_prefix(text: str, is_first: bool) -> Tuple[Optional[Stamp], str, str]
     stamp, rest = split_stamp(text)
     uptime = _MONOTONIC.match(text) if is_first and not stamp else None
     if uptime:
-        stamp, rest = Stamp(float(uptime[2]), 0) if uptime[2] else None, text[uptime.end() :]
+        stamp = Stamp(float(uptime[2]), 0) if uptime[2] else None
+        rest = text[uptime.end() :]
     if stamp or uptime:
         tag = _AFTER_TIME.match(rest)
         if not tag:

@@ -47,7 +47,10 @@ class Log:
     """A log, and what is known about it."""
 
     def __init__(self, source: Input, number: int, member: Member) -> None:
-        self.source, self.number, self.name, self.problem = source, number, member.name, member.problem
+        self.source = source
+        self.number = number
+        self.name = member.name
+        self.problem = member.problem
         self.blocks: List[Block] = []
         self.events: Dict[int, List[Event]] = {}
         self.programs: Set[str] = set()
@@ -107,7 +110,8 @@ def _scan(log: Log, member: Member, since: Optional[float]) -> None:
         if PATRONI in log.programs or b" I am " in data:
             if _HEARTBEAT.search(data):
                 _index_heartbeats(log, data)
-            previous, owners = owners, _find_owners(data)
+            previous = owners
+            owners = _find_owners(data)
             has_changed = owners != previous or len(owners) > 1
             matters = matters or has_changed or any(trigger in data for trigger in TRIGGERS)
         if matters:
@@ -127,7 +131,8 @@ def _index_heartbeats(log: Log, data: bytes) -> None:
     if len(rows) > data.count(b"Lock owner") + 2:
         log.cycle = max(log.cycle, _measure_cycle(rows[:8]), _measure_cycle(rows[-8:]))
     for run in (rows[start : start + 60] for start in range(0, len(rows), 60)):
-        first, last = _find_stamp(run), _find_stamp(run[::-1])
+        first = _find_stamp(run)
+        last = _find_stamp(run[::-1])
         if first and last and abs(last.wall - first.wall) <= len(run) * (log.cycle or CYCLE):
             log.healthy_spans.append((first, last))
         else:
@@ -152,7 +157,8 @@ def _find_stamp(rows: List[bytes]) -> Optional[Stamp]:
 
 def _show_progress(member: Member, blocks: Iterator[Tuple[int, bytes]]) -> Iterator[Tuple[int, bytes]]:
     """Pass the blocks on. In a terminal, show how much of a compressed file has been read."""
-    is_shown, shown_at = member.is_packed and sys.stderr.isatty(), 0.0
+    is_shown = member.is_packed and sys.stderr.isatty()
+    shown_at = 0.0
     try:
         for offset, data in blocks:
             if is_shown and time.monotonic() - shown_at > 0.2:
@@ -190,7 +196,8 @@ def _parse_block(
     log: Log, block: Block, data: bytes, is_near: Optional[Callable[[Log, Stamp, Stamp], bool]] = None
 ) -> None:
     events = []
-    stamp, host = block.first, ""
+    stamp = block.first
+    host = ""
     for row in join_wrapped(data).splitlines():
         if not row or (POSTGRES in log.programs and is_statement(row)):
             continue

@@ -4,7 +4,10 @@ import re
 from functools import lru_cache
 from typing import NamedTuple, Optional, Tuple
 
-PATRONI, POSTGRES, ETCD, SYSTEM = "Patroni", "PostgreSQL", "etcd", "system"
+PATRONI = "Patroni"
+POSTGRES = "PostgreSQL"
+ETCD = "etcd"
+SYSTEM = "system"
 
 
 class Sign(NamedTuple):

@@ -21,7 +21,8 @@ class Outage:
     """The time from a leader's failure to the next working leader, which can be the same node."""
 
     def __init__(self, old: str, first: Event, healthy: Optional[Event], after: float) -> None:
-        self.old, self.new = old, ""
+        self.old = old
+        self.new = ""
         self.first, self.healthy, self.after = first, healthy, after
         """The first sign of it, the old leader's last healthy line, and the end of the outage before."""
         self.end: Optional[Event] = None
@@ -112,7 +113,8 @@ class _Tracker:
         return owner in self.logged
 
     def _apply(self, event: Event) -> None:
-        kind, current = event.kind, self.current
+        kind = event.kind
+        current = self.current
         if kind in (*STOPS, *ALARMS):
             self.alarms.setdefault(event.node, event)
         elif kind in ("leads", "follows", "promoted", "returned"):
@@ -132,7 +134,8 @@ class _Tracker:
             self._close(current, event, event.node)
         elif kind in VACANT_KINDS and (event.when - self.ended_at > STALE or (current and current.is_certain)):
             outage = self.open(self.leader, event)
-            outage.vacancy, outage.is_certain = outage.vacancy or event, True
+            outage.vacancy = outage.vacancy or event
+            outage.is_certain = True
         elif kind in STOPS and event.node == self.leader:
             # Not certain, because a paused Patroni leaves PostgreSQL running.
             self.open(self.leader, event)
@@ -161,11 +164,15 @@ class _Tracker:
         self.current = None
 
     def _close(self, outage: Outage, event: Event, new: str) -> None:
-        outage.end, outage.new, outage.is_certain = event, new, True
+        outage.end = event
+        outage.new = new
+        outage.is_certain = True
         if outage.old != new:
             self.deposed[outage.old] = outage
         self.deposed.pop(new, None)
-        self.current, self.leader, self.ended_at = None, new, event.when
+        self.current = None
+        self.leader = new
+        self.ended_at = event.when
 
     def _step_down(self, event: Event) -> None:
         node = event.node
@@ -174,12 +181,16 @@ class _Tracker:
             # Only a former leader writes such a line, so it is the old leader that an earlier outage lacks.
             outage = self.deposed.pop("", None) or Outage(node, self.alarms.get(node, event), None, self.ended_at)
             if outage.end is None:
-                outage.end, outage.new, outage.is_certain = event, self.leader, True
+                outage.end = event
+                outage.new = self.leader
+                outage.is_certain = True
                 self.outages.insert(len(self.outages) - bool(self.current), outage)
             self.deposed[node] = outage
         if outage is None:
-            outage, self.leader = self.open(node, event), node
-        outage.old, outage.is_certain = node, True
+            outage = self.open(node, event)
+            self.leader = node
+        outage.old = node
+        outage.is_certain = True
         outage.reasons.append(event)
 
     def _promote(self, event: Event) -> None:

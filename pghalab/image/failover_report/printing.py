@@ -35,7 +35,8 @@ class Printer:
     """Writes the parts of a report."""
 
     def __init__(self, logs: List[Log], clocks: Clocks) -> None:
-        self.logs, self.clocks = logs, clocks
+        self.logs = logs
+        self.clocks = clocks
         stores: Counter[str] = sum((log.stores for log in logs), Counter())
         self.store = stores.most_common(1)[0][0] if stores else "the key store"
         levels = zip(*(log.name.split("/")[:-1] for log in logs))
@@ -105,7 +106,8 @@ class Printer:
 
     def _list_obstacles(self, evidence: Evidence) -> List[str]:
         """Return why no replica took over, unless one did so in time."""
-        outage, ended = evidence.outage, evidence.outage.ended
+        outage = evidence.outage
+        ended = evidence.outage.ended
         if not outage.is_certain or (outage.new != outage.old and ended - evidence.start <= STALE):
             return []
         events = [event for event in evidence.events if evidence.start <= event.when < ended]
@@ -138,7 +140,8 @@ class Printer:
             key = event.node, self._meaning(event)
             count = counts.pop(key, 0)
             if count:
-                clock, times = format_time(event.when + shift, "%H:%M:%S"), f" ({count} times)" if count > 1 else ""
+                clock = format_time(event.when + shift, "%H:%M:%S")
+                times = f" ({count} times)" if count > 1 else ""
                 yield f" {'>' if key in proven else ' '}  {clock}  {event.node:<{width}}  {key[1]}{times}"
 
     def describe_calm(self, events: List[Event], gaps: List[Tuple[Event, Event]]) -> Iterator[str]:
@@ -189,7 +192,8 @@ class Printer:
                 )
 
     def _span(self, log: Log) -> str:
-        first, last = log.blocks[0].first, log.blocks[-1].last
+        first = log.blocks[0].first
+        last = log.blocks[-1].last
         if not has_time(last.wall):
             return "no timestamps in a known format"
         begin, end = (
@@ -217,7 +221,8 @@ def _state(finding: Finding) -> str:
 
 def _find_dangers(evidence: Evidence, shift: int) -> Iterator[str]:
     """Yield a sentence for each danger: a slow demotion or promotion, two primaries, and lost changes."""
-    outage, promotion = evidence.outage, evidence.outage.promotion_time
+    outage = evidence.outage
+    promotion = evidence.outage.promotion_time
     if outage.demotion_time > STALE:
         yield f"{outage.old} began to step down, but its demotion was still running after {outage.demotion_time:.0f} s."
     # Patroni logs the new leader when the promotion begins, but PostgreSQL is read-only until it ends.

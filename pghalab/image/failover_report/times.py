@@ -6,7 +6,9 @@ import time
 from functools import lru_cache
 from typing import NamedTuple, Optional, Tuple
 
-MINUTE, HOUR, DAY = 60, 3600, 86400
+MINUTE = 60
+HOUR = 3600
+DAY = 86400
 NO_YEAR = 1972
 """The year of a timestamp that has none. It is a leap year, so that each date is valid."""
 MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
@@ -87,7 +89,8 @@ def add_year(wall: float, near: float) -> float:
     """Return a time without a year in the year that puts it closest to `near`. Other times stay as they are."""
     if has_year(wall) or not has_time(wall):
         return wall
-    rest, year = time.gmtime(wall)[1:6], time.gmtime(near).tm_year
+    rest = time.gmtime(wall)[1:6]
+    year = time.gmtime(near).tm_year
     candidates = (calendar.timegm((year + step, *rest)) + wall % 1 for step in (-1, 0, 1))
     return min(candidates, key=lambda candidate: abs(candidate - near))
 

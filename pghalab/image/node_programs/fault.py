@@ -27,7 +27,8 @@ FOLDER = Path("/var/lib/postgresql/fault")
 """One file for each active fault, with the files and settings of before."""
 ROWS = 1000
 """The rows of the table that shows whether a repair has lost any."""
-ETCD_YAML, PATRONI_YAML = "/pgha/config/etcd.yaml", "/pgha/config/patroni.yaml"
+ETCD_YAML = "/pgha/config/etcd.yaml"
+PATRONI_YAML = "/pgha/config/patroni.yaml"
 CTL = f"patronictl -c {PATRONI_YAML}"
 END_ETCD = "pkill -x etcd; while pgrep -x etcd > /dev/null; do sleep 0.1; done"
 START_ETCD = (

@@ -53,7 +53,8 @@ def find_clients() -> list[int]:
 
 def wait_for_order(client: int, seconds: float) -> bool:
     """Return whether the client stores one more order in time."""
-    before, deadline = query("select count(*) from web_orders"), time.monotonic() + seconds
+    before = query("select count(*) from web_orders")
+    deadline = time.monotonic() + seconds
     while query("select count(*) from web_orders") == before:
         if time.monotonic() > deadline or client not in find_clients():
             return False

@@ -208,13 +208,15 @@ def follow_failover(cut: PowerCut, victims: Sequence[str], *, leader_died: bool)
     owner = victims[0] if leader_died else None
     while not (successor := find_successor(survivors, dead_since)):
         # The time comes first: etcd can answer after the first order, whose line follows.
-        now, key = time.time(), read_leader_key(etcd_nodes)
+        now = time.time()
+        key = read_leader_key(etcd_nodes)
         if key is not None and key != owner:
             if owner in victims and key not in victims:
                 cut.say("The leader key in etcd runs out.", now)
             if key and key not in victims and owner is not None:
                 cut.say(f"{key} takes the key.", now)
-            owner, changed = key, now
+            owner = key
+            changed = now
         # The key of a dead node runs out in any case, however long its ttl is.
         if key in victims:
             changed = now
@@ -267,7 +269,8 @@ def main() -> int:
         cut.save()
         print(f"power-off: {error}", file=sys.stderr)
         return NOT_OFF
-    cut.problem, cut.ended = "", time.time()
+    cut.problem = ""
+    cut.ended = time.time()
     announce(cut, victims)
     cut.save()
     if arguments.no_wait:

@@ -144,7 +144,8 @@ def compare(server: str, orders: Sequence[Row], tables: dict[str, Table]) -> Cop
 
 
 def compare_all(orders: Sequence[Row]) -> dict[str, Copy | None]:
-    servers, tables = list_servers(), read_tables()
+    servers = list_servers()
+    tables = read_tables()
     with ThreadPoolExecutor() as pool:
         return dict(zip(servers, pool.map(lambda server: compare(server, orders, tables), servers), strict=True))
 
@@ -169,7 +170,8 @@ def raise_alert() -> str:
 
 def wait_for_order(seconds: float) -> str:
     """Return the server that confirms an order within this time; empty if none does."""
-    began, deadline = time.time(), time.monotonic() + seconds
+    began = time.time()
+    deadline = time.monotonic() + seconds
     while not (rows := read_rows("shop", began)) and time.monotonic() < deadline:
         time.sleep(0.25)
     return rows[-1].server if rows else ""
@@ -220,11 +222,14 @@ def count(*, with_copies: bool) -> str:
     if not writer.read_pid("shop"):
         raise SystemExit(f"No result, because the shop's program has ended. See {SHOP}/shop.log.")
     seller = wait_for_order(SELLS_WITHIN)
-    orders, tables = read_rows("shop"), read_tables()
-    alert, failovers = float((SHOP / "alert").read_text()), [(cut["began"], cut["ended"]) for cut in cuts]
+    orders = read_rows("shop")
+    tables = read_tables()
+    alert = float((SHOP / "alert").read_text())
+    failovers = [(cut["began"], cut["ended"]) for cut in cuts]
     outages = [split_outage(outage, alert, failovers) for outage in find_outages(orders, time.time())]
     before, after, failover = (sum(outage[key] for outage in outages) for key in ("before", "seconds", "failover"))
-    seconds, apart = f"{after - failover} s without the shop", describe_seconds(before, failover)
+    seconds = f"{after - failover} s without the shop"
+    apart = describe_seconds(before, failover)
     if seller:
         best = compare(seller, orders, tables)
         if best is None:

@@ -26,7 +26,8 @@ from .servers import PASSFILE, Connection, fetch_row
 
 WAL = Path("/pgdata/17/data/pg_wal")
 WALDUMP = "/usr/lib/postgresql/17/bin/pg_waldump"
-BEAT_EVERY, READ_EVERY = 0.2, 0.5
+BEAT_EVERY = 0.2
+READ_EVERY = 0.5
 READS_ON = 2.0
 """Seconds for which the WAL is still read after the server has become a replica."""
 FIRST_USER_OID = 16384
@@ -59,7 +60,8 @@ class WalReader:
     """Finds the commits of one database in one timeline."""
 
     def __init__(self, database: int, timeline: int, start: int) -> None:
-        self.timeline, self.start = timeline, start
+        self.timeline = timeline
+        self.start = start
         self.last = -1
         """Where the last record that was read begins."""
         self.relation = re.compile(rf" rel \d+/{database}/(\d+) ")
@@ -114,12 +116,14 @@ class Watcher:
 
     def beat(self, connection: Connection) -> None:
         """Commit once if the server leads."""
-        is_new, self.was_seen = not self.was_seen, True
+        is_new = not self.was_seen
+        self.was_seen = True
         if fetch_row(connection, "select pg_is_in_recovery()")[0]:
             self.replica_since = self.replica_since or time.monotonic()
             return
         name, position = fetch_row(connection, POSITION)
-        timeline, self.replica_since = int(name, 16), None
+        timeline = int(name, 16)
+        self.replica_since = None
         if self.reader is None or self.reader.timeline != timeline:
             start = parse_lsn(position) if is_new else self.print_forks(name)
             self.reader = WalReader(self.database, timeline, start)

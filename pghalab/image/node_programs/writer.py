@@ -178,7 +178,10 @@ class Writer:
             # The row before the first one of this run is from before a restore.
             if status.last:
                 status.longest = find_longest([status.longest, *find_gaps(self.rows[-2:])]) or status.longest
-            status.confirmed, status.server, status.last, status.error = len(self.rows), row.server, row.at, ""
+            status.confirmed = len(self.rows)
+            status.server = row.server
+            status.last = row.at
+            status.error = ""
             status.strip[int(row.at)] = status.strip.get(int(row.at), 0) + 1
 
     def save_status(self) -> None:

@@ -199,7 +199,8 @@ def make_container(engine: Engine, spec: NodeSpec, *, podman: bool) -> str:
     """Create a node's container without starting it, and return its ID; raises the SDK's exceptions."""
     from docker.types import Ulimit
 
-    api, limits = engine.api, spec.limits
+    api = engine.api
+    limits = spec.limits
     files = [Ulimit(name="fsize", soft=limits.file_size, hard=limits.file_size)] if limits.file_size else None
     aliases = node_dns.list_aliases(spec, podman=podman)
     raw = api.create_container(

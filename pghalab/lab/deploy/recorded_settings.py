@@ -97,7 +97,8 @@ def require_same_settings(settings: LabSettings, volumes: Iterable[FoundVolume])
 
 def describe_differences(settings: LabSettings, stored: StoredSettings) -> tuple[list[str], str]:
     """Describe the differences between current and stored settings, and return the command with the stored ones."""
-    differs, options = [], []
+    differs = []
+    options = []
     if stored.subnet not in (None, settings.subnet):
         differs.append(f"subnet {stored.subnet} (now {settings.subnet})")
         options.append(f"-s {stored.subnet}")

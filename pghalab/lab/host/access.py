@@ -14,7 +14,9 @@ def suggest_access(path: Path, root: Path) -> str:
         return f"{barred} bars the way. Set PGHALAB_STATE_DIR to another folder."
     if _is_on_read_only_disk(barred):
         return f"{barred} is on a read-only file system. Copy the state folder, and set PGHALAB_STATE_DIR to the copy."
-    user, name, is_folder = os.geteuid(), shlex.quote(str(barred)), barred.is_dir()
+    user = os.geteuid()
+    name = shlex.quote(str(barred))
+    is_folder = barred.is_dir()
     if barred.stat().st_uid == user:
         return f"Allow yourself access: chmod u+{'rwx' if is_folder else 'rw'} {name}"
     what = "folder" if is_folder else "file"
@@ -31,7 +33,8 @@ def suggest_state_folder(home: Path) -> str:
     # /var/tmp survives a restart of the machine.
     shared = [Path(parent, f"pghalab-state-{os.geteuid()}") for parent in ("/var/tmp", "/tmp")]
     for folder in (home / "pghalab-state", *shared):
-        name, mode = shlex.quote(str(folder)), os.W_OK | os.X_OK
+        name = shlex.quote(str(folder))
+        mode = os.W_OK | os.X_OK
         if os.access(folder.parent, mode) and folder.parent.is_dir() and not os.path.lexists(folder):
             return f"mkdir -m 700 {name} && export PGHALAB_STATE_DIR={name}"
         if os.access(folder, mode) and folder.is_dir() and folder.lstat().st_uid == os.geteuid():

@@ -182,7 +182,8 @@ def _suggest_podman_at(address: EngineAddress, system: System, *, root: bool) ->
 
 def suggest_socket_access(socket: Path) -> Advice:
     """Suggest how to get permission for an engine's socket."""
-    user, group = "", "docker"
+    user = ""
+    group = "docker"
     with contextlib.suppress(KeyError, OSError):
         user = pwd.getpwuid(os.geteuid()).pw_name
         owner = grp.getgrgid(socket.stat().st_gid)

@@ -15,7 +15,9 @@ from pghalab.lab.host.files import UnusableFile, read_text
 
 LONGEST_LINE = 256 * 1024
 """Longest line of the protocol, in bytes."""
-_FOLDER, _SOCKET, _ELSEWHERE = "door", "socket", "elsewhere"
+_FOLDER = "door"
+_SOCKET = "socket"
+_ELSEWHERE = "elsewhere"
 _LONGEST_PATH = 100
 """Longest path of a socket in bytes; the limit is 104 on macOS and 108 on Linux, with a null byte."""
 _log = logging.getLogger(__name__)

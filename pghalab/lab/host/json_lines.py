@@ -25,7 +25,8 @@ class JsonLines:
     """One end of a connection. Iterate over it to receive messages; a line that is not JSON raises ValueError."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        self._reader, self._writer = reader, writer
+        self._reader = reader
+        self._writer = writer
 
     def __aiter__(self) -> JsonLines:
         return self

@@ -163,7 +163,8 @@ class BuildLog:
         )
 
     def _close(self) -> None:
-        rest, self._partial = self._partial, ""
+        rest = self._partial
+        self._partial = ""
         self._line(rest)
 
     def _line(self, raw: str) -> str | None:

@@ -110,7 +110,8 @@ async def _copy(engine: Engine, settings: LabSettings, source: SnapshotInfo, nam
 def _fit(settings: LabSettings, source: SnapshotInfo, password: str) -> LabSettings:
     """Return the settings with the values to which the data of a snapshot is tied."""
     stored = recorded_settings.from_labels(source.settings)
-    containers, prefix = settings.containers or settings.prefix, stored.prefix or settings.prefix
+    containers = settings.containers or settings.prefix
+    prefix = stored.prefix or settings.prefix
     return checked(
         replace(
             settings,

@@ -80,7 +80,8 @@ async def create_snapshot(
             todo=f"Choose another name, or remove the snapshot: pghalab snapshot --remove {name}",
             kind="taken",
         )
-    named, name = name, name or automatic_name(time.time(), existing, place.before)
+    named = name
+    name = name or automatic_name(time.time(), existing, place.before)
     nodes = await lifecycle.fetch_nodes(engine, settings)
     lab_volumes = tuple(
         volume.name for volume in volumes if volume.lab == settings.name and not _is_snapshots(volume.labels)
@@ -233,7 +234,8 @@ async def _save_node_files(engine: Engine, running: Mapping[str, FoundContainer]
 
 async def _copy_changes(engine: Engine, copier: str, running: Mapping[str, FoundContainer]) -> tuple[float, float]:
     """Pause the nodes and copy the latest changes; return the time of the pause and its length in seconds."""
-    paused_at, began = time.time(), time.monotonic()
+    paused_at = time.time()
+    began = time.monotonic()
     try:
         await lifecycle.run_all(
             engine.call(f"Pausing {name}", engine.pause_container, container.id) for name, container in running.items()

@@ -53,7 +53,8 @@ class SnapshotManager:
 
     async def create(self, name: str, place: CoursePosition, automatic: bool, report: Report) -> None:
         """Take a snapshot at a position in the course; raises LabError."""
-        engine, versions = await self._engine(), await self._versions()
+        engine = await self._engine()
+        versions = await self._versions()
         with self._ignore_pauses():
             await create.create_snapshot(
                 engine, self._settings(), name, report, versions=versions, place=place, automatic=automatic
@@ -75,7 +76,8 @@ class SnapshotManager:
 
     async def remove(self, name: str, report: Report) -> None:
         """Remove a snapshot; raises LabError."""
-        engine, lab = await self._engine(), self._settings().name
+        engine = await self._engine()
+        lab = self._settings().name
         if not name:
             raise LabError(
                 "The snapshot's name is missing.", todo="List the names: pghalab snapshots", kind="bad-value"
@@ -93,7 +95,8 @@ class SnapshotManager:
 
     async def repair(self, report: Report, *, finish: bool) -> None:
         """Remove an unfinished snapshot, and with `finish` complete an interrupted restore; raises LabError."""
-        engine, settings = await self._engine(), self._settings()
+        engine = await self._engine()
+        settings = self._settings()
         for notice in await create.remove_unfinished(engine, settings):
             report(f"{notice}\n")
         name = store.restoring(await engine.volumes(), settings.name) if finish else ""

@@ -130,7 +130,8 @@ def _require_fits(settings: LabSettings, snapshot: SnapshotInfo, versions: Mappi
             kind="differs",
         )
     for program, parts in (("postgresql", 1), ("etcd", 2)):
-        was, now = snapshot.versions.get(program, ""), versions.get(program, "")
+        was = snapshot.versions.get(program, "")
+        now = versions.get(program, "")
         if was and now and was.split(".")[:parts] != now.split(".")[:parts]:
             raise LabError(
                 f"Snapshot {snapshot.name} contains data of {program} {was}, but image {settings.image} has {now}.",
@@ -161,7 +162,8 @@ async def _start_services(
     def of(names: tuple[str, ...]) -> dict[str, FoundContainer]:
         return {name: running[name] for name in names if name in running}
 
-    etcd, patroni = of(snapshot.etcd), of(snapshot.patroni)
+    etcd = of(snapshot.etcd)
+    patroni = of(snapshot.patroni)
     parts.next("starting etcd" if etcd else "etcd was not running")
     await _run_on(engine, etcd, scripts.START, "etcd")
     # Without a majority, etcd did not answer before the snapshot either.

@@ -110,7 +110,8 @@ def rename_volume(name: str, prefix: str) -> str:
 
 def copy_volumes(source: Path, target: Path, prefix: str) -> None:
     """Copy the volumes of a snapshot, each to its new name."""
-    size, free = disk_usage(source), shutil.disk_usage(target).free
+    size = disk_usage(source)
+    free = shutil.disk_usage(target).free
     # The copy, and the volumes of the new lab.
     if 2 * size + RESERVE > free:
         raise Problem(f"The copy needs {(2 * size + RESERVE) / 2**30:.1f} GiB, but {free / 2**30:.1f} GiB are free.")
@@ -195,12 +196,14 @@ class TemporaryEtcd:
         """Return the members of the cluster, also without a majority; raises Problem if etcd does not start."""
 
         # The list grows and changes while the member applies its log, which takes milliseconds.
-        seen, since = b"", time.monotonic()
+        seen = b""
+        since = time.monotonic()
 
         def is_settled(answer: bytes) -> bool:
             nonlocal seen, since
             if answer != seen:
-                seen, since = answer, time.monotonic()
+                seen = answer
+                since = time.monotonic()
             return time.monotonic() - since > SETTLED and json.loads(answer) is not None
 
         members: list[dict[str, Any]] = json.loads(self._wait(f"{PEERS}/members", is_settled))
@@ -245,7 +248,8 @@ def rewrite_etcd(folders: Mapping[int, Path], change: AddressChange) -> None:
         return
     with tempfile.TemporaryDirectory() as name:
         temporary = Path(name)
-        newest, saved = temporary / "newest", temporary / "saved"
+        newest = temporary / "newest"
+        saved = temporary / "saved"
         shutil.copytree(find_newest(list(existing.values())), newest)
         # The database has outdated members in etcd 3.5, so a running etcd is asked.
         with TemporaryEtcd(newest) as etcd:

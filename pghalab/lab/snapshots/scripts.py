@@ -218,7 +218,8 @@ async def copy_container(
 
     The lab's volumes are read-only, or with `back`, the snapshot's volume is.
     """
-    api, to = engine.api, data_volume(settings.name, name)
+    api = engine.api
+    to = data_volume(settings.name, name)
     created: list[str] = []
 
     def create_it() -> None:

@@ -159,7 +159,8 @@ def automatic_name(now: float, taken: Mapping[str, object], before: str = "") ->
 
 def unused_name(name: str, taken: Container[str]) -> str:
     """Return the name, with a number if it is taken."""
-    unused, number = name, 1
+    unused = name
+    number = 1
     while unused in taken:
         number += 1
         unused = f"{name}-{number}"

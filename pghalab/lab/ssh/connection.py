@@ -181,7 +181,8 @@ class SshConnection:
 
     async def close(self) -> None:
         """Close the connection and stop reconnecting."""
-        task, self._task = self._task, None
+        task = self._task
+        self._task = None
         if task is None:
             return
         connection = self._connection
@@ -283,7 +284,8 @@ class SshConnection:
         try:
             while True:
                 self._retry_requested.clear()
-                self._waiters, self._next_waiters = self._next_waiters, []
+                self._waiters = self._next_waiters
+                self._next_waiters = []
                 try:
                     self._set_failure(await self._connect_until_lost())
                     delay = self._timeouts.backoff_first
@@ -337,7 +339,8 @@ class SshConnection:
         finally:
             closed.cancel()
             frozen.cancel()
-            self._connection, self.port = None, None
+            self._connection = None
+            self.port = None
             connection.close()
             connection.abort()
         if closed in ended:

@@ -43,7 +43,8 @@ async def run_shell(node: SshNode, user: User = "root", observer: ShellObserver 
     import termios
     import tty
 
-    source, sink = sys.stdin.fileno(), descriptor()
+    source = sys.stdin.fileno()
+    sink = descriptor()
     if not os.isatty(source) or not os.isatty(sink):
         raise LabError(
             "a shell needs a terminal.",
@@ -211,7 +212,8 @@ class ShellSession(asyncssh.SSHClientSession[bytes]):
     def _continue(self) -> None:
         """Deliver the waiting output, and then let the node send more."""
         if self._waiting and self._listener is not None:
-            waiting, self._waiting = self._waiting, b""
+            waiting = self._waiting
+            self._waiting = b""
             self._deliver(waiting)
         if self._processing is None:
             self._flow.resume()

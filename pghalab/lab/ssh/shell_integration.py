@@ -171,7 +171,8 @@ class ShellIntegrationParser:
             yield from self._enter(groups["of"], groups["whose"], groups["where"])
             yield from self._end(None)
             shell = self._shells[-1]
-            shell.runs, shell.whole = True, True
+            shell.runs = True
+            shell.whole = True
             self._decoder.reset()
             yield StartMark(shell.id, shell.user, shell.node, _text(groups["text"]) if int(groups["size"]) else "")
         elif groups["ended"] in [shell.id for shell in self._shells]:

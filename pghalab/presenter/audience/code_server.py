@@ -47,7 +47,8 @@ class WordFilter(logging.Filter):
     def filter(self, record: logging.LogRecord) -> bool:
         """Remove the word and keep the record."""
         if self._word in (text := record.getMessage()):
-            record.msg, record.args = text.replace(self._word, "…"), None
+            record.msg = text.replace(self._word, "…")
+            record.args = None
         if record.exc_info and not record.exc_text:
             record.exc_text = "".join(traceback.format_exception(*record.exc_info)).rstrip()
         if record.exc_text:
@@ -86,10 +87,12 @@ class GuessLimit:
 
     def add(self, address: str) -> None:
         """Count a wrong code."""
-        now, source = self._clock(), _source(address)
+        now = self._clock()
+        source = _source(address)
         until, count = self._wrong.get(source, (0.0, 0))
         if now >= until:
-            until, count = now + WINDOW_SECONDS, 0
+            until = now + WINDOW_SECONDS
+            count = 0
         if source not in self._wrong and len(self._wrong) >= MAX_SOURCES:
             self._wrong = {other: entry for other, entry in self._wrong.items() if entry[0] > now}
             if len(self._wrong) >= MAX_SOURCES:

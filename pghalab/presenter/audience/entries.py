@@ -121,13 +121,18 @@ def build_entry(
     """
     course = state.course
     assert course is not None
-    lesson, card = course.lesson_of(step.id), step.kind.card
+    lesson = course.lesson_of(step.id)
+    card = step.kind.card
     text = "\n\n".join(map(state.text, list_texts(lesson, step)))
-    output, status, step_status = "", "", state.statuses[step.id]
+    output = ""
+    status = ""
+    step_status = state.statuses[step.id]
     if running is not None:
-        output, status = _last_lines(running.read_output().splitlines()), "running"
+        output = _last_lines(running.read_output().splitlines())
+        status = "running"
     elif run is not None:
-        output, status = _last_lines(run.buffer.lines), _status(run)
+        output = _last_lines(run.buffer.lines)
+        status = _status(run)
         if hides_failures and run.outcome in _FAILURES:
             status = ""
     return PageEntry(
@@ -152,7 +157,8 @@ def build_entry(
 
 def open_question(entry: PageEntry, asked_at: float) -> PageEntry:
     """Return the entry with its question or estimate open for answers."""
-    question, estimate = entry.question, entry.estimate
+    question = entry.question
+    estimate = entry.estimate
     return replace(
         entry,
         question=replace(question, open=True, asked_at=asked_at) if question is not None else None,

@@ -103,7 +103,9 @@ class PageFeed:
     """Builds the page from the session and sends the changes."""
 
     def __init__(self, session: Session) -> None:
-        self._session, self._state, self._tasks = session, session.state, session.task_runner
+        self._session = session
+        self._state = session.state
+        self._tasks = session.task_runner
         self.presentation: Presentation | None = None
         """The running presentation: the page shows no more than its screen."""
         self._servers: dict[JsonLines, ConnectedServer] = {}
@@ -169,7 +171,8 @@ class PageFeed:
                 self._send({"entry": to_json(self._entries[step])})
 
     def _build_status(self) -> PageStatus:
-        state, redact = self._state, self._redactor.redact
+        state = self._state
+        redact = self._redactor.redact
         trouble = "the lab cannot be reached" if state.lab_error is not None else ""
         page_map = None if trouble else self._draw_map()
         line = state.headline(trouble, has_name=page_map is None, cluster=hide_bootstrap_alarms(state.cluster))
@@ -203,7 +206,8 @@ class PageFeed:
     def _describe_stage_work(self) -> str:
         if self.presentation is not None:
             return describe_stage_work(self.presentation)
-        course, running = self._state.course, self._state.running_step
+        course = self._state.course
+        running = self._state.running_step
         if course is None or not course.to_current_ids([running]) or is_page(course.step(running)):
             return ""
         return f"◐ {self._state.text(course.step(running).title)}…"
@@ -297,7 +301,8 @@ class PageFeed:
             case QuestionShown(step=step):
                 self._question = event
                 for server in self._servers.values():
-                    server.votes, server.estimates = (), ()
+                    server.votes = ()
+                    server.estimates = ()
                 self._votes.pop(step, None)
                 self._estimates.pop(step, None)
                 self._changed.add(step)

@@ -23,7 +23,9 @@ class FeedClient:
 
     def __init__(self, folder: Path, page: PageState, address: str) -> None:
         """`folder` is the lab's; `address` is shown to the presenter."""
-        self._folder, self._page, self._address = folder, page, address
+        self._folder = folder
+        self._page = page
+        self._address = address
         self.ballot = Ballot()
 
     async def run(self) -> None:
@@ -55,7 +57,8 @@ class FeedClient:
                 raise ValueError("unexpected message from the console")
 
     async def _report(self, console: JsonLines) -> None:
-        viewers, reported = 0, None
+        viewers = 0
+        reported = None
         while True:
             await asyncio.sleep(REPORT_INTERVAL)
             if viewers != self._page.viewers:

@@ -15,7 +15,8 @@ from pghalab.presenter.audience.redaction import COVER, AudienceRedactor
 
 SMALL_COLUMNS = 47
 """For a phone, on which more columns would be too small to read."""
-LARGE_COLUMNS, LARGE_ROWS = 72, 25
+LARGE_COLUMNS = 72
+LARGE_ROWS = 25
 _LINKS = {
     "streaming": "copies from",
     "copying": "gets a first copy from",

@@ -41,7 +41,8 @@ class Ballot:
         if (asked := (step, question.asked_at)) != self._asked:
             self._asked = asked
             self._answers.clear()
-        self.step, self._question = step, question
+        self.step = step
+        self._question = question
 
     def read(self, given: object) -> float | None:
         """Return the index of an option or the number that a viewer typed; None if the question has no such answer."""
@@ -98,7 +99,8 @@ class PageState:
     def set_status(self, status: PageStatus) -> None:
         """Show this status; the console is connected."""
         if self.notice:
-            self.notice, self._console = "", time.time()
+            self.notice = ""
+            self._console = time.time()
             self._parts.clear()
         self._status = status
         self._put_status()

@@ -60,7 +60,9 @@ class PageProcess:
 
     async def stop(self) -> None:
         """Stop serving; returns once the process has ended."""
-        process, self._process, self._addresses = self._process, None, ()
+        process = self._process
+        self._process = None
+        self._addresses = ()
         if process is None or process.returncode is not None:
             return
         assert process.stdin is not None

@@ -55,7 +55,10 @@ class PageServer(CodeServer):
     ) -> None:
         """Tabs that still ask for one of `old_codes` are refused, but not counted as guesses."""
         super().__init__(code, guesses)
-        self._page, self._ballot, self._code, self._old_codes = page, ballot, code, frozenset(old_codes)
+        self._page = page
+        self._ballot = ballot
+        self._code = code
+        self._old_codes = frozenset(old_codes)
         self._streams: dict[str, set[asyncio.Task[object]]] = {}
         """The open streams of each browser."""
         self._answered: dict[str, float] = {}

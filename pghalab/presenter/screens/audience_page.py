@@ -14,7 +14,8 @@ from pghalab.screens.dialogs import BOX_CSS, Choose, Confirm
 from pghalab.theme import ACCENT
 from pghalab.widgets.text import plain, render_qr_code
 
-LOCAL, NETWORK = "127.0.0.1", "0.0.0.0"
+LOCAL = "127.0.0.1"
+NETWORK = "0.0.0.0"
 _WARNING = (
     "Anyone with the address can then read the page: the steps, their commands and output, and the state of the "
     "cluster. It is not encrypted. Passwords and keys are removed. Open it to the network?"

@@ -112,7 +112,8 @@ class ExplainedOutput(Widget):
 
     def __init__(self, lines: Sequence[str], words: OutputWords) -> None:
         super().__init__()
-        self._lines, self._mentions = lines, words.find(lines)
+        self._lines = lines
+        self._mentions = words.find(lines)
         self._most_rows = 0
         self.styles.max_width = max(TEXT_WIDTH, *(cell_len(line) + 2 for line in lines))
 
@@ -333,11 +334,13 @@ class AudienceQuestion(Static):
 
     def __init__(self, question: QuestionStep, state: SessionState) -> None:
         super().__init__("")
-        self._question, self._state = question, state
+        self._question = question
+        self._state = state
 
     def show(self, votes: Sequence[int], *, revealed: bool) -> None:
         """Show the choices. Once `revealed`, mark the right one and show the votes."""
-        question, text = self._question, self._state.text
+        question = self._question
+        text = self._state.text
         lines = [paragraph(text(question.text)).stylize("bold"), Content("")]
         for index, choice in enumerate(question.choices):
             right = revealed and index == question.right
@@ -417,7 +420,8 @@ class AudienceShells(ShellPane):
             opened = await self.open(node, "root")
             self._presented_number = opened.number
             await self.become(user, opened)
-        shell, view = self.presented_shell, self._views.get(self._presented_number)
+        shell = self.presented_shell
+        view = self._views.get(self._presented_number)
         if shell is None or view is None:
             raise LabError("the shell was closed.", node=node)
         await self.wait_until(shell, view, lambda: shell.is_idle and view.accepts_pastes)
@@ -435,7 +439,8 @@ class AudienceShells(ShellPane):
 
     def fit_command(self, command: str) -> str:
         """Return the command with line breaks between its words, if it is too long for the row of the prompt."""
-        view, shell = self._views.get(self._presented_number), self.presented_shell
+        view = self._views.get(self._presented_number)
+        shell = self.presented_shell
         if view is None or view.terminal is None or shell is None:
             return command
         node, user = shell.location

@@ -334,7 +334,8 @@ class NotesApp(CompanionApp):
     def __init__(self, lab: str, folder: Path) -> None:
         """`folder` is the lab's state folder."""
         super().__init__()
-        self._lab, self._folder = lab, folder
+        self._lab = lab
+        self._folder = folder
 
     def get_default_screen(self) -> Screen[None]:
         """The notes."""

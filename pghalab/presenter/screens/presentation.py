@@ -116,8 +116,11 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         super().__init__()
         self._leaves_console = alone
         self._returns_to_console = False
-        self._playlist, self._typing_speed = playlist, typing_speed
-        self._start, self._auto, self._loop = start, auto, loop
+        self._playlist = playlist
+        self._typing_speed = typing_speed
+        self._start = start
+        self._auto = auto
+        self._loop = loop
         self._typed_step = ""
         """The step whose command was typed into the current shell."""
         self._explained: tuple[str, Phase] | None = None
@@ -344,7 +347,8 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     @property
     def content(self) -> ContentKind:
         """The content that fills the screen."""
-        presentation, phase = self.presentation, self.phase
+        presentation = self.presentation
+        phase = self.phase
         if presentation.cluster:
             return "live"
         if presentation.own_shell:
@@ -398,7 +402,8 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     @property
     def _awaited_lesson(self) -> Lesson:
         """The lesson for which the lab is prepared."""
-        playlist, page = self.presentation.playlist, self._next_page
+        playlist = self.presentation.playlist
+        page = self._next_page
         return playlist.lessons[0] if page is None else playlist.course.lesson_of(page.id)
 
     @property
@@ -480,7 +485,8 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     @property
     def _page_key(self) -> object:
         """The key of the current page. Its text can name a value that stage work has kept meanwhile."""
-        content, state = self.content, self.console.session.state
+        content = self.content
+        state = self.console.session.state
         if content in ("waiting", "end"):
             return content, self._awaited_lesson.id, describe_repair(self.presentation)
         return content, self.step.id, dict(state.values)

@@ -36,7 +36,8 @@ class OutputRedactor:
 
         def release() -> None:
             nonlocal pending
-            rest, pending = pending, b""
+            rest = pending
+            pending = b""
             draw_later(rest)
 
         def receive(data: bytes) -> Awaitable[object] | None:
@@ -77,7 +78,8 @@ class RedactionFilter(LineFilter):
         spans = self._hidden.spans(text)
         if not spans:
             return segments
-        covered, column = [], 0
+        covered = []
+        column = 0
         for segment in segments:
             if segment.control:
                 covered.append(segment)

@@ -32,7 +32,8 @@ class NightApp(OwnLabApp):
 
     def __init__(self, night: Night, open_lab: OpenLab) -> None:
         super().__init__(NIGHT_LAB)
-        self._night, self._open_lab = night, open_lab
+        self._night = night
+        self._open_lab = open_lab
         self.session: NightSession
         """The current attempt."""
         self.finished: NightSession | None = None
@@ -71,7 +72,8 @@ class NightApp(OwnLabApp):
         # An app that is closing has removed some widgets.
         if self.is_leaving or not self.is_running:
             return
-        session, phase = self.session, self.session.attempt.phase
+        session = self.session
+        phase = self.session.attempt.phase
         screens = [screen for screen in self.screen_stack if isinstance(screen, NightScreen)]
         if not screens or not screens[-1].is_mounted:
             return

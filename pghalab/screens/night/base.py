@@ -19,7 +19,8 @@ class NightScreen(Screen[None]):
 
     def __init__(self, session: NightSession) -> None:
         super().__init__()
-        self.session, self.attempt = session, session.attempt
+        self.session = session
+        self.attempt = session.attempt
 
     @property
     def night_app(self) -> NightApp:

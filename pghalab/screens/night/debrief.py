@@ -43,7 +43,8 @@ class DebriefScreen(MorningScreen):
 
     def compose(self) -> ComposeResult:
         """Create the parts."""
-        attempt, names = self.attempt, self.session.names
+        attempt = self.attempt
+        names = self.session.names
         kind, sign, color = _CLEAN if attempt.is_clean else _FLAWED if attempt.safe else _LOST
         with Horizontal(classes=f"head {kind}"):
             yield Static(plain(f"{sign} {describe_verdict(attempt)}{' · new best' if self.session.is_best else ''}"))

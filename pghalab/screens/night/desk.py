@@ -146,7 +146,8 @@ class DeskScreen(NightScreen):
 
     def action_phone(self) -> None:
         """Show the next hint, after confirmation."""
-        taken, total = self.attempt.hints, len(self.attempt.night.solution.hints)
+        taken = self.attempt.hints
+        total = len(self.attempt.night.solution.hints)
         if taken < total:
             self._ask(f"Phone a colleague for hint {taken + 1} of {total}? Your result counts it.", "Phone", self._hint)
             return
@@ -189,7 +190,8 @@ class DeskScreen(NightScreen):
 
     def action_insert_solution(self) -> None:
         """Paste the solution at the prompt, without running it."""
-        solution, parser = self.session.solution, self._shell.parser
+        solution = self.session.solution
+        parser = self._shell.parser
         node, user = parser.location or ("", "")
         if parser.is_idle and self._view.accepts_pastes and solution.who == f"{user}@{node}":
             self._view.paste(solution.text.rstrip())

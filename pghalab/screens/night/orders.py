@@ -72,7 +72,8 @@ class OrdersChart(Widget):
 
     def render(self) -> Content:
         """Return the rows for the current size."""
-        shop, (width, height) = self._shop, self.content_size
+        shop = self._shop
+        width, height = self.content_size
         state = describe_shop(shop)
         # The seconds of a stopped program are not the last ones.
         counts, rate = (shop.per_second, shop.rate) if shop is not None and shop.runs else ((), 0)

@@ -88,8 +88,10 @@ class HomeMenu:
     """Builds the lines for a course, which may have only its titles yet."""
 
     def __init__(self, course: Course, state: SessionState) -> None:
-        self._course, self._state = course, state
-        self._steps, self._skipped = state.steps, state.skipped
+        self._course = course
+        self._state = state
+        self._steps = state.steps
+        self._skipped = state.skipped
 
     def list_sections(
         self,
@@ -116,7 +118,8 @@ class HomeMenu:
                 contents=tuple(self._list_parts()),
             )
             return [[replace(ways[0], key=START), *ways[1:], *on_call], [everything, *play, _SEARCH, *others]]
-        start, route = [self._describe_start(is_new=is_new)], []
+        start = [self._describe_start(is_new=is_new)]
+        route = []
         if (chosen := course.definition.routes.get(self._state.route)) is not None:
             group = self._describe_lessons("group:route", chosen.title, course.find_route(self._state.route))
             route = [replace(group, about=chosen.summary, is_unfolded=True)]
@@ -131,7 +134,8 @@ class HomeMenu:
 
     def describe_retakes(self, exercises: Sequence[Step]) -> Entry:
         """Return the line that offers some exercises once more."""
-        text, lessons = self._state.text, [self._course.lesson_of(step.id) for step in exercises]
+        text = self._state.text
+        lessons = [self._course.lesson_of(step.id) for step in exercises]
         about = "pghalab sets the exercise up again, and hides its solution. The rest of its lesson stays done."
         return Entry(
             "group:retakes",
@@ -170,7 +174,8 @@ class HomeMenu:
 
     def _list_ways(self) -> list[Entry]:
         """Return the first failure, the routes, and for a user on a route the whole course."""
-        course, ways = self._course, []
+        course = self._course
+        ways = []
         if (first := course.first_failure) is not None:
             lesson = self._describe_lesson(first)
             summary = "Kill the leader, watch another take over"
@@ -234,7 +239,8 @@ class HomeMenu:
 
 
 def _describe_nights(nights: Sequence[ListedNight]) -> Entry:
-    shortest, longest = min(night.minutes for night in nights), max(night.minutes for night in nights)
+    shortest = min(night.minutes for night in nights)
+    longest = max(night.minutes for night in nights)
     return Entry(
         "group:nights",
         "A night on call",

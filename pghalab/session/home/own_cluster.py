@@ -21,7 +21,8 @@ def is_built_beyond(state: SessionState, step: Step) -> bool:
     """Return whether a preparation has done what the user would do from this step of a building lesson on."""
     if state.course is None or state.read_only or not (ahead := _list_ahead(state.course, step)):
         return False
-    lesson, own = state.course.lesson_of(step.id), state.steps
+    lesson = state.course.lesson_of(step.id)
+    own = state.steps
     is_left = any(
         other.kind.acts and own.get(other.id) != "done" and (lesson.optional or not other.optional)
         for other in lesson.steps[lesson.steps.index(step) :]
@@ -60,7 +61,9 @@ async def replace_lab(
     from pghalab.session.lab_tasks import prepare_lab
 
     runner = backend.runner
-    course, progress, lasting = runner.course, runner.progress, list_lasting_steps(runner)
+    course = runner.course
+    progress = runner.progress
+    lasting = list_lasting_steps(runner)
     await backend.lab.down(report, volumes=True)
     lost = [step for step in course.steps if step.id not in lasting and step.kind.acts]
     # Without a mark, the next cluster does not count as another one, which would reset all lessons.

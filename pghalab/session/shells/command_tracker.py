@@ -65,12 +65,10 @@ class CommandTracker:
         background: Background,
         cluster_watcher: ClusterWatcher,
     ) -> None:
-        self._state, self._task_runner, self._step_watcher, self._background = (
-            state,
-            task_runner,
-            step_watcher,
-            background,
-        )
+        self._state = state
+        self._task_runner = task_runner
+        self._step_watcher = step_watcher
+        self._background = background
         self._cluster_watcher = cluster_watcher
         self._exercise_log = ExerciseLog(state, task_runner)
         self._candidates: dict[str, list[ShellCommand]] = {}
@@ -140,8 +138,10 @@ class CommandTracker:
         return None if backend is None or self._state.read_only else backend.runner.journal
 
     def _began(self, command: ShellCommand) -> None:
-        state, step = self._state, self._state.shown
-        command.step, command.cluster = step, state.cluster
+        state = self._state
+        step = self._state.shown
+        command.step = step
+        command.cluster = state.cluster
         self._exercise_log.note_command(command)
         if step and state.backend is not None and state.course is not None:
             where = state.get_target(state.course.step(step))
@@ -158,13 +158,15 @@ class CommandTracker:
 
     async def _follow_dialogue(self, step_id: str, command: ShellCommand) -> None:
         r"""Evaluate the output of an interactive program while it is open: `\du` counts before psql is closed."""
-        state, previous = self._state, ""
+        state = self._state
+        previous = ""
         while not command.ended:
             await asyncio.sleep(OPEN_STEP_INTERVAL)
             printed = command.output = command.read_output()
             if printed == previous or state.backend is None or state.course is None or state.read_only:
                 continue
-            previous, step = printed, state.course.step(step_id)
+            previous = printed
+            step = state.course.step(step_id)
             if state.is_done(step_id) or command.ended:
                 return
             where = state.get_target(step)
@@ -176,7 +178,8 @@ class CommandTracker:
         if command.command == AS_POSTGRES:
             # This command only opens the shell for a step's commands.
             return
-        state, step = self._state, self._state.shown
+        state = self._state
+        step = self._state.shown
         if command.step and command.step != step and state.course is not None:
             # The user has opened another step while the command ran.
             with suppress(KeyError):
@@ -198,7 +201,8 @@ class CommandTracker:
 
     def _note_wrong_shell(self, step_id: str, command: ShellCommand) -> None:
         """Note a command in the wrong shell without waiting for the checks, which a stopped service makes slow."""
-        state, target = self._state, command.step_target
+        state = self._state
+        target = command.step_target
         if state.course is None or target is None or not step_id or state.is_done(step_id):
             return
         step = state.course.step(step_id)
@@ -250,7 +254,8 @@ class CommandTracker:
 
     async def _judge(self, step: Step, command: ShellCommand) -> None:
         """Treat a typed command as a run of the step, and decide by the step's checks whether it succeeded."""
-        state, runs = self._state, self._task_runner.runs
+        state = self._state
+        runs = self._task_runner.runs
         last = runs.get(step.id)
         if state.backend is None or (last is not None and last.active and last is self._task_runner.active):
             return
@@ -265,7 +270,8 @@ class CommandTracker:
 
     async def _follow_judgement(self, run: LiveRun, ended: CommandResult | None, output: str, waited: float) -> bool:
         """Apply the course's judgement of a finished command to its run, and return whether the step is done."""
-        state, runs = self._state, self._task_runner.runs
+        state = self._state
+        runs = self._task_runner.runs
         assert state.backend is not None
         async with aclosing(state.backend.runner.judge(run.step, ended, output, waited=waited)) as events:
             async for event in events:
@@ -317,7 +323,8 @@ class CommandTracker:
 
     def _find_own_command(self, step: Step, command: ShellCommand) -> ShellCommand | None:
         """Return the command if it is the step's own, joined with the earlier lines that belong to it."""
-        lines, before = [command], self._preceding(step, command)
+        lines = [command]
+        before = self._preceding(step, command)
         while not _is_step_command(step, lines[0].step_target, "\n".join(line.command for line in lines)):
             if not before:
                 return None
@@ -326,7 +333,8 @@ class CommandTracker:
 
     def find_misplaced(self, step_id: str) -> tuple[Diagnosis, ...]:
         """Report that the step's own command was typed on the wrong node or as the wrong user."""
-        state, command = self._state, self.misplaced_commands.get(step_id)
+        state = self._state
+        command = self.misplaced_commands.get(step_id)
         if command is None or state.course is None or state.is_done(step_id):
             return ()
         # Imported here because the first screen does not need it.
@@ -365,7 +373,8 @@ class CommandTracker:
 
     def _step_done(self, step_id: str) -> None:
         """Record which typed command completed a step, if one did."""
-        course, backend = self._state.course, self._state.backend
+        course = self._state.course
+        backend = self._state.backend
         run = self._task_runner.runs.get(step_id)
         if course is None or backend is None or (run is not None and run.awaits_effect):
             return
@@ -414,7 +423,8 @@ def _save_typed_command(progress: Progress, step_id: str, command: ShellCommand 
     record = progress.record(step_id)
     record.by, record.by_at = ("", 0.0) if command is None else (command.who, command.until)
     if command is not None and command.step_target is not None:
-        record.ran_by, record.ran = command.step_target.who, command.step_target.command
+        record.ran_by = command.step_target.who
+        record.ran = command.step_target.command
     progress.save()
 
 

@@ -10,7 +10,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 _TITLE = rb"\+ (Cluster: \S+ \(\w+\)) [-+]*"
-_ROW, _BORDER = rb"\|[^\r\n\x1b]*\|\r+\n", rb"\+[-+]+\r+\n"
+_ROW = rb"\|[^\r\n\x1b]*\|\r+\n"
+_BORDER = rb"\+[-+]+\r+\n"
 _TABLE = re.compile(rb"%s\r+\n(?:(?:%s)+%s){2,}" % (_TITLE, _ROW, _BORDER))
 """If a cell has several lines, each member has a border of its own."""
 _UNFINISHED = re.compile(_TITLE + rb"(?:\r+\n[|+][^\r\n\x1b]{0,999}){0,99}\r*\n?\Z")
@@ -48,7 +49,8 @@ class MemberTableFilter:
 
     def flush(self) -> bytes:
         """Return the output that is held back, when the terminal has ended."""
-        held, self._held = self._held, b""
+        held = self._held
+        self._held = b""
         return held
 
 

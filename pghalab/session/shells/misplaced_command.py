@@ -30,7 +30,8 @@ def describe_misplaced(command: ShellCommand, target: CommandTarget, cluster: Cl
 
 def _list_stopped(command: ShellCommand, cluster: ClusterState) -> list[str]:
     """Return the services of a command's node that ran before it, and do not run now."""
-    before, now = _find_health(command.cluster, command.node), _find_health(cluster, command.node)
+    before = _find_health(command.cluster, command.node)
+    now = _find_health(cluster, command.node)
     if before is None or now is None:
         return []
     return [name for name in _SERVICES if (getattr(before, name), getattr(now, name)) == ("running", "stopped")]
@@ -38,7 +39,8 @@ def _list_stopped(command: ShellCommand, cluster: ClusterState) -> list[str]:
 
 def _name_node(command: ShellCommand) -> str:
     """Return a command's node with the role that it had before."""
-    node, view = command.node, command.cluster.patroni.value
+    node = command.node
+    view = command.cluster.patroni.value
     if view is None or all(member.name != node for member in view.members):
         return node
     return f"{node}, which was {'the leader' if view.leader == node else 'a replica'}"

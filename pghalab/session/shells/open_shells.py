@@ -47,7 +47,8 @@ class Shell:
         """Why it was lost or could not be opened."""
         self.status: int | None = None
         """Its exit status, if it ended by itself."""
-        self._size, self._draw = size, draw
+        self._size = size
+        self._draw = draw
         self._terminal: Terminal | None = None
         self._parser: ShellCommandParser
         self._task: asyncio.Task[None]
@@ -133,7 +134,9 @@ class Shells:
     """All shells of the console."""
 
     def __init__(self, state: SessionState, background: Background, command_tracker: CommandTracker) -> None:
-        self._state, self._background, self._command_tracker = state, background, command_tracker
+        self._state = state
+        self._background = background
+        self._command_tracker = command_tracker
         self._open: dict[int, Shell] = {}
         self._last = 0
         self._lab: SessionLab | None = None
@@ -173,7 +176,8 @@ class Shells:
         self._subscribe(backend.lab)
         self._last += 1
         shell = Shell(self._last, node, user, size, draw)
-        shell._on_refused, shell._quiet = self._warn_not_sent, quiet
+        shell._on_refused = self._warn_not_sent
+        shell._quiet = quiet
         shell._parser = self._command_tracker.create_parser(
             lambda reason: self._state.bus.publish(ShellMarked(shell.number, reason))
         )
@@ -197,7 +201,8 @@ class Shells:
                 self._loss_reasons[change.node] = change.reason
             if change.link != "up":
                 self._losses[change.node] = self._losses.get(change.node, 0) + 1
-            event, self._changed = self._changed, asyncio.Event()
+            event = self._changed
+            self._changed = asyncio.Event()
             event.set()
 
     async def _wait_until(self, holds: Callable[[], bool]) -> None:
@@ -240,7 +245,8 @@ class Shells:
                 reopened = True
                 await self._wait_until(lambda: node.link == "up")
         finally:
-            terminal, shell._terminal = shell._terminal, None
+            terminal = shell._terminal
+            shell._terminal = None
             if terminal is not None:
                 await terminal.close()
 
@@ -253,10 +259,14 @@ class Shells:
     async def _forward_output(self, shell: Shell, again: bool) -> None:
         """Pass the shell's output on until it ends."""
         assert shell._terminal is not None
-        shell.state, shell.reason, shell._unanswered, shell._refusal_reported = "open", "", 0, False
+        shell.state = "open"
+        shell.reason = ""
+        shell._unanswered = 0
+        shell._refusal_reported = False
         shell._terminal.resize(*shell._size)
         self._state.bus.publish(ShellOpened(shell.number, shell.node, shell.user, again))
-        waiting, shell._unsent = shell._unsent, b""
+        waiting = shell._unsent
+        shell._unsent = b""
         if waiting:
             shell.write(waiting)
 
@@ -271,7 +281,8 @@ class Shells:
     async def _detect_loss(self, shell: Shell, node: Node, losses: int) -> bool:
         """Return whether a shell ended because its node was lost, and report it."""
         if shell._terminal is not None:
-            terminal, shell._terminal = shell._terminal, None
+            terminal = shell._terminal
+            shell._terminal = None
             await terminal.close()
         shell._parser.close()
         try:
@@ -281,7 +292,8 @@ class Shells:
             shell.reason = "it was killed by a signal"
             return False
         reason = node.link_reason if node.link in ("down", "refused") else self._loss_reasons.get(shell.node, "")
-        shell.state, shell.reason = "lost", reason or "the ssh connection was lost."
+        shell.state = "lost"
+        shell.reason = reason or "the ssh connection was lost."
         unconfirmed = shell._unanswered
         self._state.bus.publish(ShellLost(shell.number, shell.node, shell.user, shell.reason, unconfirmed))
         message = f"\r\n[pghalab: connection to this shell lost: {one_line(shell.reason)}]\r\n"

@@ -99,7 +99,8 @@ class ShellCommand(Run):
 
 def join_commands(commands: Sequence[ShellCommand]) -> ShellCommand:
     """Join successive commands of one shell: all their output, and the last exit status."""
-    first, last = commands[0], commands[-1]
+    first = commands[0]
+    last = commands[-1]
     if first is last:
         return first
     text = "\n".join(command.command for command in commands)
@@ -130,7 +131,10 @@ class ShellCommandParser:
         """`marked` is called when commands can no longer be recognised, with the reason, when they can again, and when
         the prompt belongs to another user or node.
         """
-        self._began, self._ended, self._marked, self._journal = began, ended, marked, journal
+        self._began = began
+        self._ended = ended
+        self._marked = marked
+        self._journal = journal
         self._marks = ShellIntegrationParser()
         self._running: dict[str, ShellCommand] = {}
         self._seen = False
@@ -234,7 +238,8 @@ class ShellCommandParser:
                 self._typed_ahead = ""
                 self._shell = shell
                 self._profile_read_at.setdefault(shell, time.time())
-                previous, self.location = self.location, (node, user)
+                previous = self.location
+                self.location = (node, user)
                 self._set_untracked("", force=self.location != previous)
 
     def _print(self, command: ShellCommand, text: str) -> None:

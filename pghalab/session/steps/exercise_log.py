@@ -32,7 +32,8 @@ class ExerciseLog:
     """
 
     def __init__(self, state: SessionState, task_runner: TaskRunner) -> None:
-        self._state, self._task_runner = state, task_runner
+        self._state = state
+        self._task_runner = task_runner
         self._attempted: set[str] = set()
         """The exercises for which a command was typed since pghalab last ran anything."""
         state.bus.listen(self._on_event)
@@ -89,5 +90,6 @@ def _has_fault(runner: Runner, exercise: Step) -> bool:
     """Return whether a check of an exercise fails. Before the first check, the state of its lesson decides."""
     if results := runner.statuses[exercise.id].results:
         return not all(result.ok for result in results)
-    cause, lesson = find_cause(runner.course, exercise), runner.course.lesson_of(exercise.id)
+    cause = find_cause(runner.course, exercise)
+    lesson = runner.course.lesson_of(exercise.id)
     return (cause is None or runner.statuses[cause.id].done) and not has_ended(runner.progress, lesson)

@@ -32,7 +32,9 @@ class ProgressActions:
         step_watcher: StepWatcher,
         command_tracker: CommandTracker,
     ) -> None:
-        self._state, self._task_runner, self._step_watcher = state, task_runner, step_watcher
+        self._state = state
+        self._task_runner = task_runner
+        self._step_watcher = step_watcher
         self._command_tracker = command_tracker
         self._pending: list[Callable[[Runner], object]] = []
         """Actions from before the runner was available."""
@@ -40,7 +42,8 @@ class ProgressActions:
 
     def apply_pending(self) -> None:
         """Apply the actions from before the runner was available."""
-        pending, self._pending = self._pending, []
+        pending = self._pending
+        self._pending = []
         for action in pending:
             self._apply(action)
 
@@ -132,7 +135,8 @@ class ProgressActions:
         """Save how many hints the user has seen for an exercise that is not done. The last one shows the solution."""
 
         def save(runner: Runner) -> None:
-            step, record = runner.course.step(step_id), runner.progress.record(step_id)
+            step = runner.course.step(step_id)
+            record = runner.progress.record(step_id)
             if step.kind.exercise and not record.done:
                 record.hints = max(record.hints, count)
             if count >= len(step.hints):
@@ -151,7 +155,8 @@ class ProgressActions:
 
     def set_presented_question(self, step_id: str) -> None:
         """Hide the right answer to a question while the instructor presents it; an empty id ends that."""
-        before, self._state.presented_question = self._state.presented_question, step_id
+        before = self._state.presented_question
+        self._state.presented_question = step_id
         if before == step_id:
             return
         choice = self.get_answer(before) if before else None
@@ -162,7 +167,8 @@ class ProgressActions:
 
     def answer(self, step_id: str, choice: int) -> bool:
         """Answer a question; return whether the answer is right, and False while that is hidden."""
-        course, hidden = self._state.course, self._state.hides_answer(step_id)
+        course = self._state.course
+        hidden = self._state.hides_answer(step_id)
         question = course.step(step_id).kind if course else None
         right = isinstance(question, QuestionStep) and question.right == choice and not hidden
 
@@ -257,6 +263,7 @@ def _record_first_answer(runner: Runner, step_id: str) -> None:
     """Add the first answer to the journal if the user has changed it. Hidden answers are not in the journal."""
     from pghalab.course.journal.journal import Answered
 
-    record, question = runner.progress.record(step_id), runner.course.step(step_id).kind
+    record = runner.progress.record(step_id)
+    question = runner.course.step(step_id).kind
     if isinstance(question, QuestionStep) and record.first_choice is not None and record.first_choice != record.choice:
         runner.journal.append(Answered(step_id, record.first_choice, record.first_choice == question.right))

@@ -29,7 +29,8 @@ def ask_for_known(state: SessionState, step: Step, command: StepCommand) -> Step
     """
     if state.backend is None or state.course is None or state.recorded or state.is_done(step.id):
         return command
-    by_heart, progress = state.course.definition.by_heart, state.backend.runner.progress
+    by_heart = state.course.definition.by_heart
+    progress = state.backend.runner.progress
     others = [other.id for other in state.course.steps if other.id != step.id]
     asked = {
         part: by_heart[listed]

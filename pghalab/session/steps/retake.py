@@ -16,7 +16,8 @@ def offer_retakes(state: SessionState, today: date) -> list[Step]:
     """
     if state.backend is None or state.read_only:
         return []
-    progress, offered = state.backend.runner.progress, []
+    progress = state.backend.runner.progress
+    offered = []
     midnight = datetime.combine(today, time.min).timestamp()
     for lesson, step, solved in list_solved(progress, state.backend.runner.course.lessons):
         record = progress.record(step.id)

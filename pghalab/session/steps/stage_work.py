@@ -65,7 +65,10 @@ class StageWork:
         open_step: Callable[[str], object],
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        self._state, self._task_runner, self._open_step, self._clock = state, task_runner, open_step, clock
+        self._state = state
+        self._task_runner = task_runner
+        self._open_step = open_step
+        self._clock = clock
         self._page = ""
         """The page for which stage work was last started,"""
         self._steps: list[str] = []
@@ -199,7 +202,9 @@ class StageWork:
     def _start(self, page: Step, steps: Sequence[Step]) -> None:
         if not steps:
             return
-        self._page, self._steps, self._enter_held_on = page.id, [step.id for step in steps], ""
+        self._page = page.id
+        self._steps = [step.id for step in steps]
+        self._enter_held_on = ""
         self._queue += [step for step in self._steps if step not in self._queue]
         self._idle.clear()
         self._run_next()
@@ -221,7 +226,8 @@ class StageWork:
             self._finish()
 
     def _has_left_lesson(self) -> bool:
-        course, current = self._state.course, self._state.current_step
+        course = self._state.course
+        current = self._state.current_step
         assert course is not None
         return bool(current) and course.lesson_of(current) is not course.lesson_of(self._page)
 

@@ -46,7 +46,8 @@ class StepWatcher:
     """Runs the checks of the open step."""
 
     def __init__(self, state: SessionState, task_runner: TaskRunner) -> None:
-        self._state, self._task_runner = state, task_runner
+        self._state = state
+        self._task_runner = task_runner
         self._changed = asyncio.Event()
         """Something may have completed the open step."""
         self._checking = asyncio.Lock()
@@ -71,7 +72,8 @@ class StepWatcher:
             case TaskStarted():
                 self._state.preparation_failures.clear()
             case ClusterSeen(cluster, _):
-                previous, self._last_cluster = self._last_cluster, _summarise_cluster(cluster)
+                previous = self._last_cluster
+                self._last_cluster = _summarise_cluster(cluster)
                 # Commands in other terminals show up here first.
                 if previous != self._last_cluster:
                     self.check_soon()
@@ -166,7 +168,8 @@ class StepWatcher:
         state = self._state
         if state.course is None or not state.shown or state.paused or state.read_only or state.lab_error is not None:
             return
-        step, lesson = state.course.step(state.shown), state.course.lesson_of(state.shown)
+        step = state.course.step(state.shown)
+        lesson = state.course.lesson_of(state.shown)
         # Before its stage work, the checks of an exercise pass because nothing is broken yet.
         can_be_done = (_can_recheck(step) or self._is_awaited(step)) and not list_stage_work(state, lesson, step)
         if can_be_done and not state.is_done(step.id) and self._find_other_lesson(lesson) is None:
@@ -184,7 +187,8 @@ class StepWatcher:
 
     async def _lacks_image(self, lesson: Lesson) -> bool:
         """Return whether the image is known to be missing, in a lesson that leads to its build."""
-        course, backend = self._state.course, self._state.backend
+        course = self._state.course
+        backend = self._state.backend
         assert course is not None and backend is not None
         build = find_later_build(course, lesson)
         if build is None or self._state.is_done(build.id) or self._state.without_engine or self._state.recorded:
@@ -208,7 +212,8 @@ class StepWatcher:
         # Imported here because the first screen does not need it.
         from pghalab.course.running.preparation import find_condition
 
-        course, backend = self._state.course, self._state.backend
+        course = self._state.course
+        backend = self._state.backend
         assert course is not None and backend is not None
         await backend.runner.identity.check_removed()
         if (unfinished := self._find_other_lesson(lesson)) is not None:
@@ -227,7 +232,8 @@ def _can_recheck(step: Step) -> bool:
 
 def _summarise_cluster(cluster: ClusterState) -> object:
     """Return services and roles, without the figures that change all the time."""
-    etcd, patroni = cluster.etcd.value, cluster.patroni.value
+    etcd = cluster.etcd.value
+    patroni = cluster.patroni.value
     return (
         cluster.nodes.value,
         etcd and [(row.node, row.runs, row.follows, row.is_leader) for row in etcd.endpoints],

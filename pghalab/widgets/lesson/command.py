@@ -86,7 +86,8 @@ class CommandView(Static):
 
     def show_all(self, commands: Sequence[StepCommand], remark: Content | None = None) -> None:
         """Show several commands, each after its own prompt."""
-        self._lines, self._remarks = [], [remark] if remark else []
+        self._lines = []
+        self._remarks = [remark] if remark else []
         for command in commands:
             sign = "#" if command.who.startswith("root") else "$"
             prompt = clean(f"{name_unknown(command.who)} {sign} ") if command.who else ""

@@ -43,7 +43,8 @@ def format_comparison(comparison: Comparison, width: int) -> list[str]:
 
 def _side_by_side(row: Row, left: int, right: int) -> Iterator[str]:
     """Return a row in two columns, or one below the other if they are too wide."""
-    expected, real = row.expected or "", row.printed or ""
+    expected = row.expected or ""
+    real = row.printed or ""
     if cell_len(expected) > left or cell_len(real) > right:
         yield from _stack(row)
         return
@@ -118,7 +119,8 @@ class OutputView(ScrollView, ScrollKeys, can_focus=True):
         self._lines = tuple(lines)
         if whole != self._whole:
             # Setting a style lays out the whole screen, which delays the keys while a command prints.
-            self._whole, self.styles.max_height = whole, None if whole else UNLIMITED
+            self._whole = whole
+            self.styles.max_height = None if whole else UNLIMITED
         self._mentions = () if whole else self._words.find(self._lines)
         self._wrap(self._text_width)
         grows = before != min(len(self._rows), MAX_ROWS)
@@ -152,7 +154,8 @@ class OutputView(ScrollView, ScrollKeys, can_focus=True):
         return sum(not row.continues for row in self._rows[: self.scroll_offset.y + 1]) - 1
 
     def _restore_place(self) -> None:
-        line, self._place = self._place, None
+        line = self._place
+        self._place = None
         if line == END:
             self.scroll_end(animate=False, immediate=True, x_axis=False)
         elif line is not None:

@@ -90,10 +90,14 @@ class OutputWords:
             except (TimeoutError, regex.error):
                 continue  # The check or the estimate that has the pattern reports this.
             for place in {match.start(), match.end() - 1} if match is not None and match[0] else ():
-                at, begin = text.count("\n", 0, place), text.rfind("\n", 0, place) + 1
-                line, start, end = lines[at], match.start() - begin, match.end() - begin
+                at = text.count("\n", 0, place)
+                begin = text.rfind("\n", 0, place) + 1
+                line = lines[at]
+                start = match.start() - begin
+                end = match.end() - begin
                 if "\n" in match[0]:
-                    start, end = place - begin, place - begin + 1
+                    start = place - begin
+                    end = place - begin + 1
                 if not _BORDER.fullmatch(line):
                     yield Mention(at, start, end)
 

@@ -52,7 +52,9 @@ def find_moments(recorded: CourseRecording) -> Iterator[Moment]:
     match = _GAP.search(recorded.steps[STEP].output)
     if match is None:
         raise LabError("The recording has no failover.")
-    outage, old, new = round(float(match[1])), match[2], match[3]
+    outage = round(float(match[1]))
+    old = match[2]
+    new = match[3]
     for second in range(-BEFORE, outage + AFTER):
         roles: dict[str, Role] = dict.fromkeys(recorded.node_names[:3], "replica")
         roles[old] = "leader" if second < 0 else "dead"

@@ -23,17 +23,20 @@ class StageLine(Static):
 
     def show(self, session: Session, page: Step) -> None:
         """Show the state of a page's stage work."""
-        progress, held_enter = session.stage_work.get_progress(page), session.stage_work.has_held_enter(page)
+        progress = session.stage_work.get_progress(page)
+        held_enter = session.stage_work.has_held_enter(page)
         self.display = progress is not None
         line = Content("") if progress is None else self._describe(progress, session, held_enter=held_enter)
         if not isinstance(self.content, Content) or not line.is_same(self.content):
             self.update(line, layout=False)
 
     def _describe(self, progress: StageProgress, session: Session, *, held_enter: bool) -> Content:
-        title, task_runner = session.state.text(progress.step.title), session.task_runner
+        title = session.state.text(progress.step.title)
+        task_runner = session.task_runner
         match progress.state:
             case "due":
-                head, rest = plain(f"○ First: {title}", WARN), "{lesson.onward} lets pghalab do this"
+                head = plain(f"○ First: {title}", WARN)
+                rest = "{lesson.onward} lets pghalab do this"
             case "queued":
                 return plain(f"○ {title} · after “{task_runner.running}”", QUIET)
             case "running":
@@ -44,7 +47,9 @@ class StageLine(Static):
                 head = plain("✓ ", OK) + plain(title, QUIET)
                 rest = "read the step, then press {lesson.onward}" if held_enter else ""
             case "failed":
-                head, rest = plain(f"✗ {title} · failed", BAD), "{lesson.onward} shows why"
+                head = plain(f"✗ {title} · failed", BAD)
+                rest = "{lesson.onward} shows why"
             case "stopped":
-                head, rest = plain(f"■ {title} · stopped", WARN), "{lesson.onward} shows how far it got"
+                head = plain(f"■ {title} · stopped", WARN)
+                rest = "{lesson.onward} shows how far it got"
         return head + link_keys(self, f" · {rest}" if rest else "", WARN if held_enter else QUIET)

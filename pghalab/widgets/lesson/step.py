@@ -138,11 +138,16 @@ class StepView(KeyScroll, can_focus=True):
     async def show(self, lesson: Lesson, step: Step, text: Callable[[str], str], place: str = "") -> None:
         """Show another step; `text` inserts the lab's names into lesson text. `place` is the lesson's on the route."""
         if self.step is None or step.id != self.step.id:
-            self._is_opening, self.has_typed = True, False
-        self.step, self._text, self.hints_shown, self._status = step, text, 0, None
+            self._is_opening = True
+            self.has_typed = False
+        self.step = step
+        self._text = text
+        self.hints_shown = 0
+        self._status = None
         page = f"step {lesson.number_page(step)} of {len(lesson.pages)}"
         self._head = " · ".join(filter(None, (text(lesson.title), place, page)))
-        self._run, self._follows_results = None, False
+        self._run = None
+        self._follows_results = False
         self.ready = False
         with self.app.batch_update():
             await replace_children(self, partial(self._create_parts, lesson, step))
@@ -249,7 +254,8 @@ class StepView(KeyScroll, can_focus=True):
         sign, style = state_symbol(status.state)
         words = done_by or describe_status(status)
         changed = self._status is None or (self._status.state, self._title) != (status.state, words)
-        self._status, self._title = status, words
+        self._status = status
+        self._title = words
         if not changed:
             return
         optional = " · optional ({lesson.skip} skips it)" if self.step.optional else ""
@@ -285,7 +291,8 @@ class StepView(KeyScroll, can_focus=True):
             if run is not None and running and run.elapsed < JUST_BEGUN:
                 self.show_results()
         if self._is_opening:
-            self._is_opening, self._earlier_run = False, run
+            self._is_opening = False
+            self._earlier_run = run
         is_in_shell = run is not None and run.typed and run is not self._earlier_run
         # The shell shows the same output, but without marks.
         self.set_class(is_in_shell and not self.step.mark, "-typed")
@@ -302,7 +309,9 @@ class StepView(KeyScroll, can_focus=True):
 
     def _show_checks(self) -> None:
         """Show the goals, or the checks if the step has no goals or the user asked for them."""
-        step, run, status = self.step, self._run, self._status or StepStatus()
+        step = self.step
+        run = self._run
+        status = self._status or StepStatus()
         if step is None or not self.ready:
             return
         running = run is not None and (run.active or run.awaits_effect)
@@ -540,9 +549,11 @@ class StepView(KeyScroll, can_focus=True):
             self._scroll_to_results()
             # Stop following once nothing has moved for a while. Ticks can be late, so compare times instead of counting
             # them.
-            placed, now = [part.virtual_region for part in self.query(RESULTS)], time.monotonic()
+            placed = [part.virtual_region for part in self.query(RESULTS)]
+            now = time.monotonic()
             if placed != self._result_regions:
-                self._result_regions, self._results_moved_at = placed, now
+                self._result_regions = placed
+                self._results_moved_at = now
             elif now - self._results_moved_at > FOLLOW_UNTIL_STILL and not (self._run is not None and self._run.active):
                 self._follows_results = False
 

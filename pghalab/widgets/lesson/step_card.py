@@ -138,7 +138,8 @@ class StepCard(Vertical):
 
     def show_own_commands(self, commands: Sequence[tuple[str, str]], *, ran_solution: bool) -> None:
         """Show the user's commands beside the solution. The ones that ran last stand above the status and output."""
-        own, heading = self.query_one(OwnCommands), self.query_one(".ours")
+        own = self.query_one(OwnCommands)
+        heading = self.query_one(".ours")
         own.show(commands)
         heading.display = bool(commands)
         if commands:
@@ -214,7 +215,8 @@ class StepCard(Vertical):
 
     def _show_output(self, run: LiveRun) -> None:
         if run is not self._run:
-            self._run, self._shown = run, -1
+            self._run = run
+            self._shown = -1
         buffer = run.buffer
         if buffer.pieces == self._shown and run.active:
             return

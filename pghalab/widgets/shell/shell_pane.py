@@ -189,7 +189,8 @@ class ShellPane(Vertical):
             raise
         self._views.pop(PLACEHOLDER, None)
         tab = Tab(shell)
-        self._views[shell.number], self._tabs[shell.number] = view, tab
+        self._views[shell.number] = view
+        self._tabs[shell.number] = tab
         if expected:
             if view.content_size:
                 # The terminal was resized before the shell existed.
@@ -232,7 +233,8 @@ class ShellPane(Vertical):
 
         Wait for the prompt of a new shell: before it, the terminal would show the text as control characters.
         """
-        shell, view = self.shell, self.view
+        shell = self.shell
+        view = self.view
         if shell is None or view is None:
             return
         await self.wait_until(shell, view, lambda: shell.state == "open" and view.accepts_pastes)
@@ -303,7 +305,8 @@ class ShellPane(Vertical):
 
     async def _remove(self, number: int) -> None:
         had_focus = self._selected == number and self.has_focus_within
-        tab, view = self._tabs.pop(number), self._views.pop(number)
+        tab = self._tabs.pop(number)
+        view = self._views.pop(number)
         await tab.remove()
         await view.remove()
         if self._selected == number:

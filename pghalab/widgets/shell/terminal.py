@@ -64,7 +64,8 @@ class OutputThrottle:
 
     def __init__(self, paint: Callable[[], None], answer: Callable[[bytes], None]) -> None:
         self.terminal: Terminal | None = None
-        self._paint, self._answer = paint, answer
+        self._paint = paint
+        self._answer = answer
         self._waiting: deque[bytes] = deque()
         self._drawn = asyncio.Event()
         """Set while little output waits to be drawn, and once the pump is closed."""
@@ -111,7 +112,8 @@ class OutputThrottle:
         self._frame = None
         if self.terminal is None:
             return
-        began, size = time.monotonic(), 0
+        began = time.monotonic()
+        size = 0
         while self._waiting and time.monotonic() < began + MAX_FEEDING:
             piece = self._waiting.popleft()
             size += len(piece)
@@ -292,7 +294,8 @@ class TerminalView(Widget, can_focus=True):
         if self.terminal is None:
             return
         screen = self.terminal.screen
-        before, rows = screen.cursor, set(screen.update())
+        before = screen.cursor
+        rows = set(screen.update())
         if before != (now := screen.cursor):
             rows |= {cursor.y for cursor in (before, now) if cursor}
         if rows:

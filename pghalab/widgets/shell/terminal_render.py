@@ -50,13 +50,17 @@ def render_row(screen: Screen, y: int, width: int, base: RichStyle, *, hollow: b
     """Return one row of a screen as of its last update, `width` cells wide."""
     if y >= len(screen.lines):
         return [Segment(" " * width, base)]
-    row, selection, cursor = screen.lines[y], screen.selection[y], screen.cursor
-    segments, used = [_segment(run, base) for run in row], sum(run.width for run in row)
+    row = screen.lines[y]
+    selection = screen.selection[y]
+    cursor = screen.cursor
+    segments = [_segment(run, base) for run in row]
+    used = sum(run.width for run in row)
     cursor_column = cursor.x if cursor is not None and cursor.y == y else -1
     cursor_style = _underline if cursor is not None and (hollow or cursor.shape == "hollow") else _toggle_reverse
     if selection is None and used <= cursor_column < width:
         # The cursor is after the end of the text.
-        left, right = Segment(" " * (cursor_column - used), base), Segment(" " * (width - cursor_column - 1), base)
+        left = Segment(" " * (cursor_column - used), base)
+        right = Segment(" " * (width - cursor_column - 1), base)
         return [*segments, left, Segment(" ", cursor_style(base)), right]
     if used < width:
         segments.append(Segment(" " * (width - used), base))
@@ -87,7 +91,8 @@ def _restyle(
     segments: list[Segment], width: int, start: int, stop: int, change: Callable[[RichStyle], RichStyle]
 ) -> list[Segment]:
     """Return the segments of a line with another style between two columns."""
-    start, stop = max(0, start), min(stop, width)
+    start = max(0, start)
+    stop = min(stop, width)
     if start >= stop:
         return segments
     before, middle, after = Segment.divide(segments, (start, stop, width))

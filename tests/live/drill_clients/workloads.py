@@ -15,7 +15,8 @@ class Session:
     """A connection that is opened again after an error."""
 
     def __init__(self, server="read-write"):
-        self.server, self.connection = server, None
+        self.server = server
+        self.connection = None
 
     def execute(self, query):
         """Return whether a query has succeeded."""

@@ -166,7 +166,8 @@ class Past(Reader):
         await self._add_invoice()
         await self.run(leader, f"pgbackrest --stanza={self.stanza} check")
         config = yaml.safe_load(await self.run(leader, f"cat {self.patroni_file}"))
-        copy, port = f"{FOLDER}/restored", PARTNER_PORT + 1
+        copy = f"{FOLDER}/restored"
+        port = PARTNER_PORT + 1
         pg_ctl = f"{config['postgresql'].get('bin_dir', '/usr/pgsql-17/bin')}/pg_ctl -s -D {copy}/data"
         await self.run(
             self.partner,

@@ -69,7 +69,8 @@ def test_exercises_are_counted_by_how_they_were_solved(tmp_path):
     progress = Progress(folder / "progress.json")
     for number, solved in enumerate(("alone", "solution", "alone", "hints", "alone", "", "solution"), 1):
         record = progress.record(f"faults-{number}-repair")
-        record.done, record.solved = number < 7, solved
+        record.done = number < 7
+        record.solved = solved
     progress.save()
     keep_handout(tmp_path, ADA)
     (result,) = store.load_results()

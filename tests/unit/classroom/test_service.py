@@ -62,7 +62,8 @@ class FakeConsoles:
 
 class Class:
     def __init__(self, state):
-        self.labs, self.consoles = FakeLabs(), FakeConsoles()
+        self.labs = FakeLabs()
+        self.consoles = FakeConsoles()
         self.service = ClassService(
             state, shipped_course(), self.labs, self.consoles, "http://here/", clock=lambda: 5000.0
         )
@@ -323,7 +324,8 @@ async def test_reset_returns_to_the_start_of_the_lesson_with_help_and_answers():
 
 async def test_page_asks_for_help_also_while_the_console_is_closed():
     async with running(joined()) as started:
-        service, (ada, *_) = started.service, started.service.classroom.participants
+        service = started.service
+        ada, *_ = started.service.classroom.participants
         service.set_help(ada, needed=True)
         assert service.classroom.find_lab(ada.lab).help_since == 5000.0
         assert service.statuses[ada.lab] == ParticipantStatus(help_since=5000.0), "the next console continues with it"

@@ -32,7 +32,8 @@ def nodes(*changes, error=None):
     return Reading(tuple(found), error, 0.0)
 
 
-NONE, BOTH = {"member": False, "managed": False}, {"member": True, "managed": True}
+NONE = {"member": False, "managed": False}
+BOTH = {"member": True, "managed": True}
 ETCD: dict[str, Any] = {"member": True, "managed": False}
 
 

@@ -53,7 +53,8 @@ def changes(first, *polls):
     for facts in polls:
         new = events.confirm_changes(confirmed, previous, facts)
         found += [f"{'' if event.good else '! '}{event.text}" for event in events.detect_changes(confirmed, new, 1.0)]
-        confirmed, previous = new, facts
+        confirmed = new
+        previous = facts
     return found
 
 
@@ -61,7 +62,8 @@ LEADER = {name: events.leader_facts(name) for name in (*NODES, None)}
 SILENT = ["! etcd on pgha2 does not answer", "! etcd on pgha3 does not answer"]
 LOST = "! etcd lost its quorum: 1 of 3 members alive, 2 needed"
 AGAIN = ["etcd on pgha2 answers", "etcd on pgha3 answers", "etcd has a quorum again: 3 of 3 members alive, 2 needed"]
-ONE, TWO = servers(server("pgha1", True), server("pgha2", False)), servers(server("pgha1", True), server("pgha2", True))
+ONE = servers(server("pgha1", True), server("pgha2", False))
+TWO = servers(server("pgha1", True), server("pgha2", True))
 
 
 @pytest.mark.parametrize(

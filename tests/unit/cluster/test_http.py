@@ -158,7 +158,8 @@ def test_reason_of_a_failed_connection(error, kind, text):
     node = FakeNode("pgha1")
     failure = http.explain_failure(node, "etcd", error)
     assert (type(failure), failure.what) == (kind, text)
-    node.link, node.link_reason = "down", "it is gone"
+    node.link = "down"
+    node.link_reason = "it is gone"
     failure = http.explain_failure(node, "etcd", error)
     assert (type(failure), failure.what, failure.node) == (http.NodeUnreachable, "it is gone", "pgha1")
 

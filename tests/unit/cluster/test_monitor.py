@@ -33,7 +33,9 @@ async def test_start_publishes_all_states_and_no_event(monitored):
 async def test_member_without_a_first_answer_is_not_missing(monitored, monkeypatch, is_connecting):
     monkeypatch.setattr(polling, "ROUND_TIMEOUT", 0.02)
     monkeypatch.setattr(etcd, "FIRST_ANSWERS_TIMEOUT", 600.0)
-    fetch_endpoint, late, others_repeated = etcd.fetch_endpoint, monitored.lab.nodes["pgha3"], asyncio.Event()
+    fetch_endpoint = etcd.fetch_endpoint
+    late = monitored.lab.nodes["pgha3"]
+    others_repeated = asyncio.Event()
     late.link = "connecting" if is_connecting else "up"
 
     async def answer_late(node):
@@ -52,13 +54,15 @@ async def test_member_without_a_first_answer_is_not_missing(monitored, monkeypat
 
 
 def test_cluster_is_not_healthy_before_etcd_was_read():
-    nodes, patroni = views.nodes()[1], views.patroni()[1]
+    nodes = views.nodes()[1]
+    patroni = views.patroni()[1]
     assert judge_health(ClusterState(nodes, views.etcd()[1], patroni)) == "healthy"
     assert judge_health(ClusterState(nodes, patroni=patroni)) == "unknown"
 
 
 async def test_container_that_was_never_listed_is_not_absent(monitored, monkeypatch):
-    asked, listed = monitored.lab.containers, asyncio.Event()
+    asked = monitored.lab.containers
+    listed = asyncio.Event()
 
     async def slowly():
         await listed.wait()
@@ -85,7 +89,9 @@ async def test_container_that_was_never_listed_is_not_absent(monitored, monkeypa
 
 async def test_container_that_stops_while_they_are_listed_is_not_running(monitored, monkeypatch):
     monkeypatch.setattr(monitor, "CONTAINERS_EVERY", 60.0)
-    containers, listed, late = monitored.lab.containers, asyncio.Event(), asyncio.Event()
+    containers = monitored.lab.containers
+    listed = asyncio.Event()
+    late = asyncio.Event()
 
     async def list_slowly():
         found = await containers()
@@ -132,7 +138,8 @@ async def test_stopped_member_is_missed_after_its_key_has_expired(monitored):
     monitored.lab.nodes["pgha3"].answers["echo checked"] = "checked\n"
 
     def missing():
-        nodes, patroni = monitored.last("nodes"), monitored.last("patroni")
+        nodes = monitored.last("nodes")
+        patroni = monitored.last("patroni")
         return [alert.nodes for alert in find_alerts(ClusterState(nodes, patroni=patroni)) if alert.kind == "member"]
 
     async with monitored.watched():
@@ -212,7 +219,8 @@ async def test_new_cluster_is_not_compared_with_the_removed_one(monitored):
 async def test_silent_engine_is_reported(monitored, monkeypatch):
     monkeypatch.setattr(monitor, "CONTAINERS_TIMEOUT", 0.05)
     async with monitored.watched() as one:
-        silence, real = asyncio.Event(), monitored.lab.containers
+        silence = asyncio.Event()
+        real = monitored.lab.containers
 
         async def containers():
             await silence.wait()
@@ -349,7 +357,8 @@ async def test_waiting_member_is_found_over_its_peer_port(monitored, monkeypatch
 
 async def test_slow_member_does_not_count_as_waiting(monitored, monkeypatch):
     monkeypatch.setattr(etcd, "ASK_PEER_AFTER", 0.01)
-    real, silent = monitored.fetch_endpoint, False
+    real = monitored.fetch_endpoint
+    silent = False
 
     async def slow(node):
         await asyncio.sleep(0.05)

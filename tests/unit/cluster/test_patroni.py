@@ -336,7 +336,8 @@ def test_lost_keys_keep_their_age(asked):
 
 
 async def test_rest_api_on_the_address_of_the_node_only_is_found(monkeypatch):
-    node, asked = FakeLab(1).nodes["pgha1"], []
+    node = FakeLab(1).nodes["pgha1"]
+    asked = []
 
     async def get(node, port, path, *, service, host):
         asked.append(host)

@@ -146,7 +146,9 @@ async def test_pause():
         assert polls.count == {"a": 2, "b": 2, "c": 2}
 
 
-SILENT, REFUSED, AWAY = NoAnswer("silent"), ServiceNotRunning("refused"), NodeUnreachable("away")
+SILENT = NoAnswer("silent")
+REFUSED = ServiceNotRunning("refused")
+AWAY = NodeUnreachable("away")
 
 
 @pytest.fixture

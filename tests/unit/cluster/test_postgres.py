@@ -37,7 +37,8 @@ async def test_role_queries_share_a_connection():
 async def test_role_names_the_setting_that_commits_wait_for():
     async with pg_server() as server:
         lab = _lab(server.port)
-        server.standby_names, server.full = "x", True
+        server.standby_names = "x"
+        server.full = True
         role = await postgres.fetch_role(lab, "pgha1")
         assert (role.sync_wait, role.full) == ("synchronous_standby_names = 'x', set by ALTER SYSTEM", True)
         server.in_recovery = True
@@ -129,7 +130,8 @@ async def test_queries_share_a_connection_to_each_database():
 
 async def test_blocked_query_does_not_delay_others(monkeypatch):
     async with pg_server() as server, aclosing(postgres.SharedConnections()) as connections:
-        lab, answer = _lab(server.port), server._answer
+        lab = _lab(server.port)
+        answer = server._answer
         monkeypatch.setattr(server, "_answer", lambda query: b"" if query == "blocked" else answer(query))
         blocked = asyncio.create_task(connections.query(lab, "pgha1", "blocked"))
         async with asyncio.timeout(2):
@@ -205,7 +207,8 @@ async def test_login_to_another_node():
 
 
 async def test_probe_needs_no_login():
-    answers, hangs_up = await closing_server(b"N"), await closing_server()
+    answers = await closing_server(b"N")
+    hangs_up = await closing_server()
     await postgres.probe(FakeNode("pgha1", ports={5432: port_of(answers)}))
     node = FakeNode("pgha1", ports={5432: port_of(hangs_up)})
     with pytest.raises(NoAnswer, match=r"(it closed the connection|Connection reset)"):

@@ -160,10 +160,8 @@ def test_leader_of_a_standby_cluster_may_be_read_only():
     leader = replace(LEADER, role="Standby Leader", state="streaming", writes=False)
     shown = _patroni(leader, REPLICA)
     assert "★ Standby Leader" in shown and "read-only" not in shown
-    view, nodes = (
-        _reading(PatroniView("s", "7", "pgha1", (leader, REPLICA))),
-        _reading((_node("pgha1", writes=False),)),
-    )
+    view = _reading(PatroniView("s", "7", "pgha1", (leader, REPLICA)))
+    nodes = _reading((_node("pgha1", writes=False),))
     assert assess_cluster(ClusterState(nodes=nodes, patroni=view)).alerts == []
     line = "".join(map(format_cell, build_headline("pgha", ClusterState(nodes=nodes, patroni=view))))
     assert "★ standby leader pgha1" in line

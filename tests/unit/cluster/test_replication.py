@@ -21,7 +21,8 @@ def test_addresses_become_names_and_a_copy_stands_once():
 
 def poll(positions, every=3.0):
     """Return for each pair of positions of the leader and a replica whether the replica counts as stalled."""
-    tracker, verdicts = create_tracker(), []
+    tracker = create_tracker()
+    verdicts = []
     for number, (leader, replica) in enumerate(positions):
         tracker.record("pgha1", "", [], leader, number * every)
         tracker.record("pgha2", "pgha1", [], replica, number * every)

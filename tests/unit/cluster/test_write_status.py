@@ -13,7 +13,8 @@ from tests.ui import views
 
 def build(shop=None, role="Leader", **leader):
     """Return a cluster whose roles are healthy, with some changes to the leader's node."""
-    nodes, patroni = views.nodes()[1], views.patroni()[1]
+    nodes = views.nodes()[1]
+    patroni = views.patroni()[1]
     first, *rest = nodes.value
     holder, *replicas = patroni.value.members
     cluster = ClusterState(

@@ -54,7 +54,10 @@ def test_report_lists_changes_of_leader_and_long_gaps():
 
 
 def test_status_of_a_real_writer():
-    (before,), (outage,), (after,), (stopped,) = BEFORE, OUTAGE, AFTER, STOPPED
+    (before,) = BEFORE
+    (outage,) = OUTAGE
+    (after,) = AFTER
+    (stopped,) = STOPPED
     assert (before.name, before.runs, before.rate, before.lost) == ("writer", True, 100, None)
     assert before.silent < 1 and sum(before.per_second) > 0
     assert outage.runs and outage.silent > 2 and outage.gap >= outage.silent and outage.error
@@ -103,7 +106,8 @@ def test_several_writers_get_a_line_each(width):
 @asynccontextmanager
 async def watched(script, monkeypatch):
     monkeypatch.setattr(writers, "CHECK_AGAIN_AFTER", 0.01)
-    node, seen = FakeLab(5).nodes["pgha4"], asyncio.Queue[Writes]()
+    node = FakeLab(5).nodes["pgha4"]
+    seen = asyncio.Queue[Writes]()
     node.script = script
     watch = WriterWatch(node, seen.put_nowait)
     task = asyncio.create_task(watch.run())
@@ -180,7 +184,8 @@ async def test_status_shows_the_writers():
 
 
 def test_recorded_writers_are_shown_again():
-    recorder, kept = ClusterStateRecorder(), []
+    recorder = ClusterStateRecorder()
+    kept = []
     for second, value in enumerate((BEFORE, BEFORE, OUTAGE, AFTER, AFTER, STOPPED)):
         moved = tuple(replace(writer, confirmed=writer.confirmed + second) for writer in value)
         entry = recorder.record("writes", Reading(moved, None, 0.0), 100.0 + second)

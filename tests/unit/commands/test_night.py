@@ -171,14 +171,16 @@ def test_result_stays_in_the_terminal(screen, capsys):
 
 @pytest.mark.parametrize(("return_code", "status"), [(0, 1), (130, 130)])
 def test_night_that_was_left_is_not_won(screen, capsys, return_code, status):
-    screen.is_left, screen.return_code = True, return_code
+    screen.is_left = True
+    screen.return_code = return_code
     assert cli.main(["night", "gitlab", "--json"]) == status
     printed = capsys.readouterr()
     assert printed.out == "" and "without a result" in printed.err
 
 
 def test_console_returns_after_a_night_with_its_error(screen, monkeypatch):
-    notices, screen.error = [], LabError("etcd does not start.")
+    notices = []
+    screen.error = LabError("etcd does not start.")
 
     class ClosedConsole:
         next_console = next_course = ""

@@ -74,7 +74,8 @@ def test_junit_report_is_utf8_in_any_locale(tmp_path):
 
 @pytest.mark.parametrize("end", ["signal", "error"])
 def test_interrupted_run_reports_the_finished_steps(end, tmp_path, monkeypatch):
-    real, first = reporting.run_step, ids("welcome")[0]
+    real = reporting.run_step
+    first = ids("welcome")[0]
 
     async def run_step(runner, step, reporter, without, again):
         if step.id == first:
@@ -118,7 +119,8 @@ def test_run_without_a_node_applies_to_every_step(monkeypatch):
 
 
 def test_silent_run_shows_its_activity(monkeypatch):
-    out, run_step = io.StringIO(), reporting.run_step
+    out = io.StringIO()
+    run_step = reporting.run_step
 
     async def run_after_line(*arguments, **options):
         await until(lambda: " s: Waiting for the lab\n" in out.getvalue())

@@ -147,7 +147,8 @@ class OpenedLab(FakeLab):
         self.nodes["pgha2"].processes["etcd"] = "root"
         self.nodes["pgha1"].processes["etcd"] = "postgres"
         self.put("exited", "pgha3")
-        self.nodes["pgha5"].link, self.nodes["pgha5"].link_reason = "down", "no answer"
+        self.nodes["pgha5"].link = "down"
+        self.nodes["pgha5"].link_reason = "no answer"
 
     async def wait_for_connections(self):
         """Nothing is to be waited for."""

@@ -158,7 +158,8 @@ def test_progress_with_estimates_opens_in_every_release(tmp_path):
 @pytest.mark.parametrize(("right", "state"), [(True, "done"), (False, "todo")])
 def test_answered_choice_becomes_an_estimate(lab, sources, tmp_path, right, state):
     saved = Progress.load(tmp_path / "progress.json")
-    saved.record("lost-question").choice, saved.record("lost-question").right = 2, right
+    saved.record("lost-question").choice = 2
+    saved.record("lost-question").right = right
     saved.save()
     runner = runner_on(lab, sources, tmp_path, shipped_course())
     assert runner.statuses["lost-estimate"].state == state

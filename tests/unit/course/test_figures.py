@@ -59,7 +59,8 @@ async def test_only_valid_figures_of_printed_lines_count(saved, output, figures)
 async def test_figures_of_a_step_are_saved(tmp_path, is_typed):
     (tmp_path / "course.yaml").write_text(DEFINITION)
     (tmp_path / "01-crash.md").write_text(LESSON)
-    lab, ended = FakeLab(), CommandResult("exited", 0, 0.1)
+    lab = FakeLab()
+    ended = CommandResult("exited", 0, 0.1)
     lab.nodes["pgha4"].answers[READ] = SAVED
     lab.nodes["pgha4"].script = lambda node, command: [Output("stdout", REPORT), ended]
     runner = Runner.open(lab, tmp_path / "state", course=load_course(tmp_path))

@@ -9,7 +9,8 @@ from pghalab.course.models import CheckSpec, Step
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import ReadStep
 
-DEAD, LEADS = "Patroni and PostgreSQL are dead", "Another server leads"
+DEAD = "Patroni and PostgreSQL are dead"
+LEADS = "Another server leads"
 STEP = Step(
     "kill",
     "Kill",

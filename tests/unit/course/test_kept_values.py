@@ -122,7 +122,8 @@ async def test_stage_work_is_in_neither_runbook_nor_handout(open_runner):
     for step in ("choose", "start"):
         await run(runner, step)
     export = select_entries("pgha", runner.names, runner.course, runner.journal, "")
-    runbook, handout = "".join(to_markdown(export)), "".join(to_handout(export))
+    runbook = "".join(to_markdown(export))
+    handout = "".join(to_handout(export))
     for text in (runbook, handout):
         assert "start etcd on pgha2" in text and "choose a victim" not in text
     assert "it is pgha2" in handout and "The victim is pgha2." in handout
@@ -158,7 +159,8 @@ def test_lint_finds_mistakes(tmp_path, old, new, message):
 async def test_failure_that_cannot_be_checked_is_kept_and_reported(open_runner, lab):
     runner = open_runner()
     await prepare(runner, "solve")
-    lab.nodes["pgha2"].link, lab.nodes["pgha2"].link_reason = "down", "it does not answer"
+    lab.nodes["pgha2"].link = "down"
+    lab.nodes["pgha2"].link_reason = "it does not answer"
     _, ran, (line,) = await prepare(runner, "solve")
     assert not ran and line.startswith("Nothing was started") and "cannot be checked" in line
 
@@ -169,7 +171,9 @@ async def test_lesson_starts_again_if_its_effect_is_gone_once_the_node_answers(t
     runner = runner_on(lab, FakeSources(), tmp_path / "state", load(tmp_path, text))
     await prepare(runner, "solve")
     node = lab.nodes["pgha2"]
-    node.link, node.link_reason, node.processes = "down", "it does not answer", {}
+    node.link = "down"
+    node.link_reason = "it does not answer"
+    node.processes = {}
 
     async def start(report, without):
         node.link = "up"

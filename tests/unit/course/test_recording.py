@@ -63,7 +63,8 @@ def test_shipped_recording_matches_the_lessons(shipped):
 
 def test_shipped_recording_has_the_whole_cluster_history(shipped):
     timeline = shipped.timeline
-    begin, end = timeline.at(timeline.moments[0]), timeline.at(timeline.moments[-1])
+    begin = timeline.at(timeline.moments[0])
+    end = timeline.at(timeline.moments[-1])
     assert {row.container for row in begin.nodes.value or ()} == {"absent"}
     assert end.patroni.value is not None and end.patroni.value.leader
     assert len([member for member in end.patroni.value.members if member.state == "streaming"]) == 2

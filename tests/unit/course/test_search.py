@@ -25,7 +25,8 @@ def index():
 
 def find_lessons(index, query):
     """Return the lessons of the first two answers and of the first two steps."""
-    course, results = shipped_course(), index.search(query)
+    course = shipped_course()
+    results = index.search(query)
     lessons = [find_practice_lesson(course, answer) for answer in results.answers[:2]]
     return [lesson.id for lesson in (*lessons, *(course.lesson_of(hit.step.id) for hit in results.steps[:2])) if lesson]
 

@@ -40,7 +40,8 @@ def test_time_is_that_of_the_nodes():
 
 
 async def test_end_of_the_watcher_is_an_error_and_no_outage():
-    node, log = FakeLab().nodes["pgha1"], CommitLog()
+    node = FakeLab().nodes["pgha1"]
+    log = CommitLog()
     pieces = [Output("stdout", "beat 1 1 5\nbe"), Output("stdout", "at 2 1 6\n"), Output("stderr", "...\nOSError\n")]
     node.script = lambda node, command: [*pieces, CommandResult("exited", 1, 0.1)]
     with pytest.raises(LabError, match="pgha1: The writes cannot be measured: OSError"):

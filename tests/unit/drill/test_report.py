@@ -51,7 +51,8 @@ RESULT = DrillResult("shop:dev", "direct", False, Limits(), (GOOD, HUNG), 0.2, N
     ],
 )
 def test_verdict(changes: dict[str, Any], program: str, limits: Limits, fault: str) -> None:
-    outcome, result = replace(GOOD, **changes), replace(RESULT, program=program, limits=limits)
+    outcome = replace(GOOD, **changes)
+    result = replace(RESULT, program=program, limits=limits)
     assert list_faults(outcome, result) == ([fault] if fault else [])
     assert passes(outcome, result) == (not fault)
 

@@ -221,7 +221,8 @@ def test_damaged_file_gives_settings_or_an_error_without_its_password() -> None:
         try:
             shown = repr(read(text))
         except LabError as error:
-            shown, refused = str(error), refused + 1
+            shown = str(error)
+            refused = refused + 1
         assert "hunter2" not in shown, text
     assert 0 < refused < 500
 

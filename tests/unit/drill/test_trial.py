@@ -24,16 +24,25 @@ PROBE = Probe("http://localhost/")
 class World(CommitLog):
     """The log, the cluster and the program in one. Each pause of the trial lets half a second pass."""
 
-    name, nodes, first, cycle = "shop", NODES, NODES[0], 50.0
+    name = "shop"
+    nodes = NODES
+    first = NODES[0]
+    cycle = 50.0
 
     def __init__(self, *, cluster=25.0, program=27.0, pause=0.5, ends=NEVER, begins=0.0, behind=0, **faults):
         super().__init__()
-        self.time, self.failed, self.wrote = 0.0, NEVER, -NEVER
+        self.time = 0.0
+        self.failed = NEVER
+        self.wrote = -NEVER
         self.back = {"cluster": cluster, "program": program}
-        self.pause, self.ends, self.begins, self.behind = pause, ends, begins, behind
+        self.pause = pause
+        self.ends = ends
+        self.begins = begins
+        self.behind = behind
         self.faults = faults
         """What stays wrong after the failure."""
-        self.errors, self.requests = {}, 0
+        self.errors = {}
+        self.requests = 0
 
     def is_down(self, who):
         return self.failed < self.time < self.failed + self.back[who]

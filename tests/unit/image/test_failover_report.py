@@ -581,7 +581,8 @@ def test_only_the_minutes_around_an_outage_are_parsed(tmp_path, monkeypatch):
     lines = [(second, "LOG:  checkpoint starting: time") for second in range(-20000, 20000)]
     lines[20035] = 35, "PANIC:  could not write: No space left on device"
     write_logs(tmp_path, postgresql=lines)
-    parsed, parse_line = [], program.parse_line
+    parsed = []
+    parse_line = program.parse_line
     monkeypatch.setattr(program, "BLOCK_SIZE", 16000)
     monkeypatch.setattr(program, "parse_line", lambda row: parsed.append(row) or parse_line(row))
     assert conclude(tmp_path) == "oak -> no: The disk of oak was full."
@@ -887,7 +888,8 @@ def test_gaps_of_a_healthy_leader_are_no_outage(tmp_path, name):
 
 def test_few_lines_of_a_long_healthy_log_are_parsed(tmp_path, monkeypatch):
     lines = beat(0, 1_000_000)
-    parsed, parse_line = [], program.parse_line
+    parsed = []
+    parse_line = program.parse_line
     monkeypatch.setattr(program, "parse_line", lambda row: parsed.append(row) or parse_line(row))
     assert explain(write_logs(tmp_path, oak=lines)).startswith("No outage in these logs.")
     assert len(parsed) < len(lines) / 4

@@ -12,7 +12,8 @@ def test_checksum_is_that_of_postgresql():
 
 
 def test_new_identity_changes_only_identifier_and_checksum():
-    rest, after = bytes(range(1, 201)), bytes(8192 - 212)
+    rest = bytes(range(1, 201))
+    after = bytes(8192 - 212)
     before = struct.pack("=Q", 7) + rest
     control = before + struct.pack("=I", checksum(before)) + after
     now = renewed(control, 2**63 + 5)

@@ -6,7 +6,8 @@ import pytest
 
 from pghalab.image.node_programs import orders
 
-CLIENT, OTHER_COPY = 100, 200
+CLIENT = 100
+OTHER_COPY = 200
 
 
 @pytest.fixture(autouse=True)

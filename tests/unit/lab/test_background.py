@@ -9,7 +9,8 @@ from pghalab.lab.types import LabError
 
 
 async def test_work_ends_with_the_block():
-    began, ended = asyncio.Event(), []
+    began = asyncio.Event()
+    ended = []
 
     async def work():
         try:

@@ -36,7 +36,9 @@ class Docker(FakeDocker):
     ],
 )
 def test_removed_container_is_reported_after_its_removal(event):
-    docker, changes, ended = Docker(event), [], threading.Event()
+    docker = Docker(event)
+    changes = []
+    ended = threading.Event()
     docker.engine().watch("pgha", changes.append, ended.set)
     assert ended.wait(10)
     assert (changes, docker.inspected) == ([event["Action"]], [CONTAINER])

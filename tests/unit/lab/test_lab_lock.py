@@ -104,7 +104,8 @@ def test_controlling_process_is_named_until_it_is_killed():
 
 
 def test_holder_does_not_lock_or_write(tmp_path):
-    reader, lock = LabLock("pgha"), LabLock("pgha")
+    reader = LabLock("pgha")
+    lock = LabLock("pgha")
     assert reader.holder() is None
     assert not (tmp_path / "state").exists()
     assert lock.acquire() is None and lock.acquire() is None
@@ -115,7 +116,8 @@ def test_holder_does_not_lock_or_write(tmp_path):
 
 
 def test_lock_can_be_taken_while_others_read_its_holder():
-    reader, stop = lab_lock._FileLock("pgha"), threading.Event()
+    reader = lab_lock._FileLock("pgha")
+    stop = threading.Event()
 
     def read():
         while not stop.is_set():
@@ -354,7 +356,10 @@ def test_removal_is_not_suggested_for_a_running_console(docker, monkeypatch):
 
 
 async def test_change_waits_for_another_and_reports_it(docker):
-    engine, inside, order, output = docker.engine(), asyncio.Event(), [], []
+    engine = docker.engine()
+    inside = asyncio.Event()
+    order = []
+    output = []
     lock = LabLock("pgha")
 
     async def first():
@@ -374,7 +379,8 @@ async def test_change_waits_for_another_and_reports_it(docker):
 
 
 async def test_change_within_a_change_does_not_wait(docker):
-    engine, lock = docker.engine(), LabLock("pgha")
+    engine = docker.engine()
+    lock = LabLock("pgha")
 
     async def inner():
         async with lock.change(engine, "stops its nodes"):

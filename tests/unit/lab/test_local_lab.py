@@ -64,7 +64,9 @@ async def test_commands_report_their_progress(lab, docker):
 
 
 async def test_older_state_of_the_containers_replaces_no_newer_one(lab, docker, monkeypatch):
-    watcher, listed, late = lab._containers, asyncio.Event(), asyncio.Event()
+    watcher = lab._containers
+    listed = asyncio.Event()
+    late = asyncio.Event()
     fetch = watcher.fetch
 
     async def fetch_slowly():
@@ -101,7 +103,9 @@ async def read_stream(command):
 
 @pytest.mark.parametrize("run", [lambda command: command(print), read_stream], ids=["awaited", "in a step"])
 async def test_cancelled_command_finishes_its_cleanup(lab, run):
-    begun, taken_back, over = asyncio.Event(), asyncio.Event(), False
+    begun = asyncio.Event()
+    taken_back = asyncio.Event()
+    over = False
 
     async def work(report):
         nonlocal over

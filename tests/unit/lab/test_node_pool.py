@@ -7,7 +7,8 @@ from pghalab.lab.types import LabError
 
 
 async def test_start_hook_runs_until_it_succeeds_once():
-    node, runs = SimpleNamespace(name="pgha1", port=32768), []
+    node = SimpleNamespace(name="pgha1", port=32768)
+    runs = []
 
     async def hook(node):
         runs.append(node.port)

@@ -25,7 +25,8 @@ def test_default_settings_match_the_tutorial():
 
 
 def test_passwords_are_random_and_not_shown():
-    one, other = default_settings("pgha"), default_settings("pgha")
+    one = default_settings("pgha")
+    other = default_settings("pgha")
     assert one.password != other.password
     assert one.password not in repr(one)
 

@@ -175,7 +175,8 @@ def test_pg_hba_allows_needed_connections(course):
 
 
 def test_switchover_works_with_any_leader(course):
-    away, back = course.step("switchover-pgha2"), course.step("switchover-pgha1")
+    away = course.step("switchover-pgha2")
+    back = course.step("switchover-pgha1")
     assert "--candidate {{replica}} " in away.kind.target.command
     assert "--candidate {{first_leader}} " in back.kind.target.command
     assert [(check.name, check.params) for check in away.guard] == [("cluster", {"streaming": 2})]

@@ -44,8 +44,10 @@ def test_progress_moves_to_the_current_step_id(course, lab, tmp_path):
     saved.record("back-history").output = "printed"
     for number in range(2, 6):
         saved.record(f"folders-pgha{number}").output = folders
-    saved.record("hba-question-refusal").choice, saved.record("hba-question-refusal").right = 1, True
-    saved.record("quorum-question-two").choice, saved.record("quorum-question-two").right = 0, True
+    saved.record("hba-question-refusal").choice = 1
+    saved.record("hba-question-refusal").right = True
+    saved.record("quorum-question-two").choice = 0
+    saved.record("quorum-question-two").right = True
     saved.save()
 
     runner = runner_on(lab, FakeSources(), tmp_path, course)
@@ -61,7 +63,8 @@ def test_progress_moves_to_the_current_step_id(course, lab, tmp_path):
 
 def test_progress_of_the_current_id_wins(course, lab, tmp_path):
     saved = Progress.load(tmp_path / "progress.json")
-    saved.record("back-history").output, saved.record("switchover-history").output = "old", "new"
+    saved.record("back-history").output = "old"
+    saved.record("switchover-history").output = "new"
     saved.save()
     assert runner_on(lab, FakeSources(), tmp_path, course).progress.record("switchover-history").output == "new"
 

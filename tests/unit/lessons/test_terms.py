@@ -48,7 +48,8 @@ def list_texts(lessons):
     """
     for lesson in lessons:
         for step in lesson.steps:
-            task, result = [*step.hints], [step.after]
+            task = [*step.hints]
+            result = [step.after]
             task += [text for check in step.checks for text in (check.goal, check.otherwise)]
             if not step.kind.stage_work:
                 task.append(step.kind.target.command)
@@ -64,7 +65,8 @@ def list_texts(lessons):
 
 def find_unexplained(lessons):
     """Return the terms whose first text does not explain them, each with its step."""
-    unexplained, unused = {}, dict(TERMS)
+    unexplained = {}
+    unused = dict(TERMS)
     for step_id, text in list_texts(lessons):
         paragraphs = [" ".join(paragraph.split()) for paragraph in text.split("\n\n")]
         for term in list(unused):

@@ -70,8 +70,11 @@ class Game:
     """A night whose steps print `prints` and end with `statuses`."""
 
     def __init__(self, folder, monkeypatch):
-        self.prints, self.statuses, self.ran = dict(GOOD), {}, []
-        lab, self.sources = FakeLab(), FakeSources()
+        self.prints = dict(GOOD)
+        self.statuses = {}
+        self.ran = []
+        lab = FakeLab()
+        self.sources = FakeSources()
         cluster_of_three(lab, self.sources)
         Wired(lab, self.sources, monkeypatch)
         self.nodes = lab.nodes
@@ -156,7 +159,8 @@ async def test_night_that_cannot_begin_is_an_error(game):
 
 
 async def test_night_that_cannot_be_counted_is_not_won(game):
-    game.prints["count"], game.statuses["count"] = "shop: no record", 1
+    game.prints["count"] = "shop: no record"
+    game.statuses["count"] = 1
     attempt = await game.play()
     assert not attempt.safe and not save_if_best(attempt)
     assert format_report(attempt) == [
@@ -166,7 +170,8 @@ async def test_night_that_cannot_be_counted_is_not_won(game):
 
 
 async def test_night_whose_ending_did_not_run_is_not_won(game):
-    game.prints["ending"], game.statuses["ending"] = "power-off: command not found", 127
+    game.prints["ending"] = "power-off: command not found"
+    game.statuses["ending"] = 127
     attempt = await game.play()
     assert not attempt.safe and "count" not in game.ran
     assert format_report(attempt)[1].startswith("Reason: its ending did not run: ")
@@ -267,7 +272,8 @@ async def test_proof_needs_a_debrief_that_ran(game, count, status, faults):
     async def return_to_evening():
         game.ran.append("evening")
 
-    game.prints["count"], game.statuses["count"] = count, status
+    game.prints["count"] = count
+    game.statuses["count"] = status
     assert [result.faults async for result in proof.prove_night(game.runner, game.night, return_to_evening)] == faults
     assert " ".join(game.ran) == "evening begin ending count evening begin solution ending count"
 

@@ -18,7 +18,8 @@ from tests.unit.night.test_play import NIGHT, load
 pytestmark = pytest.mark.usefixtures("own_state")
 (PASSWORD,) = (night for night in list_nights(load_course(NIGHTS_FOLDER)) if night.name == "password")
 OLD = "0 orders lost, 1 s without the shop"
-BROKEN, UNCHECKED = {"still_broken": ["a"]}, {"unchecked": ["a"]}
+BROKEN = {"still_broken": ["a"]}
+UNCHECKED = {"unchecked": ["a"]}
 
 
 def win(seconds, night=PASSWORD, **options):

@@ -4,7 +4,9 @@ from pghalab.presenter.notices import MOST_NOTICES, NOTICE_SECONDS, Notices
 
 
 def test_notice_ends_when_it_no_longer_applies():
-    now, small, changes = [0.0], [True], []
+    now = [0.0]
+    small = [True]
+    changes = []
     notices = Notices(lambda: now[0], lambda: changes.append(1))
     notices.add("The terminal is too small.", lambda: small[0])
     notices.add("The disk is full.")

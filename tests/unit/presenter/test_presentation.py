@@ -87,9 +87,12 @@ checks:
 
 class PresentationTester:
     def __init__(self, bench, session, published, **options):
-        self.bench, self.session, self.published = bench, session, published
+        self.bench = bench
+        self.session = session
+        self.published = published
         self.now = 1000.0
-        course, first = session.state.course, options.pop("first", 0)
+        course = session.state.course
+        first = options.pop("first", 0)
         self.board = FakeBoard(session)
         tempo = options.pop("tempo", TypingSpeed(1.0, 0.0))
         self.show = Presentation(
@@ -615,7 +618,8 @@ async def test_lost_shell_stops_the_presentation(bench, monkeypatch):
         await tester.wait_for("say")
         await tester.run_command()
         node = bench.lab.nodes["pgha1"]
-        node.link, node.link_reason = "down", "ssh does not answer"
+        node.link = "down"
+        node.link_reason = "ssh does not answer"
         bench.lab.tell(LinkChanged("pgha1", "down", node.link_reason))
         tester.shell.end(None)
         await tester.wait_for("stopped")

@@ -15,7 +15,8 @@ from pghalab.presenter.recorded_playback import MAX_SECONDS, SLOW_SECONDS, Recor
 from tests.shipped import shipped_course
 
 COURSE = shipped_course()
-BUILD, READ = COURSE.step("image-build"), COURSE.step("image-inside")
+BUILD = COURSE.step("image-build")
+READ = COURSE.step("image-inside")
 
 
 class Room:

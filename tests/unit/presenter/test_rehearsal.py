@@ -100,7 +100,8 @@ async def test_duration_is_commands_typing_and_reading(tmp_path):
 async def test_speed_shortens_typing_and_reading(tmp_path):
     on = runner(tmp_path, starts)
     step = on.course.step("start-etcd")
-    fast, at_once = TypingSpeed(speed=2.0), TypingSpeed(instant=True)
+    fast = TypingSpeed(speed=2.0)
+    at_once = TypingSpeed(instant=True)
     assert typing_seconds(on, step, fast) == pytest.approx(typing_seconds(on, step, TypingSpeed()) / 2)
     assert reading_seconds(step, fast) == pytest.approx(reading_seconds(step, TypingSpeed()) / 2)
     assert typing_seconds(on, step, at_once) == reading_seconds(step, at_once) == 0
@@ -199,7 +200,8 @@ def test_memory_of_running_nodes_is_already_taken():
 
 
 def test_busy_processor_is_reported():
-    idle, busy = check_processor(2, 0.25), check_processor(2, 7.5)
+    idle = check_processor(2, 0.25)
+    busy = check_processor(2, 7.5)
     assert idle.ok and idle.found.startswith("1.8 of 2 cores free")
     assert not busy.ok and busy.found.startswith("0.0 of 2 cores free") and busy.todo
 

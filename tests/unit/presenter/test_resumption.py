@@ -29,7 +29,9 @@ class Stage:
     """Presents a lesson several times on one lab, and notes the warnings at each start of the services."""
 
     def __init__(self, bench, monkeypatch):
-        self.bench, self.tester, self.starts = bench, None, []
+        self.bench = bench
+        self.tester = None
+        self.starts = []
 
         async def start_services(*_):
             self.starts.append(self.tester.status.warnings)

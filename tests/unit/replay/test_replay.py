@@ -31,7 +31,9 @@ FAST = TypingSpeed(instant=True)
 
 class Seat:
     def __init__(self, session, position):
-        self.session, self.position, self.published = session, position, PublishedEvents(session)
+        self.session = session
+        self.position = position
+        self.published = PublishedEvents(session)
 
     async def run(self, step):
         self.published.events.clear()
@@ -74,7 +76,8 @@ async def seat(recorded, tmp_path, monkeypatch):
 
 
 async def test_step_is_played_with_the_recorded_cluster(seat):
-    session, steps = seat.session, seat.position.recorded.steps
+    session = seat.session
+    steps = seat.position.recorded.steps
     step = next(name for name in steps if name.startswith("failover") and "kill" in steps[name].command)
     session.progress_actions.open_step(step)
     await seat.published.until(lambda: seat.leader is not None)
@@ -83,7 +86,8 @@ async def test_step_is_played_with_the_recorded_cluster(seat):
     await seat.published.until(lambda: session.state.steps.get("leader-start") == "done")
     assert (await seat.run(step)).outcome == "done"
     await seat.published.until(lambda: session.state.steps[step] == "done" and seat.leader != before)
-    run, played = session.task_runner.runs[step], steps[step]
+    run = session.task_runner.runs[step]
+    played = steps[step]
     assert "\n".join(run.buffer.lines).strip() == played.output.strip()
     assert (run.command, run.results) == (played.command, played.results)
     assert any("leader" in event.text for event in session.state.cluster.events)
@@ -91,7 +95,9 @@ async def test_step_is_played_with_the_recorded_cluster(seat):
 
 
 async def test_going_back_shows_the_earlier_cluster(seat):
-    session, late, early = seat.session, "failover-return", "etcd-start-pgha1"
+    session = seat.session
+    late = "failover-return"
+    early = "etcd-start-pgha1"
     session.progress_actions.open_step(late)
     await seat.published.until(lambda: seat.leader is not None)
     question = next(step for step in session.state.course.steps if isinstance(step.kind, QuestionStep))

@@ -31,7 +31,8 @@ async def runner(shipped, tmp_path, monkeypatch):
 
 def take_lesson(runner, lesson):
     """Open and play each step of a lesson; return the moments that were shown."""
-    position, shown = runner.position, []
+    position = runner.position
+    shown = []
     for step in lesson.steps:
         runner.set_last_step(step.id)
         shown.append(position.at)

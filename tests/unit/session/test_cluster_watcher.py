@@ -30,7 +30,10 @@ checks:
 
 class Watched:
     def __init__(self, bench, wired, session, published):
-        self.bench, self.wired, self.session, self.published = bench, wired, session, published
+        self.bench = bench
+        self.wired = wired
+        self.session = session
+        self.published = published
 
     def events(self):
         return [event.text for event in self.session.state.cluster.events]
@@ -77,14 +80,16 @@ async def test_leader_change_is_recorded(watched):
     assert state.cluster.events[-1] in changes
     assert state.cluster.patroni.value is not None and state.cluster.patroni.value.leader == "pgha2"
     assert "leader changed: pgha1 -> pgha2" in [one.text for one in read_recent_events(watched.bench.runner.journal)]
-    journal, states = watched.bench.runner.journal, ClusterStateReader()
+    journal = watched.bench.runner.journal
+    states = ClusterStateReader()
     changes = [entry for entry in journal.cluster_file.entries() if not states.apply(entry, entry["at"])]
     assert "leader changed: pgha1 -> pgha2" in [entry["text"] for entry in changes if entry["event"] == "Happened"]
     assert states.get_reading("patroni").value == state.cluster.patroni.value
 
 
 async def test_stopped_member_is_an_event(watched):
-    state, node = watched.session.state, watched.bench.lab.nodes["pgha5"]
+    state = watched.session.state
+    node = watched.bench.lab.nodes["pgha5"]
 
     def word():
         return next(row.etcd for row in state.cluster.nodes.value or () if row.name == "pgha5")
@@ -98,14 +103,16 @@ async def test_stopped_member_is_an_event(watched):
     assert not state.is_done("shown")
     # The process is there, and does not answer yet: the check's word reaches the pane before any answer.
     watched.bench.sources.silent.add("pgha5")
-    node.processes["etcd"], node.ages["etcd"] = "postgres", 0
+    node.processes["etcd"] = "postgres"
+    node.ages["etcd"] = 0
     watched.session.step_watcher.check_soon()
     await watched.published.until(lambda: state.is_done("shown"))
     assert word() != "stopped"
 
 
 async def test_stopped_lab_keeps_its_steps(watched):
-    lab, state = watched.bench.lab, watched.session.state
+    lab = watched.bench.lab
+    state = watched.session.state
     lab.put("exited")
     await watched.published.until(lambda: {f"{name} is down (exited)" for name in lab.nodes} <= set(watched.events()))
     assert {row.container for row in state.cluster.nodes.value} == {"exited"}

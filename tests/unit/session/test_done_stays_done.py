@@ -95,7 +95,8 @@ class Learner(ShellTester):
 
     def __init__(self, bench, session):
         super().__init__(bench, session, PublishedEvents(session))
-        self.state, self.course = session.state, session.state.course
+        self.state = session.state
+        self.course = session.state.course
         self.node = bench.lab.nodes["pgha1"]
         self.node.processes["etcd"] = "postgres"
         self.node.script = self._run_command
@@ -174,8 +175,10 @@ def bench(tmp_path, lab, sources):
 
 def choose_move(learner, rng):
     """Return the name of something that happens next, and a function that does it."""
-    session, step = learner.session, learner.step
-    other, command = rng.choice(learner.course.steps), step.kind.target.command or "ls -l"
+    session = learner.session
+    step = learner.step
+    other = rng.choice(learner.course.steps)
+    command = step.kind.target.command or "ls -l"
     moves = [
         ("Enter", learner.go_on, 6),
         ("type the command", lambda: learner.send(command), 6),
@@ -196,7 +199,10 @@ def choose_move(learner, rng):
 
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_finished_step_is_never_opened(bench, seed):
-    rng, moves, finished, opened = random.Random(seed), [], set(), set()
+    rng = random.Random(seed)
+    moves = []
+    finished = set()
+    opened = set()
     async with learning(bench) as learner:
 
         def compare(event):

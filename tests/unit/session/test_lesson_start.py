@@ -161,7 +161,8 @@ async def test_failed_step_saves_no_snapshot(folder, lab, name):
 
 async def test_starts_with_a_step_of_their_own_share_their_cluster(folder, lab):
     (folder / "03-three.md").write_text(LESSON.format("three", "one"))
-    course, lab.created = load_course(folder), ""
+    course = load_course(folder)
+    lab.created = ""
     first, second = (LessonStart("night", course, lesson, lesson.steps[0]) for lesson in course.lessons[1:])
     assert await go(lab, first, wipe=True) == (["up", "snapshot", "snapshot"], ["make one", "make two"])
     assert await go(lab, second, wipe=True) == (["restore", "wait", "snapshot"], ["make three"])

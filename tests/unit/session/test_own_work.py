@@ -95,7 +95,8 @@ def test_lesson_that_creates_the_nodes_can_be_finished_after_a_preparation():
 
 async def test_place_moves_to_another_lesson_only_with_work(bench):
     async with learning(bench) as learner:
-        state, actions = learner.state, learner.session.progress_actions
+        state = learner.state
+        actions = learner.session.progress_actions
         learner.show("two-history")
         assert state.place == "" and state.find_way_back("two-history") is None
         await learner.take("one-kill", "one-repair")

@@ -65,7 +65,8 @@ async def test_drill_follows_a_killed_one(lab):
 
 async def test_lab_that_has_replaced_that_of_a_killed_drill_is_refused(lab):
     await kill_drill(lab)
-    lab.created, lab.kept = "Friday", []
+    lab.created = "Friday"
+    lab.kept = []
     with pytest.raises(LabError, match="not from a drill"):
         await run_drill(lab, "Saturday")
 

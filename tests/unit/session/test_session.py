@@ -87,7 +87,8 @@ def test_failing_listener_does_not_stop_the_others(caplog):
     def fails(event):
         raise ValueError("a fault of ours")
 
-    bus, seen = Bus(), []
+    bus = Bus()
+    seen = []
     bus.listen(fails)
     bus.listen(seen.append)
     bus.notice("A node is down.")

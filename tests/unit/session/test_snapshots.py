@@ -73,8 +73,11 @@ async def test_restore_resets_the_progress(bench):
 async def test_evaluation_before_a_restore_is_ignored(bench, monkeypatch):
     async with opened(bench, *STEPS) as (session, published):
         await finished(session, published, "pgha1")
-        runner, node = session.state.backend.runner, bench.lab.nodes["pgha1"]
-        run, looking, go_on = node.run, asyncio.Event(), asyncio.Event()
+        runner = session.state.backend.runner
+        node = bench.lab.nodes["pgha1"]
+        run = node.run
+        looking = asyncio.Event()
+        go_on = asyncio.Event()
 
         async def slow(command, **options):
             seen = await run(command, **options)
@@ -194,7 +197,8 @@ async def test_commands_save_and_restore_the_progress(progress):
 
 async def test_position_in_another_course_is_saved(progress):
     since = Progress.load(progress)
-    since.course, since.last = "acme-rules", "idle-limit"
+    since.course = "acme-rules"
+    since.last = "idle-limit"
     since.save()
     lab = FakeLab()
     with use_course(str(ROOT / "examples" / "acme-rules")):
@@ -345,7 +349,8 @@ async def test_snapshot_when_a_shell_is_entered(saving_bench):
 
 
 async def test_step_waits_for_the_snapshot(saving_bench, monkeypatch):
-    may, order = asyncio.Event(), []
+    may = asyncio.Event()
+    order = []
 
     async def slow(**_):
         await may.wait()
@@ -405,7 +410,8 @@ async def test_snapshots_can_be_turned_off(saving_bench, monkeypatch):
 async def test_lab_that_was_moved_to_the_lesson_needs_no_snapshot(saving_bench):
     lab = saving_bench.lab
     await lab.snapshot("lesson", place=CoursePosition(KEPT.rpartition(" ")[2]))
-    lab.kept, lab.acted = [replace(each, origin="class-lesson") for each in lab.kept], []
+    lab.kept = [replace(each, origin="class-lesson") for each in lab.kept]
+    lab.acted = []
     async with opened(saving_bench, *STEPS) as (session, published):
         assert (await finished(session, published, "pgha1")).outcome == "done"
         assert lab.acted == []

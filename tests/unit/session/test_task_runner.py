@@ -66,7 +66,8 @@ def bench(tmp_path, lab, sources):
 
 
 async def test_output_and_results_are_published_at_once(bench):
-    gate, seen = asyncio.Event(), []
+    gate = asyncio.Event()
+    seen = []
 
     async def prints(node, command):
         yield Output("stdout", "a\n")
@@ -163,7 +164,8 @@ async def test_open_step_is_not_checked_while_a_step_runs(bench, monkeypatch):
     watch = StepWatcher.run
     monkeypatch.setattr(StepWatcher, "run", AsyncMock())
     monkeypatch.setattr(step_watcher, "OPEN_STEP_INTERVAL", 0.01)
-    started, ends = asyncio.Event(), asyncio.Event()
+    started = asyncio.Event()
+    ends = asyncio.Event()
 
     async def waits(node, command):
         started.set()

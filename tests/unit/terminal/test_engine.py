@@ -90,7 +90,10 @@ DEADLY = b"\x1b[;3r\x1b[99;304H" + "\U0001f8e9\u200d\U0001f4bb".encode()
 )
 def test_only_the_crashing_mode_is_removed(data, passed):
     for seed in range(10):
-        cut, guard, out, start = random.Random(seed), InputFilter(), b"", 0
+        cut = random.Random(seed)
+        guard = InputFilter()
+        out = b""
+        start = 0
         while start < len(data):
             stop = start + cut.randint(1, 4 if len(data) < 100 else 3000)
             out += guard.filter(data[start:stop])

@@ -9,7 +9,9 @@ import pytest
 from pghalab.terminal import Terminal
 from pghalab.terminal.keys import NO_MODIFIERS, Modifiers
 
-CTRL, ALT, SHIFT = Modifiers(ctrl=True), Modifiers(alt=True), Modifiers(shift=True)
+CTRL = Modifiers(ctrl=True)
+ALT = Modifiers(alt=True)
+SHIFT = Modifiers(shift=True)
 
 
 @pytest.fixture

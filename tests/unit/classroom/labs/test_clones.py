@@ -47,7 +47,8 @@ class Disk:
 
     def answers(self, node, command):
         if command[0] == clone.PYTHON:
-            name, printed = "CLONE", json.dumps({"password": self.password, "size": 42}) + "\n"
+            name = "CLONE"
+            printed = json.dumps({"password": self.password, "size": 42}) + "\n"
         else:
             known = {**vars(scripts), "SIZE": disk_guard.MEASURE}
             name = next((key for key, value in known.items() if value == command[2]), "")
@@ -132,7 +133,8 @@ async def test_labs_have_the_nodes_of_their_course(docker, disk):
 
 async def test_repeated_creation_changes_nothing(docker, disk, snapshot):
     await clones.create_labs(NAMES, snapshot, lambda _: None)
-    before, copies = {name: nodes(docker, name) for name in NAMES}, disk.ran["CLONE"]
+    before = {name: nodes(docker, name) for name in NAMES}
+    copies = disk.ran["CLONE"]
     await clones.create_labs(NAMES, snapshot, lambda _: None)
     assert {name: nodes(docker, name) for name in NAMES} == before
     assert disk.ran["CLONE"] == copies
@@ -221,7 +223,8 @@ async def test_lab_whose_subnet_was_taken_gets_another(docker, disk, snapshot):
     disk.fails = "CLONE"
     with pytest.raises(LabError):
         await clones.create_labs(NAMES[:1], snapshot, lambda _: None)
-    planned, disk.fails = load_settings(NAMES[0]), ""
+    planned = load_settings(NAMES[0])
+    disk.fails = ""
     docker.deploy(replace(default_settings("another"), subnet=planned.subnet))
     await clones.create_labs(NAMES[:1], snapshot, lambda _: None)
     assert load_settings(NAMES[0]).subnet != planned.subnet and nodes(docker, NAMES[0])

@@ -58,7 +58,8 @@ def ran(monkeypatch, disk):
 
 
 async def test_lesson_is_prepared_once_and_is_the_start_of_later_ones(docker, disk, ran):
-    said, lab = [], "class-lesson-etcd-start"
+    said = []
+    lab = "class-lesson-etcd-start"
     snapshot = await prepare_lesson("etcd-start", said.append)
     assert (snapshot.name[:-9], snapshot.lab) == ("lesson-etcd-start", lab)
     assert "Preparing lesson 8: 1 of 2, Start etcd\n" in said

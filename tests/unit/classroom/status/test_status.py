@@ -51,7 +51,8 @@ class Server:
     """The server's view of one participant."""
 
     def __init__(self, folder, last=None):
-        self.status, self.last = ParticipantStatus(), last
+        self.status = ParticipantStatus()
+        self.last = last
         self.client = StatusClient(folder, self.receive, lambda: self.last)
 
     def receive(self, status):

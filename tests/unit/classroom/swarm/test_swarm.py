@@ -31,8 +31,11 @@ from tests.shipped import shipped_course
 from tests.waiting import until
 
 pytestmark = pytest.mark.usefixtures("own_state")
-OWN, OTHER = "127.0.0.1", "127.0.0.2"
-JOIN, BOARD, MACHINE = "jjjjjjjj", "bbbbbbbb", "mmmmmmmm"
+OWN = "127.0.0.1"
+OTHER = "127.0.0.2"
+JOIN = "jjjjjjjj"
+BOARD = "bbbbbbbb"
+MACHINE = "mmmmmmmm"
 
 
 @asynccontextmanager
@@ -225,7 +228,8 @@ async def test_swarm_that_cannot_run_a_class_is_explained():
 
 
 async def test_server_that_does_not_answer_is_explained(plan):
-    (machine,), known = plan[0].machines, FakeSwarm()
+    (machine,) = plan[0].machines
+    known = FakeSwarm()
     missing = "No such image: sha256:12"
     for state, error, message in (
         ("rejected", missing, "Copy them: docker save pghalab-class pghalab-pg17 | ssh two docker load"),
@@ -282,7 +286,9 @@ async def test_machine_deletes_labs_of_an_earlier_class_and_at_the_end(plan, mon
     known = FakeSwarm(NodeID="id-two")
     known.volumes = lambda filters: {"Volumes": None}
     monkeypatch.setattr(machines.Engine, "connect", lambda: FakeEngine(api=known, close=lambda: None))
-    removed, served, ends = [], [], iter((False, False, True))
+    removed = []
+    served = []
+    ends = iter((False, False, True))
     # A lab that cannot be removed at once is removed later.
     results = iter(([], ["class-a2"], []))
 

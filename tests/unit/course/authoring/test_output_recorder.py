@@ -190,7 +190,8 @@ def test_silent_step_is_reported_but_not_recorded(tmp_path):
 
 def test_edit_step_is_recorded(tmp_path):
     course = write_course(tmp_path / "lessons", "id: look\nkind: edit\nedit: {ttl: 20}\nchecks: [{containers: {}}]")
-    journal, names = Journal(tmp_path / "journal"), LabNames("rcrd", "192.168.60")
+    journal = Journal(tmp_path / "journal")
+    names = LabNames("rcrd", "192.168.60")
     shown = course.step("look").kind.target.command
     ran(journal, "look", shown, "not applied\n")
     assert output_recorder.read_recorded_outputs(course, journal, names, "") == []

@@ -164,7 +164,8 @@ async def test_path_names_an_existing_file(lab, sources):
 
 
 async def test_emptied_accepts_directory_that_patroni_is_filling(lab, sources):
-    node, wanted = lab.nodes["pgha1"], {"on": ["pgha1"], "path": "/data"}
+    node = lab.nodes["pgha1"]
+    wanted = {"on": ["pgha1"], "path": "/data"}
     assert failed(await look(lab, sources, "emptied", wanted)) == ""
     node.answers["p=/data\n"] = "directory|postgres|700\n9\n"
     assert failed(await look(lab, sources, "emptied", wanted)) == "/data exists"
@@ -251,14 +252,17 @@ async def test_etcd(lab, sources):
 )
 async def test_etcd_has_one_leader_and_one_term(lab, sources, leader, second, terms, saw):
     cluster_of_three(lab, sources)
-    sources.etcd_leader, sources.also_leads, sources.terms = leader, second, terms
+    sources.etcd_leader = leader
+    sources.also_leads = second
+    sources.terms = terms
     assert failed(await look(lab, sources, "etcd", members=5)) == saw
 
 
 async def test_member_of_another_cluster_is_not_counted(lab, sources):
     cluster_of_three(lab, sources)
     sources.clusters["pgha2"] = "c9"
-    sources.etcd_leader, sources.also_leads = "pgha2", "pgha3"
+    sources.etcd_leader = "pgha2"
+    sources.also_leads = "pgha3"
     assert failed(await look(lab, sources, "etcd", healthy=4)) == ""
     assert failed(await look(lab, sources, "etcd", healthy=5)) == (
         "4 healthy members; etcd on pgha2 belongs to another cluster"
@@ -473,7 +477,8 @@ async def test_job_matches_start_of_command_line(lab, sources):
     job = {"on": ["pgha4"], "command": "bash writer.sh"}
     node = lab.nodes["pgha4"]
     for line, user in (("bash writer.sh", "root"), ("bash -c bash writer.sh", "postgres")):
-        node.lines["bash"], node.processes["bash"] = line, user
+        node.lines["bash"] = line
+        node.processes["bash"] = user
         assert failed(await look(lab, sources, "job", job)) == "`bash writer.sh` is not running on pgha4"
         assert failed(await look(lab, sources, "job", job, running=False)) == ""
     node.lines["bash"] = "bash writer.sh 1"

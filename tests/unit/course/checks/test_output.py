@@ -27,7 +27,8 @@ def urls(name, port):
 def listed(form, *, unstarted="", clientless=()):
     rows = []
     for name, (_, number) in IDS.items():
-        there, client = name != unstarted, name not in (unstarted, *clientless)
+        there = name != unstarted
+        client = name not in (unstarted, *clientless)
         called, state = (name, "started") if there else ("", "unstarted")
         rows.append((number, state, called, urls(name, 2380), urls(name, 2379) if client else "", "false"))
     if form == "simple":

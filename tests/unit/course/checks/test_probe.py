@@ -149,7 +149,9 @@ async def test_frozen_node_times_out_once(lab, sources, monkeypatch):
 async def test_slow_node_has_more_time_for_the_next_probe(lab, sources, monkeypatch):
     monkeypatch.setattr("pghalab.course.checks.probe.FIRST_TIMEOUT", 0.1)
     cluster_of_three(lab, sources)
-    node, run, slow_nodes = lab.nodes["pgha1"], lab.nodes["pgha1"].run, set()
+    node = lab.nodes["pgha1"]
+    run = lab.nodes["pgha1"].run
+    slow_nodes = set()
 
     async def run_slowly(*words, **options):
         await asyncio.sleep(0.3)
@@ -179,7 +181,8 @@ async def test_leader_is_found_despite_frozen_node(lab, sources):
 
 
 async def test_disconnected_node_is_not_queried(lab, sources):
-    lab.nodes["pgha1"].link, lab.nodes["pgha1"].link_reason = "down", "no container. Start it."
+    lab.nodes["pgha1"].link = "down"
+    lab.nodes["pgha1"].link_reason = "no container. Start it."
     seen = await look(lab, sources, "path", on=["pgha1"], path="/x")
     assert failed(seen) == "pgha1 is unreachable: no container"
     assert lab.nodes["pgha1"].ran == []
@@ -188,7 +191,8 @@ async def test_disconnected_node_is_not_queried(lab, sources):
 async def test_every_check_explains_missing_lab(sources):
     lab = FakeLab(engine_error="no container engine answers")
     for node in lab.nodes.values():
-        node.link, node.link_reason = "down", "no container engine answers"
+        node.link = "down"
+        node.link_reason = "no container engine answers"
     given = {
         "name": "etcd", "path": "/x", "values": {"a": 1}, "key": "leader", "value": "1", "from": "pgha1", "to": "pgha2",
         "equals": "1", "command": "bash x", "database": "foobar", "state": "started", "on": [],

@@ -27,7 +27,8 @@ async def check(lab, sources, name, params):
 
 
 def cut_off(lab, node, link="down", state="running"):
-    lab.nodes[node].link, lab.nodes[node].link_reason = link, "it does not answer any more. Look at the doctor."
+    lab.nodes[node].link = link
+    lab.nodes[node].link_reason = "it does not answer any more. Look at the doctor."
     lab.states[node] = Container(node, state, lab.nodes[node].address, None)
 
 
@@ -126,8 +127,10 @@ async def test_guard_names_its_finding(tmp_path, lab):
 
 async def test_guard_waits_for_the_connection(tmp_path, lab, monkeypatch):
     node = lab.nodes["pgha3"]
-    node.link, node.processes = "connecting", {"etcd": "postgres"}
-    real, asked = node.run, 0
+    node.link = "connecting"
+    node.processes = {"etcd": "postgres"}
+    real = node.run
+    asked = 0
 
     async def connecting(command, **options):
         nonlocal asked
@@ -178,14 +181,16 @@ async def test_placeholder_waits_for_the_connection(tmp_path, lab, sources, monk
 
 async def test_guard_asks_a_slow_node_again(tmp_path, lab):
     node = lab.nodes["pgha3"]
-    node.processes, node.slow = {"etcd": "postgres"}, 2
+    node.processes = {"etcd": "postgres"}
+    node.slow = 2
     async with asyncio.timeout(10):
         assert (await events(runner(tmp_path, lab, STEP + GUARD), again=True))[-1].outcome == "done"
 
 
 async def test_slow_node_does_not_repeat_a_finished_step(tmp_path, lab):
     node = lab.nodes["pgha3"]
-    node.processes, node.slow = {"etcd": "postgres"}, 2
+    node.processes = {"etcd": "postgres"}
+    node.slow = 2
     assert (await events(runner(tmp_path, lab, STEP)))[-1].outcome == "already"
     assert "do it" not in lab.nodes["pgha1"].ran
 

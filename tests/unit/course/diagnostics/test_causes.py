@@ -55,7 +55,8 @@ def test_possible_causes_are_found_through_other_mistakes():
 @pytest.mark.parametrize("name", MISTAKES)
 def test_no_mistake_explains_itself(name):
     """Two mistakes that explain each other would both be left out."""
-    effects, checked = set(MISTAKES[name].explains), set()
+    effects = set(MISTAKES[name].explains)
+    checked = set()
     while effects - checked:
         effect = min(effects - checked)
         checked.add(effect)

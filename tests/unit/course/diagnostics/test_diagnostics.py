@@ -322,7 +322,8 @@ async def test_member_outside_of_the_cluster_is_reported(lab, sources):
 
 async def test_unreachable_nodes_have_no_diagnoses(lab, sources):
     for node in lab.nodes.values():
-        node.link, node.link_reason = "down", "it does not answer"
+        node.link = "down"
+        node.link_reason = "it does not answer"
     assert await problems(lab, sources, *MISTAKES, nodes=tuple(lab.nodes)) == []
 
 
@@ -338,7 +339,8 @@ def test_every_mistake_has_a_live_test():
 
 
 def test_step_nodes_come_from_checks(lab, sources):
-    course, facts = shipped_course(), ClusterProbe(lab, sources)
+    course = shipped_course()
+    facts = ClusterProbe(lab, sources)
     found = {
         name: [node.name for node in find_step_nodes(course.step(name), facts, LabNames())]
         for name in ("etcd-start-pgha2", "etcd-back", "replicas-pgha2-start", "replication-create")
@@ -492,9 +494,11 @@ async def test_writer_missing_or_on_wrong_node(lab, sources):
     (words,) = await problems(lab, sources, "writer-missing", "writer-elsewhere")
     assert words.startswith("The writer is not running on pgha4") and words.endswith("on pgha4: writer start")
     line = "/opt/patroni/bin/python3 /usr/local/bin/writer run --name writer --rate 20 --port 5432"
-    lab.nodes["pgha4"].lines["writer"], lab.nodes["pgha4"].processes["writer"] = line, "postgres"
+    lab.nodes["pgha4"].lines["writer"] = line
+    lab.nodes["pgha4"].processes["writer"] = "postgres"
     assert await problems(lab, sources, "writer-missing", "writer-elsewhere") == []
-    lab.nodes["pgha1"].lines["writer"], lab.nodes["pgha1"].processes["writer"] = line, "postgres"
+    lab.nodes["pgha1"].lines["writer"] = line
+    lab.nodes["pgha1"].processes["writer"] = "postgres"
     (words,) = await problems(lab, sources, "writer-missing", "writer-elsewhere")
     assert words.startswith("The writer is running on pgha1, but belongs on pgha4")
 
@@ -586,7 +590,8 @@ async def test_server_of_another_data_directory_does_not_count(lab, sources):
 
 async def test_port_in_use_by_another_program(lab, sources):
     node = lab.nodes["pgha2"]
-    node.processes["python3"], node.lines["python3"] = "postgres", "python3 -m http.server 8008"
+    node.processes["python3"] = "postgres"
+    node.lines["python3"] = "python3 -m http.server 8008"
     listing = (await node.run("ps ")).stdout.splitlines()
     pid = next(line.split()[0] for line in listing if "http.server" in line)
     row = 'LISTEN 0 5 0.0.0.0:{} 0.0.0.0:* users:(("{}",pid={},fd=3))\n'

@@ -134,7 +134,8 @@ async def test_doctor_repeats_problems_of_status_by_severity(lab, sources):
 async def test_unchecked_parts_are_listed(lab, sources):
     there(lab, *TRACES)
     lab.put("exited", "pgha4")
-    lab.nodes["pgha5"].link, lab.nodes["pgha5"].link_reason = "down", "no answer"
+    lab.nodes["pgha5"].link = "down"
+    lab.nodes["pgha5"].link_reason = "no answer"
     found = await seen(lab, sources)
     assert found.unchecked == ("pgha5 is unreachable: no answer",)
     assert [(one.name, one.nodes) for one in found.diagnoses] == [("node-stopped", ("pgha4",))]
@@ -155,7 +156,8 @@ async def test_stopped_lab_is_one_finding(lab, sources):
     assert fact.ok and fact.found == "no node is running"
     lab.put("running")
     for node in lab.nodes.values():
-        node.link, node.link_reason = "down", "no answer"
+        node.link = "down"
+        node.link_reason = "no answer"
     expected = "pgha1, pgha2, pgha3, pgha4 and pgha5 are unreachable: no answer"
     assert (await seen(lab, sources)).unchecked == (expected,)
 
@@ -219,7 +221,8 @@ async def test_inspect_reads_files_with_any_content(tmp_path):
     (tmp_path / "empty").mkdir()
     node = Bash("pgha1")
     paths = [str(tmp_path / name) for name in (*texts, "missing", "folder", "empty")]
-    alone, together = ClusterProbe(lab_of(node)), ClusterProbe(lab_of(node))
+    alone = ClusterProbe(lab_of(node))
+    together = ClusterProbe(lab_of(node))
     os.mkfifo(tmp_path / "pipe")
     traces = [*paths, str(tmp_path / "pipe")]
     await together.inspect(node, [*paths, str(tmp_path / "pipe")], traces)
@@ -259,7 +262,8 @@ async def test_effects_are_not_reported_beside_their_cause(lab, sources, monkeyp
 
     there(lab, *TRACES)
     node = lab.nodes["pgha2"]
-    node.processes["postgres"], node.lines["postgres"] = "postgres", "postgres -D /var/lib/postgresql/17/main"
+    node.processes["postgres"] = "postgres"
+    node.lines["postgres"] = "postgres -D /var/lib/postgresql/17/main"
     pid = next(row.split()[0] for row in (await node.run("ps ")).stdout.splitlines() if "17/main" in row)
     node.answers["ss -Hltnp"] = f'LISTEN 0 5 0.0.0.0:5432 0.0.0.0:* users:(("postgres",pid={pid},fd=3))\n'
     node.answers["patroni.out"] = "user=,db= FATAL:  could not create any TCP/IP sockets\n"
@@ -343,7 +347,8 @@ async def list_problems(lab, sources):
 @pytest.mark.parametrize(("state", "reason"), [("Ss", ""), ("Ts", ", because a signal has paused it")])
 async def test_hanging_server_is_a_finding(lab, sources, monkeypatch, state, reason):
     fail_on_pgha2(sources, monkeypatch, "query", LabError("no answer within 3 s", kind="no-answer"))
-    node, run = lab.nodes["pgha2"], lab.nodes["pgha2"].run
+    node = lab.nodes["pgha2"]
+    run = lab.nodes["pgha2"].run
 
     async def with_state(command, **how):
         return CommandOutput(0, state, "", 0.0) if "-o stat=" in command else await run(command, **how)
@@ -419,7 +424,8 @@ async def test_hanging_restore_command_is_quoted(lab, sources):
     node.lines["startup"] = "postgres: pgha_patroni_cluster: startup recovering 000000010000000000000006"
     node.lines["sh"] = "sh -c -- sleep 600"
     assert await named(lab, sources) == [], "it is the child of another process"
-    node.answers["pgrep -P"], node.ages["sh"] = "\n".join(map(str, range(100))), 1
+    node.answers["pgrep -P"] = "\n".join(map(str, range(100)))
+    node.ages["sh"] = 1
     assert await named(lab, sources) == []
     node.ages["sh"] = 60
     (problem,) = await list_problems(lab, sources)

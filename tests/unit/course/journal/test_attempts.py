@@ -38,7 +38,8 @@ class Reports:
 
     def __init__(self, bench):
         export = select_entries("pgha", LabNames(), bench.runner.course, bench.runner.journal, "")
-        self.handout, self.runbook = "".join(to_handout(export)), "".join(to_markdown(export))
+        self.handout = "".join(to_handout(export))
+        self.runbook = "".join(to_markdown(export))
         self.commands = [unescape(text) for text in re.findall('(?s)<pre class="command">(.*?)</pre>', self.handout)]
         self.result = measure_result(Participant(1, "class-a1", "code", "Ada"), export, Progress(Path("progress.json")))
         told = json.loads("".join(to_json_export(export)))["told"]

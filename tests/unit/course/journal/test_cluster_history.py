@@ -44,7 +44,8 @@ def follow(entries):
 
 
 def test_recorded_states_are_restored():
-    recorder, states = ClusterStateRecorder(), ClusterStateReader()
+    recorder = ClusterStateRecorder()
+    states = ClusterStateReader()
     for at, name in enumerate(MOMENTS * 3):
         seen = moment(name)
         for source, reading in seen.readings.items():
@@ -72,7 +73,8 @@ def test_diff_that_does_not_fit_is_an_error(change):
 
 
 def test_figures_are_recorded_less_often():
-    recorder, kept = ClusterStateRecorder(), []
+    recorder = ClusterStateRecorder()
+    kept = []
     for second in range(200):
         entry = recorder.record("etcd", etcd(second), float(second))
         kept += [second] if entry else []
@@ -149,7 +151,8 @@ def lines(entries):
 
 
 def changing(count):
-    recorder, kept = ClusterStateRecorder(), []
+    recorder = ClusterStateRecorder()
+    kept = []
     for number in range(count):
         entry = recorder.record("etcd", etcd(alive=number % 6), 100.0 + number)
         kept += [{"at": 100.0 + number, **entry}] if entry is not None else []

@@ -21,7 +21,8 @@ def journal(own_state):
 
 def fill(journal, files=1):
     """Write commands and states until so many files are full, and return how many commands were written."""
-    count, removed = 0, 0
+    count = 0
+    removed = 0
     nodes = moment("read-only").nodes
     journal.record(*apply(("nodes", nodes)))
     while removed < files:
@@ -115,7 +116,8 @@ def test_history_reads_the_newest_lines(journal, monkeypatch):
     for number in range(60):
         now[0] += 10
         typed(journal, START.id, f"echo {number}")
-    whole, recent = read_history(journal, 1000), read_history(journal, 20)
+    whole = read_history(journal, 1000)
+    recent = read_history(journal, 20)
     assert (whole.since, recent.since) == (0.0, now[0] - 90)
     assert recent.moments == [at for at in whole.moments if at >= recent.since]
     assert recent.timeline.at(now[0]).nodes.value == whole.timeline.at(now[0]).nodes.value is not None

@@ -33,7 +33,8 @@ def words(html):
 
 def test_handout_has_the_lesson_with_own_commands_and_outputs(journal):
     ran(journal, START.id, "nohup etcd &", "[1] 17\n")
-    text, lesson = handout(journal), COURSE.lesson_of(START.id)
+    text = handout(journal)
+    lesson = COURSE.lesson_of(START.id)
     assert re.findall('<h2 id="(.*)">', text) == [lesson.id], "only lessons that were begun"
     assert "postgres on pgha1" in text and '<pre class="command">nohup etcd &amp;</pre>\n<pre>[1] 17</pre>' in text
     assert len(re.findall("<h3>", text)) == len(lesson.steps)

@@ -52,7 +52,8 @@ def test_log_is_readable_while_it_is_written(tmp_path):
 
 
 def test_secrets_are_removed(tmp_path):
-    journal, passwords = Journal(tmp_path), ["Tr0ub4dor"]
+    journal = Journal(tmp_path)
+    passwords = ["Tr0ub4dor"]
     journal.hide(lambda: tuple(passwords))
     with journal.log("a") as log:
         for piece in ("x Tr0ub", "4dor y\nPGPASS", "WORD=hun", "ter2\n", "z Tr0ub4dor"):

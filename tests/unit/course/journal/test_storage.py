@@ -87,7 +87,8 @@ def test_huge_file_is_read_in_lines(tmp_path):
 
 @pytest.mark.usefixtures("no_garbage")
 def test_writing_continues_after_a_full_disk(tmp_path, monkeypatch, caplog):
-    kept, write = JsonLinesFile(tmp_path / "x.jsonl"), os.write
+    kept = JsonLinesFile(tmp_path / "x.jsonl")
+    write = os.write
     add(kept, "first", 1.0)
 
     def fills_up(handle, data):
@@ -104,7 +105,9 @@ def test_writing_continues_after_a_full_disk(tmp_path, monkeypatch, caplog):
 
 
 def test_file_is_closed_once_if_no_new_one_can_be_created(tmp_path, monkeypatch):
-    kept, opened, closed = JsonLinesFile(tmp_path / "x.jsonl", 1), os.open, []
+    kept = JsonLinesFile(tmp_path / "x.jsonl", 1)
+    opened = os.open
+    closed = []
     add(kept, "first", 1.0)
 
     def is_full(path, flags, *more, **options):

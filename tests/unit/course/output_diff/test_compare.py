@@ -108,7 +108,8 @@ def test_recorded_outputs_are_as_expected():
 
 @pytest.mark.parametrize("step", ["etcd-status", "etcd-member-list", "folders-rest", "leader-roles"])
 def test_missing_and_extra_lines_do_not_fit(step):
-    lines, rules = PRINTED[step].rstrip("\n").split("\n"), STEPS[step].match
+    lines = PRINTED[step].rstrip("\n").split("\n")
+    rules = STEPS[step].match
     for number, line in enumerate(lines):
         if not line.strip() or set(line) <= set("+- ") or rules.adapt_to(LAB).find_free_rule(line):
             continue
@@ -268,7 +269,8 @@ def test_another_etcd_leader_fits_but_not_none_or_two():
 
 
 def test_another_patroni_leader_fits():
-    leader, replica = "| pgha1 | Leader  | running  ", "| pgha1 | Replica | streaming"
+    leader = "| pgha1 | Leader  | running  "
+    replica = "| pgha1 | Replica | streaming"
     streaming = "| pgha2 | Replica | streaming |  1 |   0/5000060 |   0 |  0/5000060 |   0 |"
     leading = "| pgha2 | Leader  | running   |  2 |             |     |            |     |"
     other = substitute(LIST, {leader: replica, streaming: leading})
@@ -319,7 +321,8 @@ def test_missing_row_is_explained_by_node_state(state, note):
 
 
 def test_missing_node_of_a_smaller_lab_is_explained():
-    expected, rules = STEPS["names-dns"].expect, NONE
+    expected = STEPS["names-dns"].expect
+    rules = NONE
     printed = substitute(expected, {"\n192.168.50.13   pgha4\n192.168.50.14   pgha5": ""})
     nodes = tuple(node(f"pgha{number}") for number in range(1, 4))
     missing = [row for row in compare(expected, printed, rules, LabNames(), nodes).rows if row.verdict != "same"]
@@ -329,7 +332,8 @@ def test_missing_node_of_a_smaller_lab_is_explained():
 def test_missing_section_is_explained():
     expected = STEPS["back-processes"].expect
     lines = expected.split("\n")
-    start, end = lines.index("--- pgha3"), lines.index("--- pgha4")
+    start = lines.index("--- pgha3")
+    end = lines.index("--- pgha4")
     nodes = tuple(node(f"pgha{number}", container="paused" if number == 3 else "running") for number in range(1, 6))
     comparison = beside(expected, "\n".join([*lines[:start], *lines[end:]]), nodes=nodes)
     missing = [row for row in comparison.rows if row.verdict == "missing"]
@@ -356,7 +360,8 @@ def test_missing_replica_is_named_if_any_node_fits():
 
 
 def test_psql_table_has_empty_cells_and_title():
-    databases, roles = parse_lines(STEPS["replication-look-again"].expect.split("\n")), STEPS["leader-roles"].expect
+    databases = parse_lines(STEPS["replication-look-again"].expect.split("\n"))
+    roles = STEPS["leader-roles"].expect
     assert [line.cells[0] for line in databases if line.cells] == ["", "postgres", "foobar", "template1", "template0"]
     assert beside(roles, substitute(roles, {"      List of roles": "List of roles"})).fits
     assert only(beside(roles, substitute(roles, {"Superuser\n": "\n"}))).about == "bubba"

@@ -113,7 +113,8 @@ async def test_lines_of_a_step_are_compared_together(bench):
         tester.session.progress_actions.open_step("list")
         _, terminal = await tester.open()
         await tester.type(terminal, "ls", "mine.sh\n")
-        first, last = PRINTED.splitlines(keepends=True)[0], "".join(PRINTED.splitlines(keepends=True)[1:])
+        first = PRINTED.splitlines(keepends=True)[0]
+        last = "".join(PRINTED.splitlines(keepends=True)[1:])
         await tester.type(terminal, "etcdctl member list | head -1", first)
         await tester.type(terminal, "date +at", last)
         run = tester.session.task_runner.runs["list"]

@@ -32,13 +32,15 @@ def test_done_alone_answers_nothing(progress):
 
 @pytest.mark.parametrize(("second", "places"), [("hints", {"two-servers"}), ("solution", set()), ("", set())])
 def test_lesson_needs_each_of_its_exercises(progress, second, places):
-    progress.record("two-rescue").solved, progress.record("two-restart").solved = "alone", second
+    progress.record("two-rescue").solved = "alone"
+    progress.record("two-restart").solved = second
     progress.record("two-compare").by = "postgres@pgha1"
     assert list_places(progress) == places
     assert list_places(progress, open_step="two-compare") == set()
 
 
 def test_step_needs_only_the_work_before_the_next_question(progress):
-    progress.record("answers-feedback").solved, progress.record("answers-copy").solved = "solution", "alone"
+    progress.record("answers-feedback").solved = "solution"
+    progress.record("answers-copy").solved = "alone"
     progress.record("answers-reload").by = "postgres@pgha1"
     assert list_places(progress) == {"answers-system-id", "answers-password"}

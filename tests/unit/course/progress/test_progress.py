@@ -119,9 +119,11 @@ def test_forget_resets_steps(tmp_path):
 
 def test_failed_step_is_forgotten_with_a_restored_snapshot(tmp_path):
     """Its lesson would count as unfinished, and its last step would run on the restored cluster."""
-    course, progress = shipped_course(), Progress(tmp_path / "progress.json")
+    course = shipped_course()
+    progress = Progress(tmp_path / "progress.json")
     progress.mark_done("leader-start")
-    progress.record("clients-haproxy").ran, progress.record("clients-haproxy").exit_status = "haproxy", 1
+    progress.record("clients-haproxy").ran = "haproxy"
+    progress.record("clients-haproxy").exit_status = 1
     assert find_unfinished_lesson(progress, course) is not None
     assert progress.reset_to(["leader-start"], "", {}) == [], "it was not done before either"
     assert find_unfinished_lesson(progress, course) is None
@@ -150,7 +152,8 @@ def test_restart_keeps_the_help_for_an_unfinished_exercise(tmp_path):
     """Otherwise, reading the solution and starting the lesson again would count as solving it alone."""
     progress = Progress(tmp_path / "progress.json")
     for step in ("open", "finished"):
-        progress.record(step).hints, progress.record(step).solved = 3, "solution"
+        progress.record(step).hints = 3
+        progress.record(step).solved = "solution"
     progress.mark_done("finished")
     progress.forget_runs(["open", "finished"])
     assert (progress.record("open").hints, progress.record("open").solved) == (3, "solution")

@@ -45,7 +45,8 @@ def test_continue_follows_the_route_into_optional_lessons():
 def list_left_out(lessons):
     """Return what these lessons need, apart from earlier ones and the cluster that a preparation builds."""
     cluster = {lesson.id for lesson in find_building_lessons(COURSE)}
-    before, left_out = set(), set()
+    before = set()
+    left_out = set()
     for lesson in lessons:
         left_out |= set(lesson.needs) - before - (cluster if find_condition(COURSE, lesson) else set())
         before.add(lesson.id)

@@ -54,7 +54,8 @@ async def test_new_cluster_has_no_step_done(runner, lab):
 
 async def test_mark_of_an_earlier_release_resets_nothing(runner):
     await finish_all(runner)
-    runner.progress.cluster, runner.progress.nodes = "2026-12-01T10:00:00Z", "old"
+    runner.progress.cluster = "2026-12-01T10:00:00Z"
+    runner.progress.nodes = "old"
     await runner.recognise_cluster()
     assert runner.statuses["start"].done and runner.progress.cluster.startswith("key:")
 
@@ -64,7 +65,8 @@ async def test_silent_nodes_prove_nothing(runner, lab):
     before = runner.progress.cluster
     new_containers(lab, 2, "ssh-ed25519 second")
     for node in lab.nodes.values():
-        node.link, node.link_reason = "down", "it does not answer"
+        node.link = "down"
+        node.link_reason = "it does not answer"
     await runner.recognise_cluster()
     assert runner.progress.cluster == before and runner.statuses["start"].done
 
@@ -87,6 +89,7 @@ async def test_copied_progress_needs_nodes_with_its_files(copied, lab, files):
 
 
 async def test_copied_progress_ends_with_the_data(copied, lab):
-    lab.states, lab.created = {name: lab.container(name, "absent") for name in lab.nodes}, ""
+    lab.states = {name: lab.container(name, "absent") for name in lab.nodes}
+    lab.created = ""
     await copied.identity.forget_removed()
     assert not copied.statuses["etcd-start-rest"].done

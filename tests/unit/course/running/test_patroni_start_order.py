@@ -236,7 +236,8 @@ async def test_starting_leader_is_waited_for(tmp_path, stopped, sources, monkeyp
     monkeypatch.setattr("pghalab.course.running.start_order_guard.RETRY_EVERY", 0.01)
     stopped.nodes["pgha2"].processes["patroni"] = "postgres"
     made = runner(tmp_path, stopped, sources)
-    real, looks = sources.keys, 0
+    real = sources.keys
+    looks = 0
 
     async def keys(node, prefix):
         nonlocal looks
@@ -258,7 +259,8 @@ async def test_starting_leader_is_waited_for(tmp_path, stopped, sources, monkeyp
 
 async def test_unreachable_nodes_refuse_the_start(tmp_path, stopped, sources):
     for name in ("pgha2", "pgha3"):
-        stopped.nodes[name].link, stopped.nodes[name].link_reason = "down", "it does not answer."
+        stopped.nodes[name].link = "down"
+        stopped.nodes[name].link_reason = "it does not answer."
     end = await ended(runner(tmp_path, stopped, sources), "start-pgha1")
     assert (end.outcome, end.code) == ("refused", "unseen")
     assert "Cannot determine the last leader: pgha2 is unreachable" in end.reason and "pghalab start" in end.reason
@@ -267,7 +269,8 @@ async def test_unreachable_nodes_refuse_the_start(tmp_path, stopped, sources):
 
 
 async def test_start_without_unreachable_nodes_needs_consent(tmp_path, stopped, sources):
-    stopped.nodes["pgha3"].link, stopped.nodes["pgha3"].link_reason = "down", "it does not answer."
+    stopped.nodes["pgha3"].link = "down"
+    stopped.nodes["pgha3"].link_reason = "it does not answer."
     made = runner(tmp_path, stopped, sources)
     for without in ((), ("pgha1",)):
         end = await ended(made, "start-pgha2", without=without)

@@ -60,7 +60,8 @@ def open_runner(tmp_path, lab, *steps):
 
 async def prepare(runner, place, **options):
     """Return whether the lab is ready, the steps that ran, and what was reported."""
-    ran, lines = [], []
+    ran = []
+    lines = []
 
     async def run(step, again):
         report = await run_step(runner, step, SilentReporter(), again=again, concurrent=True)
@@ -109,7 +110,8 @@ async def test_independent_steps_run_at_the_same_time(tmp_path, lab):
     runner = open_runner(
         tmp_path, lab, starts("pgha1"), starts("pgha2") + both, starts("pgha3") + both, starts("pgha4"), READ
     )
-    meet, order = asyncio.Barrier(2), []
+    meet = asyncio.Barrier(2)
+    order = []
 
     async def run(step, again):
         if step.id in ("pgha2", "pgha3"):
@@ -171,7 +173,8 @@ async def test_unfinished_lesson_ends_with_the_data_of_its_cluster(tmp_path, lab
     runner = runner_on(lab, FakeSources(), tmp_path / "state", load_course(two_lessons, strict=False))
     await run_step(runner, runner.course.step("pgha1"), SilentReporter())
     runner.progress.set_cluster("key:first", "")
-    lab.states, lab.created = {name: lab.container(name, "absent") for name in lab.nodes}, data
+    lab.states = {name: lab.container(name, "absent") for name in lab.nodes}
+    lab.created = data
     _, ran, _ = await prepare(runner, "two")
     assert ran == steps and runner.statuses["pgha1"].done == bool(data)
 
@@ -181,7 +184,8 @@ async def test_no_lesson_is_unfinished_while_its_cluster_is_gone(tmp_path, lab, 
     await run_step(runner, runner.course.step("pgha1"), SilentReporter())
     runner.progress.set_cluster("key:first", "")
     before = lab.states, lab.created
-    lab.states, lab.created = {name: lab.container(name, "absent") for name in lab.nodes}, ""
+    lab.states = {name: lab.container(name, "absent") for name in lab.nodes}
+    lab.created = ""
     await runner.recognise_cluster()
     assert runner.find_unfinished_lesson() is None and await runner.find_refusal("pgha3") == ""
     assert not has_begun(runner.progress, runner.course.lesson_of("pgha1")), "so the console offers to prepare it"
@@ -366,7 +370,8 @@ async def test_step_is_not_repeated_because_its_node_does_not_answer(tmp_path, l
     building = list(runner.course.steps[:2])
     for step in building:
         assert (await run_step(runner, step, SilentReporter())).ok
-    lab.nodes["pgha2"].link, lab.nodes["pgha2"].link_reason = "down", "it does not answer"
+    lab.nodes["pgha2"].link = "down"
+    lab.nodes["pgha2"].link_reason = "it does not answer"
     del lab.nodes["pgha3"].processes["etcd"]
     lab.nodes["pgha1"].answers["trying to bootstrap"] = incomplete
     monkeypatch.setattr(preparation, "find_building_steps", lambda course, lesson: building)

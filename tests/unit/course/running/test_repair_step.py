@@ -75,7 +75,8 @@ def test_lint_reports_problem(tmp_path, old, new, words):
 @pytest.mark.parametrize(("drill", "hidden"), [("drill: true\n", True), ("", False)])
 def test_only_caused_faults_are_not_named(tmp_path, drill, hidden):
     state = SessionState("pgha")
-    state.course, state.shown = write_course(tmp_path, drill + BREAK, REPAIR), "repair"
+    state.course = write_course(tmp_path, drill + BREAK, REPAIR)
+    state.shown = "repair"
     state.use_statuses(StepStatuses(state.course))
     state.statuses.update({"break": StepStatus("done"), "repair": StepStatus("todo")})
     assert state.in_exercise is hidden

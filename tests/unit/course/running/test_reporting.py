@@ -131,7 +131,8 @@ def test_select_steps(runner):
     ],
 )
 async def test_report_compares_the_output(tmp_path, printed, words):
-    lab, out = FakeLab(), io.StringIO()
+    lab = FakeLab()
+    out = io.StringIO()
     step = "id: look\nkind: command\nnode: pgha1\ncommand: look\nexpect: term 2 at 10:00:00\nno_check: x"
     runner = runner_on(lab, FakeSources(), tmp_path / "state", write_course(tmp_path / "lessons", READ, step))
     lab.nodes["pgha1"].script = lambda node, command: [Output("stdout", printed), CommandResult("exited", 0, 0.1)]

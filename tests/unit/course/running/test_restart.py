@@ -21,8 +21,11 @@ class Services:
     """A runner on a healthy cluster whose services can stop. `starts` has the `without` of each start."""
 
     def __init__(self, runner, sources):
-        self.runner, self.sources = runner, sources
-        self.starts, self.stopped, self.returns = [], {}, True
+        self.runner = runner
+        self.sources = sources
+        self.starts = []
+        self.stopped = {}
+        self.returns = True
         self.processes = {node: dict(node.processes) for node in runner.lab.nodes.values()}
 
     def finish(self, step):
@@ -40,7 +43,8 @@ class Services:
 
     async def start(self, report, without=()):
         self.starts.append(tuple(without))
-        stopped, self.stopped = self.stopped, {}
+        stopped = self.stopped
+        self.stopped = {}
         for name in stopped:
             report(f"{name}: started Patroni")
         if self.returns:
@@ -51,7 +55,8 @@ class Services:
 
     async def run(self, without=(), **selection):
         """Return the reports of the failed steps, and the output."""
-        out, reports = io.StringIO(), []
+        out = io.StringIO()
+        reports = []
         with TextReporter(0, out) as reporter:
             await run_steps(self.runner, select_steps(COURSE, **selection), reporter, reports, without)
         return [report for report in reports if not report.ok], out.getvalue()
@@ -139,7 +144,8 @@ async def test_drill_that_stops_everything_stays(services):
     services.finish("lost-all-gone")
     services.stop_all()
     for node in services.runner.lab.nodes.values():
-        node.recorded, node.answers = {}, {}
+        node.recorded = {}
+        node.answers = {}
     failed, _ = await services.run(lessons=["replication"])
     assert not failed and not services.starts
 
@@ -166,6 +172,7 @@ async def test_nodes_that_do_not_answer_do_not_prove_a_restart(services):
     services.finish("failover-kill")
     services.stop_all()
     for node in services.runner.lab.nodes.values():
-        node.link, node.link_reason = "down", "it does not answer"
+        node.link = "down"
+        node.link_reason = "it does not answer"
     await restart.restart_cluster(services.runner, print)
     assert services.starts == []

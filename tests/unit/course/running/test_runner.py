@@ -430,7 +430,9 @@ async def test_evaluation_overtaken_by_a_run_is_repeated(tmp_path, monkeypatch):
     lab = FakeLab()
     made = runner(tmp_path, lab, FAILS)
     prints(lab, 2)
-    real, checked, gate = made.evaluator.check_steps, asyncio.Event(), asyncio.Event()
+    real = made.evaluator.check_steps
+    checked = asyncio.Event()
+    gate = asyncio.Event()
     times = 0
 
     async def slow(steps):
@@ -462,7 +464,8 @@ async def test_listed_processes_are_published(tmp_path):
 
 
 async def test_starting_service_is_waited_for(tmp_path):
-    lab, sources = FakeLab(), FakeSources()
+    lab = FakeLab()
+    sources = FakeSources()
     cluster_of_three(lab, sources)
     sources.silent = {"pgha1"}
     node = lab.nodes["pgha1"]
@@ -474,5 +477,6 @@ async def test_starting_service_is_waited_for(tmp_path):
     assert (await going).outcome == "already"
     assert len(node.ran) > 1 and "start etcd" not in node.ran
     # This problem does not disappear by itself.
-    node.processes["etcd"], node.ages["etcd"] = "root", 0
+    node.processes["etcd"] = "root"
+    node.ages["etcd"] = 0
     assert (await ended(runner_on(lab, sources, tmp_path / "other", course), "start")).outcome == "refused"

@@ -55,7 +55,8 @@ async def test_last_leader_starts_first(runner, order):
 
 
 async def test_unreachable_node_needs_consent(runner, order, lab):
-    lab.nodes["pgha3"].link, lab.nodes["pgha3"].link_reason = "down", "it does not answer."
+    lab.nodes["pgha3"].link = "down"
+    lab.nodes["pgha3"].link_reason = "it does not answer."
     with pytest.raises(LabError, match="pgha3 is unreachable"):
         await runner.start_services(print)
     assert await runner.start_services(print, ("pgha3",)) and order == ["pgha2", "pgha1"]

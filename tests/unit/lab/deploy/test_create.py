@@ -272,7 +272,9 @@ async def test_cancelled_creation_rolls_back(docker, output):
     [("create_network", False), ("start", False), ("remove_container", True), ("remove_volume", True)],
 )
 async def test_repeated_cancellation_does_not_stop_the_rollback(docker, output, monkeypatch, call, refused):
-    began, go_on, really = threading.Event(), threading.Event(), getattr(docker, call)
+    began = threading.Event()
+    go_on = threading.Event()
+    really = getattr(docker, call)
 
     def slow(*args, **kwargs):
         began.set()

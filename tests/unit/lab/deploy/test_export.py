@@ -32,7 +32,8 @@ def test_compose_file_matches_the_deployment(password):
     made = plan(password)
     document = yaml.safe_load(export.to_compose_file(made))
     assert list(document["services"]) == ["pgha1", "pgha2", "pgha3"]
-    service, node = document["services"]["pgha3"], made.nodes[2]
+    service = document["services"]["pgha3"]
+    node = made.nodes[2]
     given = {key: value.replace("$$", "$") for key, value in service["environment"].items()}
     assert given == dict(node.environment)
     assert service["environment"]["PGHALAB_PASSWORD"].replace("$$", "").count("$") == 0
@@ -60,7 +61,9 @@ def test_compose_file_matches_the_deployment(password):
 @pytest.mark.parametrize("password", PASSWORDS)
 def test_script_quotes_all_arguments(tmp_path, password):
     made = plan(password)
-    file, fake, record = tmp_path / "lab.sh", tmp_path / "docker", tmp_path / "record"
+    file = tmp_path / "lab.sh"
+    fake = tmp_path / "docker"
+    record = tmp_path / "record"
     export.write_file(file, export.to_shell_script(made), force=False, executable=True)
     fake.write_text(FAKE)
     fake.chmod(0o755)
@@ -103,7 +106,9 @@ def test_script_quotes_all_arguments(tmp_path, password):
 )
 def test_script_commands(tmp_path, words, calls):
     made = plan()
-    file, fake, record = tmp_path / "lab.sh", tmp_path / "docker", tmp_path / "record"
+    file = tmp_path / "lab.sh"
+    fake = tmp_path / "docker"
+    record = tmp_path / "record"
     export.write_file(file, export.to_shell_script(made), force=False, executable=True)
     # Everything is there, and belongs to the lab.
     fake.write_text(FAKE.replace("exit 1", "echo pgha; exit 0"))

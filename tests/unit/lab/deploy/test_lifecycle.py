@@ -175,7 +175,8 @@ async def test_login_timeout_shows_last_log_lines(docker, soon, monkeypatch):
 
 
 async def test_wait_ready_fails_at_once_for_a_stopped_node(docker, soon):
-    docker.named("pgha2").state, docker.named("pgha2").printed = "exited", "no such file\n"
+    docker.named("pgha2").state = "exited"
+    docker.named("pgha2").printed = "no such file\n"
     with pytest.raises(LabError) as caught:
         await lifecycle.wait_ready(docker.engine(), SETTINGS, ("pgha1", "pgha2"), never)
     assert (caught.value.node, caught.value.kind) == ("pgha2", "not-running")
@@ -245,7 +246,9 @@ async def test_engine_error_names_the_node(docker, call, doing):
 @pytest.mark.parametrize("call", ["stop", "restart", "remove_container"])
 async def test_containers_leave_their_network_one_at_a_time(docker, monkeypatch, call):
     engine = docker.engine()
-    original, active, counts = engine.call, set(), []
+    original = engine.call
+    active = set()
+    counts = []
 
     async def count(doing, *args, **kwargs):
         if doing.startswith(("Stopping", "Restarting", "Removing")):
@@ -293,7 +296,8 @@ async def test_missing_objects_count_as_removed(docker, output):
 
 async def test_removing_a_container_is_retried(docker, output, monkeypatch):
     monkeypatch.setattr("pghalab.lab.docker.client.REMOVE_DELAY", 0.0)
-    remove, asked = docker.remove_container, list[str]()
+    remove = docker.remove_container
+    asked = list[str]()
 
     def busy(container, **words):
         asked.append(docker.held[container].name)

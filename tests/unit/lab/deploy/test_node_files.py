@@ -80,7 +80,9 @@ class Node:
     """A container's files in a folder, with the volume that the nodes share."""
 
     def __init__(self, folder, id_):
-        self.root, self.keys, self.id = folder / id_, folder / "keys", id_
+        self.root = folder / id_
+        self.keys = folder / "keys"
+        self.id = id_
         self.keys.mkdir(exist_ok=True)
         for path in ("etc", "home", "root", "srv", "usr/local", "var/lib/postgresql/.ssh", "var/cache"):
             (self.root / path).mkdir(parents=True)

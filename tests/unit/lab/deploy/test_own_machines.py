@@ -156,11 +156,13 @@ def test_patroni_uses_the_settings_of_the_course(files):
     assert (config["name"], config["scope"]) == ("db2", "pgha_patroni_cluster")
     assert config["restapi"]["connect_address"] == "10.0.0.12:8008"
     assert config["etcd3"]["hosts"] == [f"10.0.0.1{number}:2379" for number in range(1, 6)]
-    course, dynamic = read_course_file("patroniSetup.sh")["bootstrap"]["dcs"], config["bootstrap"]["dcs"]
+    course = read_course_file("patroniSetup.sh")["bootstrap"]["dcs"]
+    dynamic = config["bootstrap"]["dcs"]
     assert {key: dynamic[key] for key in course if key != "postgresql"} == {
         key: value for key, value in course.items() if key != "postgresql"
     }
-    here, there = dynamic["postgresql"]["parameters"], course["postgresql"]["parameters"]
+    here = dynamic["postgresql"]["parameters"]
+    there = course["postgresql"]["parameters"]
     assert {name for name in here | there if here.get(name) != there.get(name)} == set(OWN_SETTINGS)
 
 
@@ -229,7 +231,8 @@ def test_passwords_are_random_and_the_same_on_all_machines(files):
 )
 def test_backups_are_on_one_machine_that_knows_all_servers(backups, store, servers):
     machines = parse_machines(HOSTS, backups=backups)
-    files, configs = make_files(machines), {}
+    files = make_files(machines)
+    configs = {}
     addresses = {machine.name: machine.address for machine in machines}
     for path, text in files.items():
         if path.endswith("pgbackrest.conf"):

@@ -25,7 +25,8 @@ async def connected(folder, handler, on_disconnected=lambda: None):
 
 
 async def test_client_reconnects_to_the_next_console(tmp_path):
-    received, without_console = asyncio.Queue(), asyncio.Event()
+    received = asyncio.Queue()
+    without_console = asyncio.Event()
 
     async def console(reader, writer):
         connection = JsonLines(reader, writer)

@@ -66,7 +66,8 @@ def test_progress_counts_the_phases_of_the_script():
 
 
 def test_ca_bundle(tmp_path):
-    first, second = tmp_path / "a.pem", tmp_path / "b.pem"
+    first = tmp_path / "a.pem"
+    second = tmp_path / "b.pem"
     first.write_text("a")
     second.write_text("b")
     assert ca_bundle({}) is None

@@ -275,7 +275,8 @@ async def test_full_disk_is_reported_first(lab, docker, disk):
     assert (volumes(docker), states(docker), disk.kept) == (set(), RUNNING, "")
     disk.free = 10_000_000_000
     await lab.snapshot("a")
-    disk.now, disk.free = "tomorrow", 0
+    disk.now = "tomorrow"
+    disk.free = 0
     with pytest.raises(LabError, match="Restoring snapshot a needs"):
         await lab.restore("a")
     assert (disk.now, states(docker)) == ("tomorrow", RUNNING)
@@ -361,7 +362,8 @@ async def test_slow_copy_cancels_the_snapshot(lab, docker, disk):
 
 @pytest.mark.parametrize("times", [PAUSE_ATTEMPTS - 1, PAUSE_ATTEMPTS])
 async def test_failed_pause_is_retried(lab, docker, disk, monkeypatch, times):
-    left, pause = [times], docker.pause
+    left = [times]
+    pause = docker.pause
 
     def sometimes(container):
         if docker._one(container).name == "pgha2" and left[0]:

@@ -53,7 +53,9 @@ def pack(path, files):
     with tarfile.open(path, "w") as archive:
         for name, content in files.items():
             member = tarfile.TarInfo(name)
-            member.size, member.uid, member.mode = len(content), 102, 0o640
+            member.size = len(content)
+            member.uid = 102
+            member.mode = 0o640
             archive.addfile(member, io.BytesIO(content))
 
 
@@ -115,7 +117,8 @@ def test_password_is_read_from_saved_files(tmp_path):
 
 @needs_gnu
 def test_snapshot_without_services_is_copied(tmp_path):
-    source, target = tmp_path / "from", tmp_path / "to"
+    source = tmp_path / "from"
+    target = tmp_path / "to"
     target.mkdir()
     for folder in ("pgha1-pgha/config", "pgha1-pgdata/17/data", "pgha-keys/.snapshot.pgha1", "pgha-keys/hosts"):
         (source / folder).mkdir(parents=True)

@@ -22,7 +22,9 @@ pytestmark = pytest.mark.skipif(not has_gnu(), reason="the scripts are the image
 
 class Disk:
     def __init__(self, folder):
-        self.lab, self.to, self.stand = folder / "lab", folder / "snapshot", folder / "stand"
+        self.lab = folder / "lab"
+        self.to = folder / "snapshot"
+        self.stand = folder / "stand"
         for each in (self.lab / "a1-pgha", self.lab / "a2-pgha", self.to, self.stand):
             each.mkdir(parents=True)
 

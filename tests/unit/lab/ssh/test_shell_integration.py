@@ -17,8 +17,10 @@ from pghalab.lab.ssh.shell_integration import (
 )
 from tests.fake_lab.shell import mark
 
-ONE, TWO = f"{1:016x}", f"{2:016x}"
-HERE, THERE = (ONE, "postgres", "pgha1"), (TWO, "postgres", "pgha2")
+ONE = f"{1:016x}"
+TWO = f"{2:016x}"
+HERE = (ONE, "postgres", "pgha1")
+THERE = (TWO, "postgres", "pgha2")
 
 
 def began(who, text):
@@ -86,7 +88,9 @@ def test_nested_shells_are_parsed():
 @pytest.mark.parametrize("seed", range(10))
 def test_chunk_sizes_do_not_matter(seed):
     chance = random.Random(seed)
-    marks, found, at = ShellIntegrationParser(), [], 0
+    marks = ShellIntegrationParser()
+    found = []
+    at = 0
     while at < len(NESTED):
         size = chance.choice([1, 2, 3, 7, 30, 200])
         found += marks.feed(NESTED[at : at + size])
@@ -97,7 +101,8 @@ def test_chunk_sizes_do_not_matter(seed):
 
 def test_marks_may_end_with_string_terminator():
     stream = NESTED.replace(b"\x07", b"\x1b\\")
-    marks, found = ShellIntegrationParser(), []
+    marks = ShellIntegrationParser()
+    found = []
     for byte in stream:
         found += marks.feed(bytes([byte]))
     said = [one for one in joined(found) if not isinstance(one, OutputMark)]

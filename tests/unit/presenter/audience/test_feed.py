@@ -45,8 +45,10 @@ class Reader:
     """Keeps the last message of each kind, and the last entry of each step."""
 
     def __init__(self, reader, writer):
-        self.reader, self.writer = reader, writer
-        self.page, self.entries = {}, {}
+        self.reader = reader
+        self.writer = writer
+        self.page = {}
+        self.entries = {}
 
     def send(self, message):
         self.writer.write(json.dumps(message).encode() + b"\n")
@@ -142,7 +144,8 @@ def test_map_covers_private_names_and_keeps_its_columns():
 
 
 async def test_goal_replaces_the_checks_and_is_reached_by_this_run_only(bench_with_shells):
-    bench, goal = bench_with_shells, "pgha1 has its etcd"
+    bench = bench_with_shells
+    goal = "pgha1 has its etcd"
     async with presentation(bench, f"{START}\n    goal: {goal}") as tester:
         serve_page(tester.session).presentation = tester.show
         async with connected(bench) as page:

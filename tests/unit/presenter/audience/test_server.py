@@ -24,7 +24,8 @@ QUESTION = PageQuestion("How many?", ("1", "2"), open=True, asked_at=1.0)
 class Served:
     def __init__(self):
         self.now = 0.0
-        self.page, self.ballot = PageState(), Ballot()
+        self.page = PageState()
+        self.ballot = Ballot()
         self.server = PageServer(self.page, self.ballot, CODE, GuessLimit(lambda: self.now), old_codes=(OLD,))
         self.socket = open_socket("127.0.0.1", 0)
         self.base = f"http://127.0.0.1:{self.socket.getsockname()[1]}"

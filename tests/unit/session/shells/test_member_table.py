@@ -10,7 +10,8 @@ RECOVERING = RECOVERING.replace("running  ", "running" + 12 * " ")
 
 
 def show(text, width=80, piece=100_000):
-    data, tables = text.replace("\n", "\r\n").encode(), MemberTableFilter()
+    data = text.replace("\n", "\r\n").encode()
+    tables = MemberTableFilter()
     title = data.find(b"\r")
     pieces = [data[:title], *(data[at : at + piece] for at in range(title, len(data), piece))]
     return b"".join(tables.feed(part, width) for part in pieces).decode().replace("\r\n", "\n")

@@ -40,7 +40,9 @@ def bench(tmp_path, lab, sources, monkeypatch):
 
 class ShellTester:
     def __init__(self, bench, session, published):
-        self.bench, self.session, self.published = bench, session, published
+        self.bench = bench
+        self.session = session
+        self.published = published
         self.drawn = b""
 
     def draw(self, data):
@@ -59,7 +61,8 @@ class ShellTester:
 
     def link(self, node, link, reason=""):
         found = self.bench.lab.nodes[node]
-        found.link, found.link_reason = link, reason
+        found.link = link
+        found.link_reason = reason
         self.bench.lab.tell(LinkChanged(node, link, reason))
 
     def shell_events(self):
@@ -131,7 +134,8 @@ async def test_shell_passes_input_and_output(bench):
 
 async def test_slow_drawing_pauses_the_node(bench):
     async with shell_tester(bench, START) as tester:
-        may, drawn = asyncio.Event(), []
+        may = asyncio.Event()
+        drawn = []
 
         async def draw(data):
             drawn.append(data)
@@ -165,7 +169,8 @@ async def test_shell_that_cannot_open_has_a_reason(bench):
 
 async def test_busy_node_gets_another_attempt(bench):
     node = bench.lab.nodes["pgha1"]
-    opens, attempts = node.opens, []
+    opens = node.opens
+    attempts = []
 
     def slow(*args):
         attempts.append(args)

@@ -24,7 +24,9 @@ class Learner:
     """A user at the exercise, with a shell."""
 
     def __init__(self, tester, terminal):
-        self.tester, self.terminal, self.session = tester, terminal, tester.session
+        self.tester = tester
+        self.terminal = terminal
+        self.session = tester.session
         self.step = self.session.state.course.step("repair")
 
     async def type(self, *commands):
@@ -108,14 +110,16 @@ async def test_nothing_is_claimed_without_a_command(bench, typed):
 
 
 async def test_nothing_is_claimed_without_a_fault(bench):
-    bench.done, bench.lab.nodes["pgha1"].processes["etcd"] = [], "postgres"
+    bench.done = []
+    bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
     async with at_exercise(bench, BREAK + "\ndrill: true") as learner:
         await learner.type("ps fx")
         assert (await bench.runner.evaluate("repair")).done and learner.solved is None
 
 
 async def test_solution_that_is_typed_before_the_fault_solves_nothing(bench):
-    bench.done, bench.lab.nodes["pgha1"].processes["etcd"] = [], "postgres"
+    bench.done = []
+    bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
     async with at_exercise(bench, BREAK + "\ndrill: true") as learner:
         _, terminal = await learner.tester.open(learner.step.kind.target.node)
         await learner.tester.type(terminal, learner.step.kind.target.command)

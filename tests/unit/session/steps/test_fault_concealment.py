@@ -21,7 +21,9 @@ def all_texts(cluster):
 
 
 def cluster_with(**changes):
-    (_, nodes), (_, etcd), (_, patroni) = views.nodes(), views.etcd(), views.patroni()
+    _, nodes = views.nodes()
+    _, etcd = views.etcd()
+    _, patroni = views.patroni()
     *others, last = [replace(row, cluster_id="a") for row in etcd.value.endpoints]
     view = replace(etcd.value, endpoints=(*others, replace(last, **changes)), cluster_id="a", alive=4)
     event = ClusterEvent(0.0, "etcd", "etcd on pgha5 belongs to another cluster", False)

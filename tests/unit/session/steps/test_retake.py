@@ -38,7 +38,8 @@ def write_lesson(folder, *, end=True):
 
 @pytest.fixture
 def bench(tmp_path, lab, sources):
-    lab.nodes["pgha1"].script, lab.nodes["pgha1"].processes["etcd"] = obey, "postgres"
+    lab.nodes["pgha1"].script = obey
+    lab.nodes["pgha1"].processes["etcd"] = "postgres"
     return Bench(tmp_path / "state", lab, sources)
 
 
@@ -88,7 +89,8 @@ async def test_exercise_whose_result_stays_is_not_offered(bench):
 
 async def test_only_the_exercise_is_open_again_and_has_its_fault(bench):
     async with finished_lesson(bench) as tester:
-        session, processes = tester.session, bench.lab.nodes["pgha1"].processes
+        session = tester.session
+        processes = bench.lab.nodes["pgha1"].processes
         await retake(session)
         await session.step_watcher.check_now("repair")
         assert "etcd" not in processes and "repair" not in session.task_runner.runs
