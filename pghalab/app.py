@@ -53,7 +53,7 @@ def _start_collecting_garbage() -> None:
 
 
 def _get_lesson_search() -> type[Provider]:
-    from pghalab.screens.lesson_search import LessonSearch
+    from pghalab.screens.lesson.search import LessonSearch
 
     return LessonSearch
 
@@ -173,7 +173,7 @@ class PghalabApp(PresentingApp):
 
     def _shows_step(self, step: str) -> bool:
         """Return whether the step is visible, even below a dialog or beside a shell; true while the console closes."""
-        from pghalab.screens.lesson import LessonScreen
+        from pghalab.screens.lesson.screen import LessonScreen
 
         seen = next((screen for screen in reversed(self.screen_stack) if not isinstance(screen, ModalScreen)), None)
         return seen is None or (isinstance(seen, LessonScreen) and seen.shows(step))
@@ -250,13 +250,13 @@ class PghalabApp(PresentingApp):
 
     def action_shell(self) -> None:
         """Ask for a node and open a shell on the whole screen."""
-        from pghalab.screens.lesson_shells import ask_for_shell
+        from pghalab.screens.lesson.shells import ask_for_shell
 
         ask_for_shell(self.screen, "Open a shell on the whole screen", self._fill_with_shell)
 
     @work(group="shell", exclusive=True, exit_on_error=False)
     async def _fill_with_shell(self, node: str, user: User) -> None:
-        from pghalab.screens.lesson_shells import open_shell
+        from pghalab.screens.lesson.shells import open_shell
 
         await open_shell(self, node, user)
 

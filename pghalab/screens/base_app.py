@@ -121,7 +121,7 @@ class BaseApp(RootApp):
 
     def open_step(self, step_id: str) -> None:
         """Show a step."""
-        from pghalab.screens.lesson import LessonScreen
+        from pghalab.screens.lesson.screen import LessonScreen
 
         for screen in self.screen_stack:
             if isinstance(screen, LessonScreen):
@@ -139,13 +139,13 @@ class BaseApp(RootApp):
 
     def open_search(self) -> None:
         """Let the user ask a question."""
-        from pghalab.screens.lesson_search import create_search
+        from pghalab.screens.lesson.search import create_search
 
         self.push_screen(create_search())
 
     def select_step(self, step_id: str) -> None:
         """Select a step in the lesson without opening it."""
-        from pghalab.screens.lesson import LessonScreen
+        from pghalab.screens.lesson.screen import LessonScreen
 
         if self.is_screen_installed("lesson"):
             lesson = self.get_screen("lesson")

@@ -6,7 +6,7 @@ import time
 
 from pghalab.course.events import SUCCESSFUL
 from pghalab.course.steps import EstimateStep, QuestionStep, ReadStep
-from pghalab.screens.lesson import LessonScreen
+from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.widgets.lesson.step import StepView
 from tests.waiting import until
 

@@ -16,7 +16,7 @@ from pghalab.app import PghalabApp
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.image.build import ca_bundle
 from pghalab.screens.dialogs import HelpScreen
-from pghalab.screens.lesson import LessonScreen
+from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.session.output_buffer import SHOWN_LINES
 from pghalab.widgets.lesson.output import OutputView
 from tests.live.course_lab import image_builds, own_image

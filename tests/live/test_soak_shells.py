@@ -19,7 +19,7 @@ import pytest
 from pghalab.app import PghalabApp
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import save_settings
-from pghalab.screens.lesson_shells import ShellArea
+from pghalab.screens.lesson.shells import ShellArea
 from pghalab.session.events import CommandTyped, Noticed
 from tests.live.cluster import START_PATRONI, start_cluster
 from tests.live.conftest import MAX_PROOF_SECONDS

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from pghalab.app import PghalabApp
 from pghalab.lab.host.paths import state_root
-from pghalab.screens.lesson import LessonScreen
+from pghalab.screens.lesson.screen import LessonScreen
 from tests.bench.console import open_console
 from tests.recorders.drawing import to_png
 from tests.recorders.labs import run_pghalab

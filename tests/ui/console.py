@@ -11,7 +11,7 @@ from textual.widgets import OptionList, Static
 
 from pghalab.app import PghalabApp
 from pghalab.lab.types import CommandResult, Output
-from pghalab.screens.lesson import LessonScreen
+from pghalab.screens.lesson.screen import LessonScreen
 from tests import waiting
 from tests.fake_lab.backend import Bench
 

@@ -8,10 +8,10 @@ from textual.widgets import Input, OptionList
 
 from pghalab.course.reading.loader import LESSONS_FOLDER
 from pghalab.course.search import CourseSearch
-from pghalab.screens import lesson_search
 from pghalab.screens.answer import AnswerScreen
 from pghalab.screens.home import HomeScreen
-from pghalab.screens.lesson import LessonScreen
+from pghalab.screens.lesson import search as lesson_search
+from pghalab.screens.lesson.screen import LessonScreen
 from tests.ui.console import Console, open_first_hit, opened, shown, until
 
 

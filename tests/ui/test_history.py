@@ -20,7 +20,7 @@ from pghalab.replay.lab import NAME, PlaybackPosition
 from pghalab.replay.runner import recorded_backend
 from pghalab.screens.doctor import DoctorScreen
 from pghalab.screens.history import HistoryScreen
-from pghalab.screens.lesson import LessonScreen
+from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.screens.text_viewer import LogScreen
 from pghalab.widgets.banner import RecordedMark
 from pghalab.widgets.live_pane import EtcdPane

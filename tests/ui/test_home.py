@@ -19,7 +19,7 @@ from pghalab.lab.types import LabError
 from pghalab.screens.dialogs import Choose, Confirm
 from pghalab.screens.doctor import DoctorScreen
 from pghalab.screens.home import HomeScreen
-from pghalab.screens.lesson import LessonScreen
+from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.session import session as session_module
 from pghalab.session.events import LabErrorChanged, StatesChanged
 from pghalab.session.home.first_failure import find_building_lessons

@@ -19,7 +19,7 @@ from pghalab.screens.dialogs import About, Choose, Confirm, HelpScreen
 from pghalab.screens.doctor import DoctorScreen
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.lab_menu import LabMenuScreen
-from pghalab.screens.lesson import LessonScreen
+from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.widgets.keys import KeyLine
 from pghalab.widgets.shell.terminal import TerminalView
 from tests.ui.console import Console, at_step, notified, opened, shown, until

@@ -17,7 +17,7 @@ from pghalab.screens.course_end import CourseEndScreen
 from pghalab.screens.dialogs import Confirm, ConfirmChange, EditCommand
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.lab_menu import LabMenuScreen
-from pghalab.screens.lesson import LessonScreen
+from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.session.layout import Layout
 from pghalab.widgets.lesson.checks import ChecksView
 from pghalab.widgets.lesson.output import OutputView

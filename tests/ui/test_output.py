@@ -12,7 +12,7 @@ from textual.app import App
 import pghalab
 from pghalab.lab.types import CommandResult, Output
 from pghalab.screens import text_viewer
-from pghalab.screens.lesson import LessonScreen
+from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.screens.text_viewer import LogScreen
 from pghalab.session.live_run import LiveRun
 from pghalab.session.output_buffer import SHOWN_LINES

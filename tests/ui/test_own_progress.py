@@ -6,7 +6,7 @@ from pghalab.course.reading.loader import LESSONS_FOLDER
 from pghalab.course.running.preparation import find_building_steps
 from pghalab.lab.snapshots.store import CoursePosition
 from pghalab.screens.dialogs import Choose, Confirm
-from pghalab.screens.lesson import LessonScreen
+from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.session import lab_tasks
 from tests.shipped import shipped_course
 from tests.ui.console import Console, at_step, open_first_hit, opened, shown, until

@@ -8,7 +8,7 @@ from textual.selection import Selection
 from textual.widgets import Static
 
 from pghalab.screens.cluster import ClusterScreen
-from pghalab.screens.lesson_shells import ShellArea
+from pghalab.screens.lesson.shells import ShellArea
 from pghalab.widgets.cluster_map import MapStrip, MapView
 from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.step import StepView

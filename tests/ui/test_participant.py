@@ -8,7 +8,7 @@ from pghalab.lab.host.paths import user_settings_file
 from pghalab.screens.doctor import DoctorScreen
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.lab_menu import LabMenuScreen
-from pghalab.screens.lesson import LessonScreen
+from pghalab.screens.lesson.screen import LessonScreen
 from tests.ui.console import Console, at_step, notified, opened, shown, until
 
 

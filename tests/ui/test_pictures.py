@@ -8,8 +8,8 @@ from dataclasses import replace
 import pytest
 
 from pghalab.presenter.screens.notes import NotesApp
-from pghalab.screens.lesson import LessonScreen
-from pghalab.screens.lesson_shells import ShellArea
+from pghalab.screens.lesson.screen import LessonScreen
+from pghalab.screens.lesson.shells import ShellArea
 from pghalab.session.events import VotesCounted
 from pghalab.session.snapshots import DISABLE_VARIABLE
 from pghalab.widgets.lesson.step import StepView

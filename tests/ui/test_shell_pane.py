@@ -15,7 +15,7 @@ from textual.widgets import Static
 
 from pghalab.lab.types import LabError, LinkChanged
 from pghalab.screens.home import HomeScreen
-from pghalab.screens.lesson_shells import ShellArea
+from pghalab.screens.lesson.shells import ShellArea
 from pghalab.widgets.keys import KeyLine
 from pghalab.widgets.live_pane import MapPane
 from pghalab.widgets.shell.shell_pane import Tab

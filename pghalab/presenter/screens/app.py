@@ -82,7 +82,7 @@ class PresentingApp(BaseApp):
 
     def action_present(self) -> None:
         """Present the course, starting with the open step."""
-        from pghalab.screens.lesson import LessonScreen
+        from pghalab.screens.lesson.screen import LessonScreen
 
         if isinstance(lesson := self.screen, LessonScreen):
             self.present(playlist_from(lesson.course, lesson.step), start=lesson.step)

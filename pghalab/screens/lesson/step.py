@@ -8,8 +8,8 @@ from functools import partial
 from pghalab.course.models import Lesson
 from pghalab.course.steps import is_page
 from pghalab.lab.types import LabError
-from pghalab.screens.lesson_controller import LessonController
-from pghalab.screens.lesson_shells import ShellArea
+from pghalab.screens.lesson.controller import LessonController
+from pghalab.screens.lesson.shells import ShellArea
 from pghalab.screens.own_cluster import offer_own_cluster
 from pghalab.session.repair import find_obstacle
 

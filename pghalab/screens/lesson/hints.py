@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING
 from textual.worker import Worker
 
 from pghalab.course.events import Outcome
-from pghalab.screens.lesson_controller import LessonController
+from pghalab.screens.lesson.controller import LessonController
 from pghalab.session.live_run import LiveRun
 from pghalab.session.shells.command_tracker import TYPED_ELSEWHERE
 
 if TYPE_CHECKING:
-    from pghalab.screens.lesson import LessonScreen
+    from pghalab.screens.lesson.screen import LessonScreen
 
 DIAGNOSE_FROM = 2
 """The number of the hint that also starts a diagnosis. The first hint is a nudge, the last one is the command."""

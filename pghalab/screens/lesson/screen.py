@@ -18,13 +18,13 @@ from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.course_progress import describe_place
 from pghalab.course.steps import ReadStep, is_page
 from pghalab.screens.base import ActivityLine, SessionMessage, on_session_event
-from pghalab.screens.hints import HintController
-from pghalab.screens.lesson_details import DetailController
-from pghalab.screens.lesson_layout import FocusManager, LessonHead
-from pghalab.screens.lesson_navigation import Navigator
-from pghalab.screens.lesson_shells import ShellArea
-from pghalab.screens.lesson_step import StepController
-from pghalab.screens.lesson_typing import TypingController
+from pghalab.screens.lesson.details import DetailController
+from pghalab.screens.lesson.hints import HintController
+from pghalab.screens.lesson.layout import FocusManager, LessonHead
+from pghalab.screens.lesson.navigation import Navigator
+from pghalab.screens.lesson.shells import ShellArea
+from pghalab.screens.lesson.step import StepController
+from pghalab.screens.lesson.step_typing import TypingController
 from pghalab.screens.own_cluster import offer_own_cluster
 from pghalab.screens.pane_screen import PaneScreen
 from pghalab.session.events import (

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from pghalab.course.steps import EVERY_NODE, ReadStep
-from pghalab.screens.lesson_controller import LessonController
-from pghalab.screens.lesson_shells import ShellArea
+from pghalab.screens.lesson.controller import LessonController
+from pghalab.screens.lesson.shells import ShellArea
 
 
 class TypingController(LessonController):

@@ -8,7 +8,7 @@ from pghalab.course.models import Step
 from pghalab.session.session import Session
 
 if TYPE_CHECKING:
-    from pghalab.screens.lesson import LessonScreen
+    from pghalab.screens.lesson.screen import LessonScreen
 
 
 class LessonController:

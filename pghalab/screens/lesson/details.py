@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pghalab.course.models import Step
-from pghalab.screens.lesson_controller import LessonController
+from pghalab.screens.lesson.controller import LessonController
 from pghalab.screens.text_viewer import LogScreen, Page, WideScreen
 from pghalab.session.session import Session
 from pghalab.text import clean

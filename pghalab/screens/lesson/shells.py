@@ -30,7 +30,7 @@ from pghalab.widgets.shell.terminal import TerminalView
 from pghalab.widgets.text import plain
 
 if TYPE_CHECKING:
-    from pghalab.screens.lesson import LessonScreen
+    from pghalab.screens.lesson.screen import LessonScreen
 
 
 class ShellArea(ShellPane):
@@ -43,7 +43,7 @@ class ShellArea(ShellPane):
 
     @property
     def _lesson(self) -> LessonScreen:
-        from pghalab.screens.lesson import LessonScreen
+        from pghalab.screens.lesson.screen import LessonScreen
 
         assert isinstance(self.screen, LessonScreen)
         return self.screen
