@@ -16,7 +16,7 @@ LAB_PARTS = {"goto", "restore", "idle", "keys", "story", "leader"}
 
 
 def measure(parts):
-    """Yield figures: name, value, unit, limit, details."""
+    """Yield figures: name, value, unit, limit or None, details."""
     with tempfile.TemporaryDirectory() as folder:
         os.environ["PGHALAB_STATE_DIR"] = folder
         if "start" in parts:
@@ -45,8 +45,9 @@ def measure(parts):
                 yield "idle console, five nodes", console.measure_idle(lab) * 100, "% of a core", 2.5, ""
             if "keys" in parts:
                 latencies, rate = asyncio.run(console.measure_keys(lab))
-                slowest = statistics.quantiles(latencies, n=100)[98] * 1000
-                yield "key to repaint, 99th percentile", slowest, "ms", 50, f"while {rate:,.0f} lines/s are printed"
+                percentile, details = summarize_keys(latencies)
+                details += f", while {rate:,.0f} lines/s are printed"
+                yield "key to repaint, 99th percentile", percentile, "ms", 50, details
             if "story" in parts:
                 latencies = [seconds * 1000 for seconds in asyncio.run(console.measure_story(lab))]
                 details = f"worst {max(latencies):.0f} of {len(latencies)} decisions"
@@ -59,12 +60,22 @@ def measure(parts):
 def measure_participants(folder):
     """Yield the figures of a class."""
     with bench_lab(folder) as instructor_lab:
-        seconds, latencies, processor, memory = classroom.measure_class(instructor_lab)
+        seconds, consoles = classroom.measure_class(instructor_lab)
     yield "lab of a class, for each", seconds, "s", 45, ""
-    slowest = statistics.quantiles(latencies, n=100)[98] * 1000
-    details = f"median {statistics.median(latencies) * 1000:.0f} ms, {classroom.PLACES} participants in Chromium"
-    yield "key to display in a browser, 99th pct.", slowest, "ms", 150, details
-    yield "console of a participant, idle", processor * 100, "% of a core", 5, f"{memory / 1e6:.0f} MB"
+    slowest = max(consoles.opening_seconds) * 1000
+    yield "opening a shell in a browser", slowest, "ms", None, f"the slowest of {classroom.PLACES} at once"
+    percentile, details = summarize_keys(consoles.key_seconds)
+    details += f", {classroom.PLACES} participants in Chromium"
+    yield "key to display in a browser, 99th pct.", percentile, "ms", 150, details
+    memory = f"{consoles.memory_bytes / 1e6:.0f} MB"
+    yield "console of a participant, idle", consoles.idle_core_share * 100, "% of a core", 5, memory
+
+
+def summarize_keys(latencies):
+    """Return the 99th percentile in milliseconds, and a text with the other figures."""
+    milliseconds = [seconds * 1000 for seconds in latencies]
+    details = f"median {statistics.median(milliseconds):.0f}, worst {max(milliseconds):.0f} of {len(latencies):,} keys"
+    return statistics.quantiles(milliseconds, n=100)[98], details
 
 
 def main():
@@ -72,15 +83,17 @@ def main():
     parser.add_argument("--only", choices=PARTS, action="append", help="measure this part; may be repeated")
     parser.add_argument("--json", action="store_true", help="print an object a line")
     options = parser.parse_args()
-    holds = True
+    status = 0
     for name, value, unit, limit, details in measure(options.only or PARTS):
-        holds &= value <= limit
+        verdict = "no limit" if limit is None else f"at most {limit}"
+        if limit is not None and value > limit:
+            verdict += "  EXCEEDED"
+            status = 1
         if options.json:
             print(json.dumps({"name": name, "value": value, "unit": unit, "limit": limit}), flush=True)
         else:
-            verdict = "" if value <= limit else "  EXCEEDED"
-            print(f"{name:<38} {value:6.3g} {unit}, at most {limit}{verdict}  {details}", flush=True)
-    return 0 if holds else 1
+            print(f"{name:<38} {value:6.3g} {unit}, {verdict}  {details}", flush=True)
+    return status
 
 
 if __name__ == "__main__":

@@ -8,15 +8,27 @@ import subprocess
 import sys
 import time
 from pathlib import Path
+from typing import NamedTuple
 
 from playwright.async_api import async_playwright
 
 from tests.browser import Browser, chromium
 
 PLACES = 4
-LETTERS = 40
+LETTERS_PER_LINE = 25
+LINES = 10
+"""All participants together press 1,000 keys, so that a single one does not decide the 99th percentile."""
 IDLE_SECONDS = 20
 CLOCK = os.sysconf("SC_CLK_TCK")
+
+
+class ConsoleFigures(NamedTuple):
+    """The waits of all participants, and the average needs of one console."""
+
+    opening_seconds: list[float]
+    key_seconds: list[float]
+    idle_core_share: float
+    memory_bytes: float
 
 
 def run_class(*words):
@@ -30,8 +42,7 @@ def run_class(*words):
 
 
 def measure_class(instructor_lab):
-    """Return the seconds for each further lab, the seconds from keys to their display, and for each console the share
-    of a processor and the bytes of memory."""
+    """Return the seconds for each further lab, and the figures of the consoles."""
     options = ("--lesson", "8", "--listen", "127.0.0.1", "--lab", instructor_lab.name, "--force")
     printed, _ = run_class("start", "1", *options)
     try:
@@ -39,7 +50,7 @@ def measure_class(instructor_lab):
         instructor_lab.pghalab("down")
         _, seconds = run_class("add", str(PLACES - 1), "--force")
         address = re.search(r"http://\S+", printed)[0]
-        return seconds / (PLACES - 1), *asyncio.run(_measure_consoles(address))
+        return seconds / (PLACES - 1), asyncio.run(_measure_consoles(address))
     finally:
         run_class("stop", "--yes")
 
@@ -48,14 +59,20 @@ async def _measure_consoles(address):
     async with async_playwright() as playwright:
         browser = await playwright.chromium.launch(executable_path=chromium(), args=["--no-sandbox"])
         participants = [await _join(browser, address, f"Participant {number}") for number in range(PLACES)]
-        latencies = list(itertools.chain(*await asyncio.gather(*(_type(*each) for each in participants))))
+        openings = await asyncio.gather(*(_open_shell(page, shown) for page, shown in participants))
+        latencies = await asyncio.gather(*(_type(page, shown) for page, shown in participants))
         consoles = _find_consoles()
         before = [_processor_time(each) for each in consoles]
         await asyncio.sleep(IDLE_SECONDS)
         used = sum(_processor_time(each) for each in consoles) - sum(before)
         memory = sum(int(re.search(r"VmRSS:\s+(\d+)", (each / "status").read_text())[1]) for each in consoles)
         await browser.close()
-    return latencies, used / IDLE_SECONDS / PLACES, memory * 1024 / PLACES
+    return ConsoleFigures(
+        opening_seconds=openings,
+        key_seconds=list(itertools.chain.from_iterable(latencies)),
+        idle_core_share=used / IDLE_SECONDS / PLACES,
+        memory_bytes=memory * 1024 / PLACES,
+    )
 
 
 async def _join(browser, address, name):
@@ -70,19 +87,34 @@ async def _join(browser, address, name):
     return page, shown
 
 
-async def _type(page, shown):
-    """Type into a shell on a node, and return the seconds from each key to its display."""
+async def _open_shell(page, shown):
+    """Open a shell on a node, and return the seconds until it has echoed a first key."""
+    began = time.perf_counter()
     await page.keyboard.press("s")
-    await shown.until(lambda: re.search(r"@pgha1\S*[$#]", shown.text))
+    # The step's own command is shown behind a prompt too, so only an echo proves that the shell is open.
+    await page.keyboard.press("x")
+    await shown.until(lambda: _shows_letters(shown, 1))
+    return time.perf_counter() - began
+
+
+async def _type(page, shown):
+    """Type into the open shell, and return the seconds from each key to its display."""
     latencies = []
-    for number in range(1, LETTERS + 1):
-        # As fast as a person types.
-        await asyncio.sleep(0.2)
-        pressed = time.perf_counter()
-        await page.keyboard.press("x")
-        await shown.until(lambda number=number: "x" * number in shown.text)
-        latencies.append(time.perf_counter() - pressed)
+    for _ in range(LINES):
+        await page.keyboard.press("Control+u")
+        await shown.until(lambda: not _shows_letters(shown, 1))
+        for count in range(1, LETTERS_PER_LINE + 1):
+            # As fast as a person types.
+            await asyncio.sleep(0.2)
+            pressed = time.perf_counter()
+            await page.keyboard.press("x")
+            await shown.until(lambda count=count: _shows_letters(shown, count))
+            latencies.append(time.perf_counter() - pressed)
     return latencies
+
+
+def _shows_letters(shown, count):
+    return re.search(r"@pgha1\S*[$#] " + "x" * count, shown.text)
 
 
 def _find_consoles():

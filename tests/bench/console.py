@@ -5,6 +5,7 @@ import re
 import sys
 import time
 from contextlib import asynccontextmanager
+from itertools import cycle, islice
 from pathlib import Path
 
 from textual import events
@@ -24,6 +25,10 @@ from tests.terminal import Terminal
 from tests.waiting import until
 
 IDLE_SECONDS = 60
+KEYS_PER_ROUND = 250
+"""They fit into the time limit of the step whose command prints."""
+KEY_ROUNDS = 4
+"""Of 1,000 keys, ten are slower than the 99th percentile, so a single one does not decide it."""
 APP = Path(sys.modules[PghalabApp.__module__].__file__).parent
 BARE_APP = """
 from textual.app import App
@@ -46,8 +51,10 @@ def measure_start(rounds=15):
 
     The minimum of each, because everything else that the machine does only adds to them.
     """
-    # The first screen names the first part in both labs.
-    part = load_course().definition.parts["build"]
+    # A new user is offered the routes, and a returning one the parts.
+    definition = load_course().definition
+    route = definition.routes["build"].title
+    part = definition.parts["build"]
 
     def start(words, *argv):
         with Terminal([sys.executable, *argv]) as terminal:
@@ -55,7 +62,7 @@ def measure_start(rounds=15):
 
     write_finished_course(state_dir("bench-done"))
     programs = (
-        (part, "-m", "pghalab", "--lab", "bench-new"),
+        (route, "-m", "pghalab", "--lab", "bench-new"),
         (part, "-m", "pghalab", "--lab", "bench-done"),
         ("Leave-the-bare-app", "-c", BARE_APP),
     )
@@ -102,7 +109,6 @@ async def open_console(lab_name, size):
             await app.session.close()
 
 
-# 5,000 lines a second; the sender loses some time between its bursts.
 STREAM = """exec python3 -c '
 import time
 start = time.monotonic(); n = 0
@@ -114,40 +120,56 @@ while True:
 '"""
 
 
-async def measure_keys(lab, presses=120):
+async def measure_keys(lab):
     """Seconds from each key to its repaint while a command prints, and the lines that it printed each second."""
     latencies = []
+    rates = []
     async with open_console(lab.name, (120, 24)) as (app, _):
-        runner = app.session.task_runner
         app.session.state.keeps_cluster = True
         app.open_step("replicas-list-final")
-        await until(lambda: not runner.busy, 60)
-        assert runner.run_step("replicas-list-final", command=STREAM, again=True)
-        output = runner.active.buffer
-        await until(lambda: output.total > 20_000, 60)
-        began = time.perf_counter()
-        printed = output.total
-        lesson = app.screen.query_one(StepView)
-        lesson.focus()
-        lesson.scroll_home(animate=False)
-        for press in range(presses):
-            await asyncio.sleep(0.1)
-            answered = asyncio.Event()
-            at = lesson.scroll_y
-            pressed = time.perf_counter()
+        await until(lambda: not app.session.task_runner.busy, 60)
+        for _ in range(KEY_ROUNDS):
+            round_latencies, rate = await _scroll_during_output(app)
+            latencies += round_latencies
+            rates.append(rate)
+    return latencies, min(rates)
 
-            def painted(at=at, pressed=pressed, answered=answered):
-                if lesson.scroll_y != at and not answered.is_set():
-                    latencies.append(time.perf_counter() - pressed)
-                    answered.set()
 
-            app.painted = painted
-            app.post_message(events.Key("jjkk"[press % 4], None))
-            await asyncio.wait_for(answered.wait(), 10)
-        rate = (output.total - printed) / (time.perf_counter() - began)
-        runner.stop()
-        await until(lambda: not runner.busy, 60)
+async def _scroll_during_output(app):
+    """Run the printing command once, and return the latencies of the keys and its lines per second."""
+    runner = app.session.task_runner
+    assert runner.run_step("replicas-list-final", command=STREAM, again=True)
+    output = runner.active.buffer
+    await until(lambda: output.total > 20_000, 60)
+    began = time.perf_counter()
+    printed = output.total
+    lesson = app.screen.query_one(StepView)
+    lesson.focus()
+    lesson.scroll_home(animate=False)
+    latencies = []
+    for key in islice(cycle("jjkk"), KEYS_PER_ROUND):
+        await asyncio.sleep(0.1)
+        latencies.append(await _time_scroll(app, lesson, key))
+    assert runner.busy, "the command has ended before the last key"
+    rate = (output.total - printed) / (time.perf_counter() - began)
+    runner.stop()
+    await until(lambda: not runner.busy, 60)
     return latencies, rate
+
+
+async def _time_scroll(app, lesson, key):
+    """Press a key, and return the seconds until the lesson is painted at another position."""
+    painted_at = asyncio.get_running_loop().create_future()
+    position = lesson.scroll_y
+
+    def painted():
+        if lesson.scroll_y != position and not painted_at.done():
+            painted_at.set_result(time.perf_counter())
+
+    app.painted = painted
+    pressed_at = time.perf_counter()
+    app.post_message(events.Key(key, None))
+    return await asyncio.wait_for(painted_at, 10) - pressed_at
 
 
 async def measure_story(lab, switchovers=3):
