@@ -42,10 +42,18 @@ def build_status(course, recorded, step_id, minutes):
     lesson = course.lesson_of(step_id)
     cluster = recorded.timeline.at(recorded.steps[step_id].at)
     return ParticipantStatus(
-        lesson=lesson.id, number=lesson.number, lesson_title=lesson.title, step=step.id, title=step.title,
-        at=lesson.steps.index(step) + 1, of=len(lesson.steps), since=NOW - 60 * minutes, planned=PLANNED,
-        headline="".join(map(format_cell, build_headline("", cluster))), health=judge_health(cluster),
-    )  # fmt: skip
+        lesson=lesson.id,
+        number=lesson.number,
+        lesson_title=lesson.title,
+        step=step.id,
+        title=step.title,
+        at=lesson.steps.index(step) + 1,
+        of=len(lesson.steps),
+        since=NOW - 60 * minutes,
+        planned=PLANNED,
+        headline="".join(map(format_cell, build_headline("", cluster))),
+        health=judge_health(cluster),
+    )
 
 
 def build_board():

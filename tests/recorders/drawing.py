@@ -10,7 +10,8 @@ from playwright.async_api import async_playwright
 from tests.browser import chromium
 from tests.recorders.labs import RecordingFailed
 
-WIDTH, GIF_WIDTH = 1300, 1000
+WIDTH = 1300
+GIF_WIDTH = 1000
 """In pixels."""
 GIF_COLOURS = 64
 PNG_COLOURS = 64

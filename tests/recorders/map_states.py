@@ -20,7 +20,17 @@ def is_streaming(cluster, replicas=2):
 def shop(cluster):
     """Return `writes` or `down`; an empty text while no writer has run for ten seconds."""
     writers = [writer for writer in cluster.writes.value or () if writer.runs and len(writer.per_second) >= 10]
-    return "" if not writers else "down" if is_down(writers[0]) else "writes"
+    if not writers:
+        return ""
+    return "down" if is_down(writers[0]) else "writes"
+
+
+def is_writing_without_loss(cluster):
+    """When a step begins, the writer of an earlier failure may still be running, with that failure's lost rows."""
+    writers = cluster.writes.value or ()
+    if any(writer.lost or is_down(writer) for writer in writers):
+        return False
+    return is_streaming(cluster) and any(writer.runs and any(writer.per_second) for writer in writers)
 
 
 def is_frozen_leader(cluster, row):
@@ -44,10 +54,10 @@ STATES = {
     "split-brain": ("two-list", lambda c: len(find_writers(c.nodes.value)) == 2 and is_streaming(c, 1)),
     "cut-off": ("lost-crash", lambda c: count(c, lambda row: row.firewall and row.writes) and is_streaming(c, 0)),
     "frozen": ("hang-freeze", lambda c: shop(c) == "down" and count(c, lambda row: is_frozen_leader(c, row))),
-    "synchronous": ("lost-shop-sync", lambda c: shop(c) == "writes" and is_streaming(c) and has_sync_standby(c)),
+    "synchronous": ("lost-shop-sync", lambda c: is_writing_without_loss(c) and has_sync_standby(c)),
     "chain": ("answers-cascade", lambda c: is_streaming(c) and count(c, lambda row: row.receivers) == 2),
     "second-site": ("sites-list", lambda c: is_streaming(c, 4)),
-}  # fmt: skip
+}
 """The step from whose start on each state is looked for, and how it is recognised."""
 SECONDS = 90
 

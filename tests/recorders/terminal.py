@@ -68,10 +68,8 @@ class Tmux:
         os.mkfifo(self._pipe)
         config = folder / "config"
         config.write_text("set -g status off\nset -g default-terminal xterm-256color\n")
-        self._tmux(
-            "-f", str(config), "new-session", "-d", "-x", str(COLUMNS), "-y", str(ROWS),
-            f"stty raw -echo; exec cat {self._pipe}",
-        )  # fmt: skip
+        command = f"stty raw -echo; exec cat {self._pipe}"
+        self._tmux("-f", str(config), "new-session", "-d", "-x", str(COLUMNS), "-y", str(ROWS), command)
         self._sink = self._pipe.open("wb", buffering=0)
 
     def _tmux(self, *words):
