@@ -376,5 +376,5 @@ async def test_participant_follows_the_recorded_course_over_https(classes, brows
     assert picture.suggested_filename.endswith(".svg")
     assert "getent" in Path(await picture.path()).read_text()
     async with page.expect_download() as started:
-        await page.get_by_role("link", name="Runbook").click()
+        await page.get_by_role("link", name="Handout").click()
     assert "Runbook of Ada" in Path(await (await started.value).path()).read_text()
