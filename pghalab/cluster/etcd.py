@@ -60,6 +60,13 @@ CHANNEL_OPTIONS: Final = (
     ("grpc.initial_reconnect_backoff_ms", 100),
     ("grpc.max_reconnect_backoff_ms", 500),
 )
+
+# The numbers of the newer fields in etcd's rpc.proto.
+_STATUS_APPLIED_INDEX: Final = 7
+_STATUS_ERRORS: Final = 8
+_STATUS_IS_LEARNER: Final = 10
+_MEMBER_IS_LEARNER: Final = 5
+
 _channels: WeakKeyDictionary[Node, Any] = WeakKeyDictionary()
 """The open connection to the member of each node. It ends with the node's tunnel."""
 
@@ -73,7 +80,9 @@ async def fetch_endpoint(node: Node) -> EtcdEndpoint:
     async with _connect(node) as channel:
         status = await rpc.MaintenanceStub(channel).Status(rpc.StatusRequest(), timeout=TIMEOUT)
     newer = _read_newer_fields(status)
-    errors = "; ".join(error.decode() for error in newer.get(8, ()))
+    errors = "; ".join(error.decode() for error in newer.get(_STATUS_ERRORS, ()))
+    if not errors and not status.leader:
+        errors = "etcdserver: no leader"
     return EtcdEndpoint(
         node=node.name,
         endpoint=f"{node.name}:{PORT}",
@@ -81,11 +90,11 @@ async def fetch_endpoint(node: Node) -> EtcdEndpoint:
         version=status.version,
         db_size=status.dbSize,
         is_leader=status.leader == status.header.member_id,
-        is_learner=10 in newer,
+        is_learner=_STATUS_IS_LEARNER in newer,
         raft_term=status.raftTerm,
         raft_index=status.raftIndex,
-        raft_applied_index=newer.get(7, [0])[0],
-        errors=errors or ("" if status.leader else "etcdserver: no leader"),
+        raft_applied_index=newer.get(_STATUS_APPLIED_INDEX, [0])[0],
+        errors=errors,
         cluster_id=f"{status.header.cluster_id:x}",
     )
 
@@ -190,7 +199,7 @@ async def _list_members(node: Node) -> tuple[EtcdMember, ...]:
             name=member.name,
             peer_urls=tuple(member.peerURLs),
             client_urls=tuple(member.clientURLs),
-            is_learner=5 in _read_newer_fields(member),
+            is_learner=_MEMBER_IS_LEARNER in _read_newer_fields(member),
         )
         for member in listed.members
     )
@@ -397,8 +406,7 @@ class EtcdMemberReader:
         self._nodes = nodes
         self._services = services
         self._rows = {name: EtcdEndpoint(name, f"{name}:{PORT}") for name in nodes}
-        self._member_lists: dict[str | None, tuple[EtcdMember, ...]] = {}
-        """The member list of each cluster."""
+        self._members_by_cluster: dict[str | None, tuple[EtcdMember, ...]] = {}
         self._listed_at: dict[str | None, float] = {}
         """When each list was read; missing if it must be read again."""
         self._own_cluster_id: str | None = None
@@ -425,9 +433,12 @@ class EtcdMemberReader:
                     self._awaited.discard(name)
             return False
         self._expire_list_if_changed(row)
-        if self._has_best_list(row) and (listed := listed or await self._fetch_list_if_due(node, row.cluster_id)):
-            self._member_lists[row.cluster_id] = listed
-            self._listed_at[row.cluster_id] = time.monotonic()
+        if self._has_best_list(row):
+            if not listed:
+                listed = await self._fetch_list_if_due(node, row.cluster_id)
+            if listed:
+                self._members_by_cluster[row.cluster_id] = listed
+                self._listed_at[row.cluster_id] = time.monotonic()
         self._rows[name] = row
         self._awaited.discard(name)
         self._awaited_until = min(self._awaited_until, time.monotonic() + FIRST_ANSWERS_TIMEOUT)
@@ -459,12 +470,12 @@ class EtcdMemberReader:
         A member that starts replays its log, and meanwhile lists the members of an earlier time. A member without a
         leader may have missed a change.
         """
+        if row.cluster_id not in self._members_by_cluster:
+            return True
         others = [
             other for other in self._rows.values() if other.node != row.node and other.cluster_id == row.cluster_id
         ]
-        return row.cluster_id not in self._member_lists or all(
-            (row.follows, not row.waits) >= (other.follows, not other.waits) for other in others if other.runs
-        )
+        return all((row.follows, not row.waits) >= (other.follows, not other.waits) for other in others if other.runs)
 
     async def _fetch_list_if_due(self, node: Node, cluster: str | None) -> tuple[EtcdMember, ...] | None:
         if time.monotonic() - self._listed_at.get(cluster, float("-inf")) <= MEMBERS_EVERY:
@@ -487,7 +498,8 @@ class EtcdMemberReader:
         if state == self._published_state:
             self._changing_since = 0.0
             return True
-        self._changing_since = self._changing_since or now
+        if not self._changing_since:
+            self._changing_since = now
         if self._published_state and state != previous and now - self._changing_since < PUBLISH_AFTER:
             return False
         self._published_state = state
@@ -498,7 +510,7 @@ class EtcdMemberReader:
         """Return the members' state; no value before the first member has answered."""
         rows = tuple(self._rows.values())
         self._own_cluster_id = select_own_cluster(rows, self._own_cluster_id)
-        listed = self._member_lists.get(self._own_cluster_id, ())
+        listed = self._members_by_cluster.get(self._own_cluster_id, ())
         if not listed and not any(row.runs for row in rows):
             return Reading(None, None, time.monotonic())
         value = build_etcd_view(rows, listed, self._own_cluster_id)

@@ -21,8 +21,9 @@ _SILENT: Final = frozenset({"down", "lost"})
 """Values for a missing answer, which count only after two polls in a row."""
 _NO_LEADER: Final = ", but none is the leader"
 """The end of the number of members if they are a majority."""
-_FAILED: Final = frozenset({"stopped", "crashed", "initdb failed", "custom bootstrap failed", "start failed",
-                            "restart failed", "stop failed"})  # fmt: skip
+_FAILED: Final = frozenset(
+    {"stopped", "crashed", "initdb failed", "custom bootstrap failed", "start failed", "restart failed", "stop failed"}
+)
 """States of a member whose PostgreSQL is down and not starting (Patroni: `PostgresqlState`)."""
 _SERVING: Final = frozenset({"running", "streaming", "in archive recovery"})
 """States of a member whose PostgreSQL accepts connections."""
@@ -75,7 +76,9 @@ def etcd_facts(view: EtcdView, reachable: Iterable[str]) -> dict[tuple[str, str]
 def _member_state(row: EtcdEndpoint, view: EtcdView) -> str:
     if view.is_foreign(row):
         return "foreign"
-    return "waiting" if row.waits else "up" if row.runs else "down"
+    if row.waits:
+        return "waiting"
+    return "up" if row.runs else "down"
 
 
 def writer_facts(nodes: Iterable[NodeHealth]) -> dict[tuple[str, str], str]:
@@ -85,8 +88,10 @@ def writer_facts(nodes: Iterable[NodeHealth]) -> dict[tuple[str, str], str]:
     for row in rows:
         if row.container not in ("running", "foreign", "unknown"):
             facts["writes", row.name] = "gone"
+        elif row.accepts_writes:
+            facts["writes", row.name] = "waits" if row.sync_wait else "writes"
         elif row.writes is not None:
-            facts["writes", row.name] = ("waits" if row.sync_wait else "writes") if row.accepts_writes else "read-only"
+            facts["writes", row.name] = "read-only"
         elif row.postgres in ("stopped", "no answer"):
             facts["writes", row.name] = row.postgres
         if row.container == "running" and row.postgres == "running":
@@ -122,7 +127,10 @@ def patroni_facts(view: PatroniView, postgres: Mapping[str, Service]) -> dict[tu
 
 def leader_facts(leader: str | None) -> dict[tuple[str, str], str]:
     """Return the holder of the leader key in etcd."""
-    return {("leader", ""): leader or ""} | ({("last leader", ""): leader} if leader else {})
+    facts = {("leader", ""): leader or ""}
+    if leader:
+        facts["last leader", ""] = leader
+    return facts
 
 
 def confirm_changes(confirmed: Facts, previous: Facts, current: Facts) -> dict[tuple[str, str], str]:
@@ -172,7 +180,8 @@ def detect_changes(old: Facts, new: Facts, at: float) -> tuple[ClusterEvent, ...
         before = old.get(key)
         if before is None or before == value:
             continue
-        description = _describe(key[0], key[1], before, value, old, new)
+        subject, node = key
+        description = _describe(subject, node, before, value, old, new)
         if description is not None:
             kind, text, good = description
             events.append(ClusterEvent(at, kind, text, good))
@@ -184,7 +193,9 @@ def detect_config_changes(old: Mapping[str, Any], new: Mapping[str, Any], at: fl
     if not old or not new or old == new:
         return ()
     names = sorted(_changed_settings(old, new, ""))
-    changed = ", ".join(names[:4]) + (f" and {len(names) - 4} more" if len(names) > 4 else "")
+    changed = ", ".join(names[:4])
+    if len(names) > 4:
+        changed += f" and {len(names) - 4} more"
     return (ClusterEvent(at, "config", f"configuration changed: {changed}", True),)
 
 
@@ -215,11 +226,8 @@ def _describe(
         text = "refuses connections: max_connections is reached" if now == "full" else "accepts connections again"
         return "writes", f"PostgreSQL on {node} {text}", now == "free"
     if kind == "address":
-        return (
-            "node",
-            f"{node} has its assigned address again" if now == "own" else f"{node} has a different address",
-            now == "own",
-        )
+        text = "has its assigned address again" if now == "own" else "has a different address"
+        return "node", f"{node} {text}", now == "own"
     if kind == "writers":
         if now:
             return "writes", describe_writers(now.split(" and ")), False
@@ -259,7 +267,9 @@ def _describe_etcd(node: str, before: str, now: str) -> tuple[EventKind, str, bo
         return "etcd", f"etcd on {node} belongs to another cluster", False
     if now == "waiting":
         return "etcd", f"etcd on {node} is running and waiting for a majority", True
-    return "etcd", f"etcd on {node} " + ("answers" if now == "up" else "does not answer"), now == "up"
+    if now == "up":
+        return "etcd", f"etcd on {node} answers", True
+    return "etcd", f"etcd on {node} does not answer", False
 
 
 def _describe_quorum(before: str, now: str, had_quorum: bool, members: str) -> tuple[EventKind, str, bool] | None:
@@ -274,11 +284,8 @@ def _describe_writes(node: str, before: str, now: str) -> tuple[EventKind, str, 
     if now == "waits":
         return "writes", f"writes on {node} are waiting for a synchronous standby", False
     if now == "writes":
-        return (
-            "writes",
-            f"writes on {node} are no longer waiting" if before == "waits" else f"{node} accepts writes",
-            True,
-        )
+        text = f"writes on {node} are no longer waiting" if before == "waits" else f"{node} accepts writes"
+        return "writes", text, True
     if now == "unconfirmed":
         return "writes", f"{node} no longer reports that it accepts writes", False
     if before not in _WRITING:
@@ -292,7 +299,7 @@ def _describe_writes(node: str, before: str, now: str) -> tuple[EventKind, str, 
     return "writes", f"{node} no longer accepts writes: {reason}", False
 
 
-def _changed_settings(old: Mapping[str, Any], new: Mapping[str, Any], below: str) -> set[str]:
+def _changed_settings(old: Mapping[str, Any], new: Mapping[str, Any], prefix: str) -> set[str]:
     names = set()
     for key in {*old, *new}:
         before = old.get(key)
@@ -300,7 +307,7 @@ def _changed_settings(old: Mapping[str, Any], new: Mapping[str, Any], below: str
         if before == now:
             continue
         if isinstance(before, Mapping) and isinstance(now, Mapping):
-            names |= _changed_settings(before, now, f"{below}{key}.")
+            names |= _changed_settings(before, now, f"{prefix}{key}.")
         else:
-            names.add(f"{below}{key}")
+            names.add(f"{prefix}{key}")
     return names

@@ -42,9 +42,12 @@ def admits_clients(rules: Sequence[HbaRule], clients: Sequence[str]) -> bool:
         has_names = bool({"all", database} & {*rule.databases}) and bool({"all", user} & {*rule.users})
         return rule.method == "reject" and rule.type in ("host", kind) and has_names and bool(rule.covers(client))
 
-    return any(
-        not any(rejects(earlier, rule.type, client, database, user) for earlier in rules[:number])
-        for number, rule in enumerate(rules)
-        for client, database, user in product(clients, rule.databases, rule.users)
-        if rule.method != "reject" and database != "replication" and rule.covers(client) is not False
-    )
+    for number, rule in enumerate(rules):
+        if rule.method == "reject":
+            continue
+        for client, database, user in product(clients, rule.databases, rule.users):
+            if database == "replication" or rule.covers(client) is False:
+                continue
+            if not any(rejects(earlier, rule.type, client, database, user) for earlier in rules[:number]):
+                return True
+    return False

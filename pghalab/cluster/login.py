@@ -44,7 +44,9 @@ def list_clients(nodes: Mapping[str, Node], data_nodes: int, server: str) -> lis
     ordered = list(nodes.values())
     clients = []
     for group in (ordered[data_nodes:], ordered[:data_nodes]):
-        clients += [node for node in group if node.name != server and node.link == "up"][:1]
+        reachable = [node for node in group if node.name != server and node.link == "up"]
+        if reachable:
+            clients.append(reachable[0])
     return clients if len(ordered) > 1 else ordered
 
 

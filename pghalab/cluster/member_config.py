@@ -45,9 +45,13 @@ async def fetch_config(node: Node) -> tuple[MemberConfig, Listener | None]:
 def parse_listener(pid_file: str) -> Listener | None:
     """Return the port and the first address in postmaster.pid (PostgreSQL manual: Database File Layout)."""
     lines = [line.strip() for line in pid_file.splitlines()]
-    if len(lines) < 6 or not lines[3].isdecimal() or not lines[5]:
+    if len(lines) < 6:
         return None
-    return Listener(lines[5], int(lines[3]))
+    port = lines[3]
+    address = lines[5]
+    if not port.isdecimal() or not address:
+        return None
+    return Listener(address, int(port))
 
 
 # The same few files are read again and again.

@@ -462,16 +462,16 @@ class ClusterState:
     @property
     def readings(self) -> dict[Source, Reading[Any]]:
         """The readings by source."""
-        return {source: getattr(self, source) for source in SOURCES}
+        return {"nodes": self.nodes, "etcd": self.etcd, "patroni": self.patroni, "writes": self.writes}
 
     def confirms(self, earlier: ClusterState) -> bool:
         """Return whether every source still answers, and with the values of an earlier state."""
         if self.hides_story != earlier.hides_story:
             return False
+        if (self.events, self.recorded, self.taught) != (earlier.events, earlier.recorded, earlier.taught):
+            return False
         pairs = zip(self.readings.values(), earlier.readings.values(), strict=True)
-        return (self.events, self.recorded, self.taught) == (earlier.events, earlier.recorded, earlier.taught) and all(
-            new.error is None and old.error is None and new.value == old.value for new, old in pairs
-        )
+        return all(new.error is None and old.error is None and new.value == old.value for new, old in pairs)
 
 
 Change = Source | ClusterEvent | None

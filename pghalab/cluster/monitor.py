@@ -33,7 +33,7 @@ from pghalab.cluster.models import (
     Source,
 )
 from pghalab.cluster.patroni import PREFIX, PatroniDcsReader
-from pghalab.cluster.polling import FIRST_RETRY, SERVICES, NodePoller, ServiceName, ServiceTracker
+from pghalab.cluster.polling import FIRST_RETRY, NodePoller, ServiceName, ServiceTracker
 from pghalab.cluster.postgres import WriteRoleTracker
 from pghalab.cluster.story.log_lines import LogLine
 from pghalab.cluster.story.log_watch import LogWatch
@@ -104,8 +104,7 @@ class Monitor:
         self._writes: dict[str, bool | None] = {}
         self._cut_off: frozenset[str] = frozenset()
         """The nodes that get no WAL, or that other nodes do not reach."""
-        self._published: dict[Source, float] = {}
-        """When each source's reading was published."""
+        self._published_at: dict[Source, float] = {}
         self._etcd_poller = NodePoller(self._names, self._poll_etcd, self._etcd_polled, ETCD_EVERY)
         self._patroni_poller = NodePoller(self._names, self._poll_patroni, self._patroni_polled, PATRONI_EVERY)
         self._postgres_poller = NodePoller(self._names, self._poll_postgres, self._postgres_polled, POSTGRES_EVERY)
@@ -184,7 +183,6 @@ class Monitor:
 
     @property
     def _service_pollers(self) -> tuple[NodePoller, ...]:
-        """The pollers in the order of `SERVICES`."""
         return self._etcd_poller, self._patroni_poller, self._postgres_poller
 
     @property
@@ -233,7 +231,8 @@ class Monitor:
 
     async def _repeat_failed_polls(self) -> None:
         """Repeat the single failures of etcd and Patroni."""
-        for service, poller in zip(SERVICES[:2], self._service_pollers[:2], strict=True):
+        pollers: dict[ServiceName, NodePoller] = {"etcd": self._etcd_poller, "patroni": self._patroni_poller}
+        for service, poller in pollers.items():
             failed = [name for name in self._names if self._services.failures(service, name) == 1]
             unknown = [name for name in failed if self._services.state(service, name) == "unknown"]
             if unknown:
@@ -307,7 +306,8 @@ class Monitor:
 
     def _stopped_nodes(self) -> list[str]:
         """Return the nodes whose container is known to be stopped or paused."""
-        return [name for name in self._names if (c := self._containers.get(name)) and c.state != "running"]
+        stopped = {name for name, container in self._containers.items() if container.state != "running"}
+        return [name for name in self._names if name in stopped]
 
     def _forget_stopped_nodes(self) -> None:
         """Drop the last answers of nodes that are stopped or paused."""
@@ -360,15 +360,16 @@ class Monitor:
         role = roles.get_role(name)
         container = self._containers.get(name)
         runs = container is None or container.state == "running"
-        none: Literal["none", "unknown"] = "unknown" if self._services.is_data_node(name) else "none"
+        state_when_down: Service = "unknown" if self._services.is_data_node(name) else "none"
+        assumed_state: Literal["running", "unknown"] = "running" if node.link == "up" else "unknown"
         return NodeHealth(
             name=name,
-            container=container.state if container else "running" if node.link == "up" else "unknown",
+            container=container.state if container else assumed_state,
             address=container.address if container else node.address,
             ssh=node.link,
             etcd=state("etcd", name) if runs else "unknown",
-            patroni=self._get_server_state("patroni", name) if runs else none,
-            postgres=self._get_server_state("postgres", name) if runs else none,
+            patroni=self._get_server_state("patroni", name) if runs else state_when_down,
+            postgres=self._get_server_state("postgres", name) if runs else state_when_down,
             writes=roles.answers.writes(name) if runs else None,
             system_id=roles.system_ids.get(name, ""),
             member=self._data_dirs.has_path(ETCD_MEMBER_DIR, name) if runs else None,
@@ -432,7 +433,7 @@ class Monitor:
             self._writers.check_now()
         if due := list(filter(self._access.is_due, self._names)):
             self._access_poller.refresh(*due)
-        self._look_for_firewall()
+        self._check_firewalls()
         writes = {name: self._roles.answers.writes(name) for name in self._names}
         if writes != self._writes:
             self._writes = writes
@@ -446,7 +447,9 @@ class Monitor:
     async def _poll_config(self, name: str) -> bool:
         if self._patroni.get_member(name) is None or name in self._stopped_nodes():
             return True
-        return self._nodes[name].link == "up" and await self._configs.poll(name)
+        if self._nodes[name].link != "up":
+            return False
+        return await self._configs.poll(name)
 
     def _config_polled(self) -> None:
         view = self._cluster.etcd.value
@@ -455,9 +458,9 @@ class Monitor:
 
     def _access_polled(self) -> None:
         self._nodes_changed()
-        self._look_for_firewall()
+        self._check_firewalls()
 
-    def _look_for_firewall(self) -> None:
+    def _check_firewalls(self) -> None:
         """Check the firewalls when a connection between nodes fails or returns."""
         cut_off = self._find_cut_off()
         if cut_off != self._cut_off:
@@ -499,9 +502,8 @@ class Monitor:
             return
         reading = self._etcd_reading()
         if reading.value is not None and reading.error is None:
-            self._changes.update(
-                "etcd", events.etcd_facts(reading.value, self._services.known_nodes("etcd", self._stopped_nodes()))
-            )
+            reachable = self._services.known_nodes("etcd", self._stopped_nodes())
+            self._changes.update("etcd", events.etcd_facts(reading.value, reachable))
         self._publish_reading("etcd", reading)
 
     # Patroni and its keys in etcd
@@ -558,14 +560,14 @@ class Monitor:
         return f"cannot read Patroni's keys in etcd: {error.what}"
 
     def _keys_received(self, keys: Mapping[str, str]) -> None:
-        known = set(filter(self._patroni.get_member, self._names))
+        earlier_members = set(filter(self._patroni.get_member, self._names))
         old, new = self._patroni.update_keys(keys)
         if old is not None:
             for event in events.detect_config_changes(old.config, new.config, time.time()):
                 self._publish_event(event)
         self._changes.update("leader", events.leader_facts(new.leader))
         self._publish_reading("patroni", self._patroni_reading())
-        if joined := [name for name in self._names if self._patroni.get_member(name) and name not in known]:
+        if joined := [name for name in self._names if self._patroni.get_member(name) and name not in earlier_members]:
             self._config_poller.refresh(*joined)
         if old is None or old.leader_and_states != new.leader_and_states:
             self._patroni_poller.refresh()
@@ -595,14 +597,18 @@ class Monitor:
     # Data, disks and firewall of the nodes
 
     async def _poll_machine(self, name: str) -> bool:
-        has_space = not self._is_primary(name) or await self._disks.poll(name)
-        is_settled = await self._poll_data_dirs(name) and has_space
+        has_space = True
+        if self._is_primary(name):
+            has_space = await self._disks.poll(name)
+        is_data_settled = await self._poll_data_dirs(name)
+        is_settled = has_space and is_data_settled
         verdicts = assess_cluster(self._read_state()).verdicts
         # A healthy lab is spared the command.
         is_healthy = not self._find_cut_off() and all(verdict.answer != "no" for verdict in verdicts)
         if self._nodes[name].link != "up" or is_healthy:
             return is_settled
-        return await self._firewall.poll(name) and is_settled
+        is_unblocked = await self._firewall.poll(name)
+        return is_settled and is_unblocked
 
     async def _poll_data_dirs(self, name: str) -> bool:
         etcd_view = self._etcd.reading().value
@@ -652,7 +658,7 @@ class Monitor:
         changed: dict[str, Any] = {str(source): reading for source, reading in readings.items()}
         self._cluster = replace(self._cluster, **changed)
         for source in readings:
-            self._published[source] = time.monotonic()
+            self._published_at[source] = time.monotonic()
             self._publish(self._cluster, source)
 
     def _publish_reading(self, source: Source, reading: Reading[Any]) -> None:
@@ -664,10 +670,10 @@ class Monitor:
             return
         last = self._cluster.readings[source]
         now = time.monotonic()
-        is_recent = now - self._published.get(source, float("-inf")) < REFRESH_AGE
+        is_recent = now - self._published_at.get(source, float("-inf")) < REFRESH_AGE
         if is_recent and (last.value, last.error) == (reading.value, reading.error):
             return
-        self._published[source] = now
+        self._published_at[source] = now
         changed: dict[str, Any] = {source: reading}
         self._cluster = replace(self._cluster, **changed)
         self._publish(self._cluster, source)

@@ -181,17 +181,16 @@ class DcsState:
 
 def parse_dcs(keys: Mapping[str, str]) -> DcsState:
     """Parse the keys below `PREFIX`; an invalid value is logged and counts as missing."""
-    below = {key[len(PREFIX) :]: value for key, value in keys.items() if key.startswith(PREFIX)}
-    members = [
-        _parse_member(key[len("members/") :], _parse_mapping(below, key)) for key in below if key.startswith("members/")
-    ]
+    values = {key.removeprefix(PREFIX): value for key, value in keys.items() if key.startswith(PREFIX)}
+    member_keys = [key for key in values if key.startswith("members/")]
+    members = [_parse_member(key.removeprefix("members/"), _parse_mapping(values, key)) for key in member_keys]
     return DcsState(
-        initialize=below.get("initialize"),
-        leader=below.get("leader") or None,
+        initialize=values.get("initialize"),
+        leader=values.get("leader") or None,
         members=tuple(sorted(members, key=lambda member: member.name)),
-        config=_parse_mapping(below, "config"),
-        sync=_parse_mapping(below, "sync"),
-        leader_lsn=_parse_int(_parse_mapping(below, "status").get("optime")) or 0,
+        config=_parse_mapping(values, "config"),
+        sync=_parse_mapping(values, "sync"),
+        leader_lsn=_parse_int(_parse_mapping(values, "status").get("optime")) or 0,
     )
 
 
@@ -331,7 +330,8 @@ def _build_other(scope: str, statuses: Mapping[str, PatroniStatus], writes: Mapp
     members = []
     for name, status in sorted(statuses.items()):
         row = _build_row_without_keys(name, status, writes.get(name))
-        receive, replay = (None, None) if status is leader else (row.receive_lsn, row.replay_lsn)
+        receive = None if status is leader else row.receive_lsn
+        replay = None if status is leader else row.replay_lsn
         members.append(
             replace(
                 row,
@@ -364,15 +364,22 @@ def _build_row(
     dcs: DcsState, member: DcsMember, status: Mapping[str, Any] | None, leader_lsn: int | None, writes: bool | None
 ) -> PatroniMember:
     is_leader = member.name == dcs.leader
-    state = ("" if is_leader else member.replication_state) or member.state
+    state = member.state
+    if member.replication_state and not is_leader:
+        state = member.replication_state
     timeline = member.timeline
     receive = member.receive_lsn
     replay = member.replay_lsn
     pending = member.pending_restart
     # `unknown`: PostgreSQL does not answer its Patroni. Use the key then, as patronictl does.
     if status is not None and status.get("state") != "unknown":
-        state = ("" if is_leader else str(status.get("replication_state") or "")) or str(status.get("state", state))
-        timeline = positive_int(status.get("timeline")) or (timeline if has_postgres_answer(status) else None)
+        if status.get("replication_state") and not is_leader:
+            state = str(status["replication_state"])
+        else:
+            state = str(status.get("state", state))
+        timeline = positive_int(status.get("timeline"))
+        if timeline is None and has_postgres_answer(status):
+            timeline = member.timeline
         receive = get_lsn(status, "received_location")
         replay = get_lsn(status, "replayed_location")
         pending = bool(status.get("pending_restart", False))
@@ -421,7 +428,7 @@ def _build_row_without_keys(name: str, status: Mapping[str, Any], writes: bool |
     return PatroniMember(
         name=name,
         host=name,
-        role="Replica" if status.get("role") == "replica" else str(status.get("role", "")).replace("_", " ").title(),
+        role=str(status.get("role", "")).replace("_", " ").title(),
         state=str(status.get("replication_state") or status.get("state", "")),
         timeline=positive_int(status.get("timeline")),
         receive_lsn=get_lsn(status, "received_location"),
@@ -470,7 +477,7 @@ class PatroniDcsReader:
         self.dcs = parse_dcs(keys)
         self.error = None
         if before is None or before.leader != self.dcs.leader:
-            self._lease_ends, self._lease_asked = None, float("-inf")
+            self._forget_lease()
         return before, self.dcs
 
     def mark_lost(self, error: LabError) -> None:
@@ -518,7 +525,7 @@ class PatroniDcsReader:
         Return whether etcd answered.
         """
         if not self.is_leader_silent():
-            self._lease_ends, self._lease_asked = None, float("-inf")
+            self._forget_lease()
             return False
         now = time.monotonic()
         if now - self._lease_asked < LEASE_EVERY:
@@ -534,6 +541,10 @@ class PatroniDcsReader:
             self._lease_ends = None if left is None else time.monotonic() + left
             return True
         return False
+
+    def _forget_lease(self) -> None:
+        self._lease_ends = None
+        self._lease_asked = float("-inf")
 
     def reading(self, error: str | None) -> Patroni:
         """Return the cluster's state, with the `error` if the keys may be out of date."""

@@ -103,9 +103,14 @@ class NodePoller:
         except Exception:
             log.exception("polling %s failed", name)
         finally:
-            failures = self._failures[name] = 0 if succeeded else self._failures[name] + 1
-            retry = FIRST_RETRY if failures == 1 else min(LONGEST_RETRY, self._every * (failures - 1))
-            pause = self._every if succeeded else retry
+            failures = 0 if succeeded else self._failures[name] + 1
+            self._failures[name] = failures
+            if succeeded:
+                pause = self._every
+            elif failures == 1:
+                pause = FIRST_RETRY
+            else:
+                pause = min(LONGEST_RETRY, self._every * (failures - 1))
             self._due[name] = min(self._due[name], began + pause)
             self._pending.pop(name, None)
         if name in self._late:
@@ -132,17 +137,16 @@ class ServiceTracker:
         self._data_nodes = frozenset(list(nodes)[:data_nodes])
         self._states: dict[tuple[ServiceName, str], Service] = {}
         self._failures: dict[tuple[ServiceName, str], int] = {}
-        self._processes: dict[tuple[ServiceName, str], float] = {}
-        self._answered: dict[tuple[ServiceName, str], float] = {}
-        """When the service answered last."""
+        self._process_seen_at: dict[tuple[ServiceName, str], float] = {}
+        self._answered_at: dict[tuple[ServiceName, str], float] = {}
         self._has_run: set[tuple[ServiceName, str]] = set()
 
     def mark_answered(self, service: ServiceName, node: str, state: Service = "running") -> None:
         """Record an answer."""
         self._states[service, node] = state
         self._failures[service, node] = 0
-        self._answered[service, node] = time.monotonic()
-        self._processes.pop((service, node), None)
+        self._answered_at[service, node] = time.monotonic()
+        self._process_seen_at.pop((service, node), None)
         self._has_run.add((service, node))
 
     def mark_failed(self, service: ServiceName, node: str, error: LabError) -> bool:
@@ -154,9 +158,9 @@ class ServiceTracker:
             return True
         self._failures[key] = self._failures.get(key, 0) + 1
         if isinstance(error, ServiceNotRunning):
-            starts = time.monotonic() - self._processes.get(key, float("-inf")) < STARTUP_SECONDS
+            starts = time.monotonic() - self._process_seen_at.get(key, float("-inf")) < STARTUP_SECONDS
             self._states[key] = "starting" if starts else "stopped"
-            if not starts and time.monotonic() - self._answered.get(key, float("inf")) > FORGET_SECONDS:
+            if not starts and time.monotonic() - self._answered_at.get(key, float("inf")) > FORGET_SECONDS:
                 self._has_run.discard(key)
         elif isinstance(error, NoAnswer):
             if self._failures[key] == 1:
@@ -176,13 +180,14 @@ class ServiceTracker:
             now = time.monotonic()
             self._has_run.add(key)
             # A process that has answered before and refuses connections now is stopping.
-            starting = now - age > self._answered.get(key, float("-inf"))
+            starting = now - age > self._answered_at.get(key, float("-inf"))
             if starting:
-                self._processes[key] = now
-            if (state := self._states.get(key, "unknown")) == "unknown" or (state == "stopped" and starting):
+                self._process_seen_at[key] = now
+            state = self._states.get(key, "unknown")
+            if state == "unknown" or (state == "stopped" and starting):
                 self._states[key] = "starting"
         else:
-            self._processes.pop(key, None)
+            self._process_seen_at.pop(key, None)
             if self._states.get(key) in ("running", "starting", "waiting", "no answer"):
                 self._states[key] = "stopped"
         return self.state(service, node) != before

@@ -286,7 +286,8 @@ class SharedConnections:
     async def aclose(self) -> None:
         """Close the connections."""
         while self._connections:
-            await self._connections.popitem()[1].close()
+            _, connection = self._connections.popitem()
+            await connection.close()
 
     async def query(self, lab: Lab, node: str, sql: str, *, database: str = "postgres") -> list[tuple[Any, ...]]:
         """Do the same as `query`. If the connection does not become free in time, use another one."""
@@ -327,7 +328,9 @@ async def _execute(
     try:
         async with asyncio.timeout(timeout):
             cursor = await connection.execute(sql.encode())
-            return [tuple(row) for row in await cursor.fetchall()] if cursor.description else []
+            if not cursor.description:
+                return []
+            return [tuple(row) for row in await cursor.fetchall()]
     except TimeoutError:
         raise http.NoAnswer(f"PostgreSQL did not answer the query within {timeout:g} s", node=node) from None
     except psycopg.Error as error:
@@ -466,11 +469,14 @@ def find_sync_wait(names: str, file: str, streaming: int) -> str:
 
     `names` is `synchronous_standby_names`, set in `file`; `streaming` is the number of synchronous standbys.
     """
-    count = _SYNC_STANDBYS.match(names)
-    if not names.strip() or streaming >= (int(count[1]) if count else 1):
+    match = _SYNC_STANDBYS.match(names)
+    required = int(match[1]) if match else 1
+    if not names.strip() or streaming >= required:
         return ""
     sources = {"postgresql.auto.conf": "ALTER SYSTEM", "postgresql.conf": "Patroni's configuration"}
-    return f"synchronous_standby_names = '{names}', set by {sources.get(file.rpartition('/')[2], file or 'the server')}"
+    file_name = file.rpartition("/")[2]
+    source = sources.get(file_name, file or "the server")
+    return f"synchronous_standby_names = '{names}', set by {source}"
 
 
 def find_archive_problem(has_command: bool, archived: float | None, failed: float | None) -> str:
@@ -478,10 +484,10 @@ def find_archive_problem(has_command: bool, archived: float | None, failed: floa
 
     `archived` and `failed` are the times of the last successful and the last failed attempt (`time.time`).
     """
-    if has_command and (failed is None or (archived is not None and archived > failed)):
-        return ""
     if not has_command:
         return "archive_command is empty"
+    if failed is None or (archived is not None and archived > failed):
+        return ""
     since = "" if archived is None else f" since {time.strftime('%Y-%m-%d %H:%M', time.localtime(archived))}"
     return f"every attempt{since} has failed"
 
@@ -688,7 +694,8 @@ class WriteRoleTracker:
 
     def _delay_login(self, name: str, error: LabError) -> None:
         """Delay the next login: the server is starting, or its pg_hba.conf or the password is wrong."""
-        pause = self._pauses[name] = min(LONGEST_PAUSE, 2 * self._pauses.get(name, FIRST_PAUSE / 2))
+        pause = min(LONGEST_PAUSE, 2 * self._pauses.get(name, FIRST_PAUSE / 2))
+        self._pauses[name] = pause
         log.debug("%s: %s; the next login in %g s", name, error.what, pause)
         self._next_login[name] = time.monotonic() + pause
         self._services.mark_answered("postgres", name)

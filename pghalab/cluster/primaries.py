@@ -24,8 +24,8 @@ def find_primaries(nodes: Iterable[NodeHealth]) -> list[str]:
     """
     writing = [node for node in nodes if node.writes]
     ids = Counter(node.system_id for node in writing if node.system_id)
-    most = max(ids, key=lambda system_id: ids[system_id]) if ids else ""
-    return [node.name for node in writing if node.system_id in ("", most)]
+    cluster_id = max(ids, key=lambda system_id: ids[system_id]) if ids else ""
+    return [node.name for node in writing if node.system_id in ("", cluster_id)]
 
 
 def describe_writers(names: Sequence[str]) -> str:
@@ -37,4 +37,6 @@ def describe_read_only_defaults(rows: Sequence[NodeHealth]) -> str:
     """Return `pgha1 is read-only by default`; empty if no primary of the lab's cluster is."""
     writing = find_writers(rows)
     names = [name for name in find_primaries(rows) if name not in writing]
-    return f"{join_words(names)} {'is' if len(names) == 1 else 'are'} read-only by default" if names else ""
+    if not names:
+        return ""
+    return f"{join_words(names)} {'is' if len(names) == 1 else 'are'} read-only by default"

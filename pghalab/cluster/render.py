@@ -145,13 +145,15 @@ def build_headline(
         return join_cells([*parts, Cell(error.splitlines()[0], "bad") if error else Cell(empty_text, "quiet")])
     if error:
         return join_cells([*parts, Cell(error.splitlines()[0], "bad", "bad")])
-    if not any(node.container not in ("absent", "foreign") for node in rows):
+    if all(node.container in ("absent", "foreign") for node in rows):
         return join_cells([*parts, Cell("no nodes", "quiet")])
     primaries = _primary_cells(rows)
     writes = describe_writes(cluster)
     # Two servers that accept writes are no good news.
     is_split = len(find_writers(rows)) > 1
-    parts += primaries if writes is None or (is_split and writes.tone == "ok") else (writes, *primaries)
+    if writes is not None and not (is_split and writes.tone == "ok"):
+        parts.append(writes)
+    parts += primaries
     assessment = assess_cluster(cluster)
     parts += _alert_cells(assessment.alerts, rows)
     parts.append(_nodes_cell(rows))
@@ -161,12 +163,15 @@ def build_headline(
     parts += map(_other_cell, list_other_clusters(cluster))
     if has_stopped(rows, etcd):
         parts.append(Cell("etcd is not running", "bad", "bad"))
+    elif etcd is not None and cluster.etcd.error:
+        parts.append(Cell("etcd unknown", "warn", "ask"))
     elif etcd is not None:
-        parts += [Cell("etcd unknown", "warn", "ask")] if cluster.etcd.error else _etcd_cells(etcd)
+        parts += _etcd_cells(etcd)
     if patroni is not None and patroni.exists:
-        parts.append(
-            Cell("leader unknown", "warn", "ask") if cluster.patroni.error else _leader_cell(patroni, assessment.alerts)
-        )
+        if cluster.patroni.error:
+            parts.append(Cell("leader unknown", "warn", "ask"))
+        else:
+            parts.append(_leader_cell(patroni, assessment.alerts))
     return join_cells(parts)
 
 
@@ -204,8 +209,8 @@ def _nodes_cell(rows: tuple[NodeHealth, ...]) -> Cell:
     if are_all_silent(rows):
         return Cell("the nodes do not answer", "warn", "ask")
     up = sum(node.container == "running" and node.ssh == "up" for node in rows)
-    well = up == len(rows)
-    return Cell(f"{up} of {len(rows)} nodes up", "ok" if well else "warn", "on" if well else "warn")
+    text = f"{up} of {len(rows)} nodes up"
+    return Cell(text, "ok", "on") if up == len(rows) else Cell(text, "warn", "warn")
 
 
 def _etcd_cells(view: EtcdView) -> list[Cell]:
@@ -213,15 +218,17 @@ def _etcd_cells(view: EtcdView) -> list[Cell]:
         return [Cell(f"etcd {describe_wait(view)}", "warn", "half")]
     if not view.members:
         return []
+    count = f"etcd {view.alive} of {view.members}"
     if view.unsure:
-        return [Cell(f"etcd {view.alive} of {view.members} answer, quorum unknown", "warn", "ask")]
-    if view.has_quorum and view.alarms:
-        return [Cell(f"etcd {view.alive} of {view.members}, rejects writes: {view.alarms[0]}", "bad", "bad")]
-    if view.has_quorum and view.removed and view.alive == view.members:
-        return [Cell(f"etcd {view.alive} of {view.members}, quorum, {len(view.removed)} removed", "warn")]
-    lost = "NO QUORUM" if view.alive < view.majority else "NO LEADER"
-    text = f"etcd {view.alive} of {view.members}, {'quorum' if view.has_quorum else lost}"
-    return [Cell(text, ("ok" if view.alive == view.members else "warn") if view.has_quorum else "bad")]
+        return [Cell(f"{count} answer, quorum unknown", "warn", "ask")]
+    if not view.has_quorum:
+        problem = "NO QUORUM" if view.alive < view.majority else "NO LEADER"
+        return [Cell(f"{count}, {problem}", "bad")]
+    if view.alarms:
+        return [Cell(f"{count}, rejects writes: {view.alarms[0]}", "bad", "bad")]
+    if view.removed and view.alive == view.members:
+        return [Cell(f"{count}, quorum, {len(view.removed)} removed", "warn")]
+    return [Cell(f"{count}, quorum", "ok" if view.alive == view.members else "warn")]
 
 
 def _leader_cell(view: PatroniView, alerts: Sequence[ClusterAlert]) -> Cell:
@@ -327,7 +334,7 @@ def build_node_table(cluster: ClusterState, width: int = 0) -> TableView:
     """Return the container, address, SSH connection and services of every node, for a pane of `width` if it is set."""
     reading = cluster.nodes
     rows = cluster.nodes.value or ()
-    if not any(node.container != "absent" for node in rows):
+    if all(node.container == "absent" for node in rows):
         return TableView(_lines_above(reading, (Cell(NO_NODES, "quiet"),)), NODE_COLUMNS, ())
     writing = find_writers(rows)
     above = _lines_above(reading, *((cell,) for cell in _primary_cells(rows)))
@@ -494,8 +501,14 @@ def _endpoint_row(member: EtcdEndpoint, view: EtcdView) -> tuple[Cell, ...]:
         cell(member.raft_term),
         cell(member.raft_index),
         cell(member.raft_applied_index),
-        Cell(member.errors, "warn" if member.waits else "quiet" if member.refused else "bad"),
+        _errors_cell(member),
     )
+
+
+def _errors_cell(member: EtcdEndpoint) -> Cell:
+    if member.waits:
+        return Cell(member.errors, "warn")
+    return Cell(member.errors, "quiet" if member.refused else "bad")
 
 
 def build_patroni_table(cluster: ClusterState, width: int = 0) -> TableView:
@@ -507,8 +520,10 @@ def build_patroni_table(cluster: ClusterState, width: int = 0) -> TableView:
     view = cluster.patroni.value
     others = tuple(row for other in list_other_clusters(cluster) for row in _other_rows(other))
     if view is None or not view.exists:
-        lines = () if others else ((Cell(explain_no_cluster(cluster.nodes, taught=cluster.taught), "quiet"),),)
-        return TableView(_lines_above(reading, *lines), PATRONI_COLUMNS, others)
+        if others:
+            return TableView(_lines_above(reading), PATRONI_COLUMNS, others)
+        empty_text = Cell(explain_no_cluster(cluster.nodes, taught=cluster.taught), "quiet")
+        return TableView(_lines_above(reading, (empty_text,)), PATRONI_COLUMNS, ())
     is_current = reading.error is None
     parts = [Cell(f"{view.scope} ({view.system_id or 'initialising'})")]
     if is_current and view.leader is None and view.system_id:
@@ -535,38 +550,38 @@ def _other_rows(cluster: OtherCluster) -> list[tuple[Cell, ...]]:
     if cluster.system_id:
         text += f" ({cluster.system_id})"
     heading = Cell(text, bold=True)
-    return [(heading,), *(_member_row(member, member.role in _LEADERS, True) for member in cluster.members)]
+    return [(heading,), *(_member_row(member, member.role in _LEADERS, is_current=True) for member in cluster.members)]
 
 
-def _member_row(member: PatroniMember, holds: bool, is_current: bool) -> tuple[Cell, ...]:
+def _member_row(member: PatroniMember, holds_key: bool, is_current: bool) -> tuple[Cell, ...]:
     return (
         Cell(member.name, bold=True),
         Cell(member.host),
-        _role_cell(member, holds, is_current),
-        _member_state_cell(member, holds),
+        _role_cell(member, holds_key, is_current),
+        _member_state_cell(member, holds_key),
         Cell("" if member.timeline is None else str(member.timeline)),
         Cell(format_lsn(member.receive_lsn)),
         _lag_cell(member.receive_lag),
         Cell(format_lsn(member.replay_lsn)),
         _lag_cell(member.replay_lag),
         Cell(member.tags, "warn" if member.nofailover else ""),
-        Cell(", ".join(_notes(member, holds, is_current)), "warn"),
+        Cell(", ".join(_list_notes(member, holds_key, is_current)), "warn"),
     )
 
 
-def _role_cell(member: PatroniMember, holds: bool, is_current: bool) -> Cell:
+def _role_cell(member: PatroniMember, holds_key: bool, is_current: bool) -> Cell:
     """Return the member's role; a read-only server is no leader, even if it holds the leader key."""
     if not member.role:
         return Cell("–", "quiet")
-    if member.writes and not holds:
+    if member.writes and not holds_key:
         return Cell("Primary", "bad", "bad", bold=True) if is_current else Cell("Primary", "", "ask")
-    if not holds:
+    if not holds_key:
         is_sync = "sync" in member.role.lower()
         return Cell(member.role, "accent", "sync") if is_sync else Cell(member.role, "", "off")
     if _is_demoted(member):
         return Cell("Replica", "", "off")
     if not is_current:
-        return Cell("Primary" if member.writes else "unknown", "quiet", "past star" if member.writes else "ask")
+        return Cell("Primary", "quiet", "past star") if member.writes else Cell("unknown", "quiet", "ask")
     if not member.answers:
         return Cell(member.role, "warn", "warn", bold=True)
     return Cell(member.role, "accent", "star", bold=True)
@@ -577,34 +592,36 @@ def _is_demoted(holder: PatroniMember) -> bool:
     return holder.writes is False and holder.role != "Standby Leader"
 
 
-def _member_state_cell(member: PatroniMember, holds: bool) -> Cell:
+def _member_state_cell(member: PatroniMember, holds_key: bool) -> Cell:
     if not member.answers:
-        return Cell("no answer", "warn" if holds else "bad", "warn" if holds else "bad")
-    leads = holds and not _is_demoted(member)
+        return Cell("no answer", "warn", "warn") if holds_key else Cell("no answer", "bad", "bad")
+    leads = holds_key and not _is_demoted(member)
     if member.state == "running" and not leads and not member.writes:
         return Cell("running", "warn", "half")
     return state_cell(member.state)
 
 
-def _notes(member: PatroniMember, holds: bool, is_current: bool) -> list[str]:
+def _list_notes(member: PatroniMember, holds_key: bool, is_current: bool) -> list[str]:
     notes = []
-    if holds and is_current and _is_demoted(member):
+    if holds_key and is_current and _is_demoted(member):
         notes.append("holds the leader key but is read-only")
-    if member.writes and not holds and is_current:
+    if member.writes and not holds_key and is_current:
         notes.append("is a primary without the leader key")
     if member.pending_restart:
         notes.append("pending restart")
     if not member.answers:
         notes.append("does not answer")
-        if holds and is_current:
+        if holds_key and is_current:
             notes.append("holds the leader key")
-    elif member.state == "running" and not holds and not member.writes:
+    elif member.state == "running" and not holds_key and not member.writes:
         notes.append("not streaming")
     return notes
 
 
 def _lag_cell(count: int | None) -> Cell:
-    return Cell("") if count is None else Cell("0", "ok") if count == 0 else Cell(format_size(count), "warn")
+    if count is None:
+        return Cell("")
+    return Cell("0", "ok") if count == 0 else Cell(format_size(count), "warn")
 
 
 ENOUGH: Final = 0.75
@@ -664,12 +681,12 @@ def _writer_lines(writers: Sequence[WriterStatus], width: int) -> list[Line]:
 
 def draw_seconds(writer: WriterStatus, length: int, before: str = " ") -> Line:
     """Return a character for each of the last seconds, aligned to the right; `before` fills the rest."""
-    seconds = [_second(rows, writer.rate) for rows in writer.per_second[-length:]]
+    seconds = [_mark_second(rows, writer.rate) for rows in writer.per_second[-length:]]
     cells = [Cell(mark * len(list(group)), tone) for (mark, tone), group in groupby(seconds)]
     return Cell(before * (length - len(seconds)), "quiet"), *cells
 
 
-def _second(rows: int, rate: int) -> tuple[str, Tone]:
+def _mark_second(rows: int, rate: int) -> tuple[str, Tone]:
     if not rows:
         return "×", "bad"
     return ("▄", "warn") if rows < int(rate * ENOUGH) else ("█", "ok")

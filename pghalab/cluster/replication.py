@@ -41,9 +41,10 @@ class ReplicationTracker:
         upstream = self._answers.get(source)
         behind_since = None
         if position is not None and upstream is not None and position < (upstream.position or 0):
-            has_rested = before is not None and (before.source, before.position) == (source, position)
-            behind_since = before.behind_since if before is not None and has_rested else None
-            behind_since = at if behind_since is None else behind_since
+            if before is not None and (before.source, before.position) == (source, position):
+                behind_since = before.behind_since
+            if behind_since is None:
+                behind_since = at
         # A base backup has a second connection, for its WAL.
         by_copy = sorted(receivers, key=lambda receiver: receiver.is_copy)
         named = {self._names.get(receiver.node, receiver.node): receiver for receiver in by_copy}

@@ -14,8 +14,9 @@ from pghalab.codec import to_json
 
 def reading_to_json(reading: Reading[Any]) -> dict[str, Any]:
     """Convert a reading to values for `json.dumps`."""
-    value = to_json(reading.value)
-    if isinstance(view := reading.value, EtcdView):
+    view = reading.value
+    value = to_json(view)
+    if isinstance(view, EtcdView):
         value |= {
             "majority": view.majority,
             "has_quorum": view.has_quorum,

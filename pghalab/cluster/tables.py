@@ -143,7 +143,9 @@ def join_cells(parts: Sequence[Cell]) -> Line:
     """Join cells with a dot between them."""
     line: list[Cell] = []
     for part in parts:
-        line += [Cell(" · "), part] if line else [part]
+        if line:
+            line.append(Cell(" · "))
+        line.append(part)
     return tuple(line)
 
 
@@ -157,12 +159,18 @@ def fit_line(line: Line, width: int) -> Line:
 
     Good news is left out first, then warnings, then problems. Bold statements are the last to go, from the end.
     """
+    # Every second cell is a dot.
     parts = list(line[::2])
-    severity = {"warn": 1, "bad": 2}
-    for cell in sorted(reversed(parts), key=lambda cell: (cell.bold, 0 if cell.bold else severity.get(cell.tone, 0))):
+    for cell in sorted(reversed(parts), key=_rank_importance):
         if len(parts) > 1 and measure_line(join_cells(parts)) > width:
             parts.remove(cell)
     return join_cells(parts)
+
+
+def _rank_importance(cell: Cell) -> int:
+    if cell.bold:
+        return 3
+    return {"warn": 1, "bad": 2}.get(cell.tone, 0)
 
 
 def format_cell(cell: Cell) -> str:

@@ -69,7 +69,8 @@ class _SavedStatus:
 
 def find_writer_node(nodes: Mapping[str, Node], data_nodes: int) -> Node | None:
     """Return the node on which the course runs writers: the first one without a database."""
-    return next(iter(list(nodes.values())[data_nodes:]), None)
+    others = list(nodes.values())[data_nodes:]
+    return others[0] if others else None
 
 
 def parse_statuses(text: str) -> tuple[WriterStatus, ...]:

@@ -78,7 +78,8 @@ def has_stopped(rows: Sequence[NodeHealth], view: EtcdView | None) -> bool:
     """Whether etcd and Patroni have run before but do not run on any node, as after a restart of the machine."""
     running = [row for row in rows if row.container == "running"]
     stopped = all(row.etcd == "stopped" and row.patroni in ("stopped", "none") for row in running)
-    return bool(running) and stopped and ((view is not None and view.members > 0) or any(row.member for row in rows))
+    has_run = (view is not None and view.members > 0) or any(row.member for row in rows)
+    return bool(running) and stopped and has_run
 
 
 def _knows_patroni(cluster: ClusterState) -> bool:
@@ -104,9 +105,11 @@ def _unstarted_alert(member: EtcdMember, view: EtcdView) -> ClusterAlert:
 
 def describe_wait(view: EtcdView) -> str:
     """Return `is waiting for a majority, 1 of 3`, or that members with a majority have not elected a leader yet."""
-    if view.members and view.alive >= view.majority:
+    if not view.members:
+        return "is waiting for a majority"
+    if view.alive >= view.majority:
         return "has a majority but no leader yet"
-    return "is waiting for a majority" + (f", {view.alive} of {view.majority}" if view.members else "")
+    return f"is waiting for a majority, {view.alive} of {view.majority}"
 
 
 def describe_lost_quorum(view: EtcdView) -> str:

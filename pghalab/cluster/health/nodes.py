@@ -62,13 +62,15 @@ def _node_alerts(rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
     moved = []
     for row in rows:
         if row.container in _DOWN:
-            down.setdefault("gone" if row.container == "absent" else row.container, []).append(row.name)
+            state = "gone" if row.container == "absent" else row.container
+            down.setdefault(state, []).append(row.name)
         elif row.moved:
             moved.append(ClusterAlert("address", "warning", describe_wrong_address(row), (row.name,)))
-    return [
+    stopped = [
         ClusterAlert("node", "warning", f"{_count_nodes(names, rows)} down ({reason})", tuple(names))
         for reason, names in down.items()
-    ] + moved
+    ]
+    return stopped + moved
 
 
 def _count_nodes(names: Sequence[str], rows: Sequence[NodeHealth]) -> str:

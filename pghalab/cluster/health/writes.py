@@ -90,10 +90,12 @@ def _writer_alerts(rows: Sequence[NodeHealth]) -> list[ClusterAlert]:
     if len(primaries) < 2:
         return []
     text = describe_writers(writing) if len(writing) > 1 else f"{join_words(primaries)} are primaries"
-    text = "; ".join(filter(None, (text, describe_read_only_defaults(rows))))
-    alone = [row.name for row in rows if row.name in primaries and row.patroni == "stopped"]
-    cause = f"; Patroni is not running on {join_words(alone)}" if alone else ""
-    return [ClusterAlert("writers", "critical", f"{text}{cause}", tuple(primaries))]
+    if read_only := describe_read_only_defaults(rows):
+        text += f"; {read_only}"
+    unmanaged = [row.name for row in rows if row.name in primaries and row.patroni == "stopped"]
+    if unmanaged:
+        text += f"; Patroni is not running on {join_words(unmanaged)}"
+    return [ClusterAlert("writers", "critical", text, tuple(primaries))]
 
 
 def _refusal_alerts(rows: Sequence[NodeHealth]) -> list[ClusterAlert]:

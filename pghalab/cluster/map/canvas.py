@@ -37,7 +37,8 @@ class Canvas:
 
     def frame(self, x: int, y: int, width: int, height: int, tone: Tone, *, dashed: bool = False) -> None:
         """Draw an empty box."""
-        across, side = ("╌", "╎") if dashed else ("─", "│")
+        across = "╌" if dashed else "─"
+        side = "╎" if dashed else "│"
         self.write(x, y, Cell(f"╭{across * (width - 2)}╮", tone))
         for row in range(y + 1, y + height - 1):
             self.write(x, row, Cell(side, tone))
@@ -59,8 +60,11 @@ class Canvas:
         left = min(ends)
         right = max(ends)
         for x in range(left, right + 1):
-            directions = {"w"} if x > left else set()
-            directions |= {"e"} if x < right else set()
+            directions = set()
+            if x > left:
+                directions.add("w")
+            if x < right:
+                directions.add("e")
             if x in ends:
                 directions.add("n" if ends[x] < lane else "s")
                 for y in range(min(ends[x], lane) + 1, max(ends[x], lane)):

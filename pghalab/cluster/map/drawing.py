@@ -96,9 +96,11 @@ def lay_out_map(cluster: ClusterState, width: int, height: int, overlay: Overlay
 
 def describe_missing(cluster: ClusterState) -> Cell | None:
     """Return why there is nothing to draw; None once the nodes were read."""
-    if cluster.nodes.value is None:
-        return Cell(cluster.nodes.error.splitlines()[0], "bad") if cluster.nodes.error else Cell("reading…", "quiet")
-    return None
+    if cluster.nodes.value is not None:
+        return None
+    if cluster.nodes.error:
+        return Cell(cluster.nodes.error.splitlines()[0], "bad")
+    return Cell("reading…", "quiet")
 
 
 def shorten_name(name: str, width: int) -> str:
@@ -132,7 +134,8 @@ class _Drawing:
         below = [writer for writer in writers if writer.server in self._lower]
         above = [writer for writer in writers if writer not in below]
         shop = legend.draw_shop(self._cluster, above, self._size.total) if above or not below else []
-        top = self._write_lines(0, shop) + 1 if shop else 0
+        self._write_lines(0, shop)
+        top = len(shop) + 1 if shop else 0
         lanes = self._assign_lanes()
         first_lane = top + self._size.height
         y = second = first_lane + max(lanes.values(), default=0) + 1
@@ -162,9 +165,8 @@ class _Drawing:
     def _draw_box(self, machine: Machine, top: int) -> None:
         size = self._size
         left = self._left[machine.name]
-        self._canvas.frame(
-            left, top, size.width, size.height, machine.tone, dashed=machine.is_cut_off or machine.role == NO_MACHINE
-        )
+        is_dashed = machine.is_cut_off or machine.role == NO_MACHINE
+        self._canvas.frame(left, top, size.width, size.height, machine.tone, dashed=is_dashed)
         room = size.width - 4
         texts = [Cell(shorten_name(machine.name, room - 2), bold=True), machine.role, machine.database]
         if size.is_large:
@@ -176,8 +178,11 @@ class _Drawing:
         for y, cell in enumerate(texts, first):
             # A long word takes the space before the right edge, and then that after the left one.
             text = format_cell(cell)
-            text = truncate(SHORT_TEXTS.get(text, text) if len(text) > room else text, room + 2)
-            self._canvas.write(left + (1 if len(text) > room + 1 else 2), y, Cell(text, cell.tone, bold=cell.bold))
+            if len(text) > room:
+                text = SHORT_TEXTS.get(text, text)
+            text = truncate(text, room + 2)
+            indent = 1 if len(text) > room + 1 else 2
+            self._canvas.write(left + indent, y, Cell(text, cell.tone, bold=cell.bold))
         self._canvas.write(left + size.width - 3, first, machine.star)
 
     def _describe_details(self, machine: Machine) -> list[Cell]:
@@ -257,7 +262,7 @@ class _Drawing:
         """Draw the links from one server. `upper` and `lower` are the rows of the frames that they meet."""
         links = [link for link in self._links if link.source == source]
         best = min(links, key=lambda link: list(_ARROWS).index(link.state))
-        tone = _ARROWS[best.state][2]
+        _, _, tone = _ARROWS[best.state]
         start = self._find_port(source, sends=True)
         ends = {start: lower if source in self._lower else upper}
         self._canvas.write(start, ends[start], Cell("┴" if source in self._lower else "┬", tone))
@@ -285,7 +290,9 @@ class _OverlaidDrawing(_Drawing):
             self._draw_members(etcd_row)
             self._draw_key(etcd_row + 1)
         lines = self._canvas.lines
-        return lines + ((),) * (etcd_row + 2 - len(lines))
+        empty_line: Line = ()
+        missing_rows = etcd_row + 2 - len(lines)
+        return lines + (empty_line,) * missing_rows
 
     def _draw_servers(self, etcd_row: int) -> None:
         writers = legend.list_writers(self._cluster)

@@ -34,17 +34,17 @@ def draw_shop(
     """Return a line for each writer, with a character for each second; without one, whether it could write."""
     if not writers:
         status = describe_writes(cluster)
-        return (
-            []
-            if status is None
-            else [(Cell(status.text, "quiet") if status.tone == "ok" else replace(status, bold=False),)]
-        )
+        if status is None:
+            return []
+        cell = Cell(status.text, "quiet") if status.tone == "ok" else replace(status, bold=False)
+        return [(cell,)]
     names = [truncate(name_writer(writer), LONGEST_NAME) for writer in writers]
     label = max(LABEL - 1, *map(len, names)) + 1
     # With several arrows, only the name tells which is whose.
     facts = [_describe_writer(writer, names_server=names_server or len(writers) > 1) for writer in writers]
     # The strip keeps its length when the shop goes down.
-    length = max(1, min(width - label - max(len(" down 100 s"), *map(measure_line, facts)), HISTORY_SECONDS))
+    facts_width = max(len(" down 100 s"), *map(measure_line, facts))
+    length = max(1, min(width - label - facts_width, HISTORY_SECONDS))
     return [
         (Cell(name.ljust(label), bold=True), *draw_seconds(writer, length, "·"), *fact)
         for name, writer, fact in zip(names, writers, facts, strict=True)

@@ -101,8 +101,10 @@ def list_links(cluster: ClusterState) -> list[Link]:
 
 def _build_link(row: NodeHealth, source: str, cluster: ClusterState) -> Link:
     """Return the connection that a server reports to its source."""
+    if row.stalled:
+        return Link(source, row.name, "stalled")
     answers = any(other.name == source and other.source is not None for other in cluster.nodes.value or ())
-    return Link(source, row.name, "stalled" if row.stalled else "streaming" if answers else "doubtful")
+    return Link(source, row.name, "streaming" if answers else "doubtful")
 
 
 def _list_sent(rows: dict[str, NodeHealth]) -> Iterator[Link]:
@@ -120,9 +122,11 @@ def _find_member(name: str, cluster: ClusterState) -> tuple[str, PatroniMember |
     view = cluster.patroni.value
     if view is None:
         return "", None
-    others = ((other.scope, member) for other in view.others for member in other.members if member.host == name)
-    own = (("", member) for member in view.members if member.name == name)
-    return next(others, None) or next(own, ("", None))
+    for other in view.others:
+        for member in other.members:
+            if member.host == name:
+                return other.scope, member
+    return "", next((member for member in view.members if member.name == name), None)
 
 
 def _has_database(row: NodeHealth, cluster: ClusterState) -> bool:
@@ -134,10 +138,11 @@ def _has_database(row: NodeHealth, cluster: ClusterState) -> bool:
 
 def _describe_machine(row: NodeHealth, cluster: ClusterState) -> Machine:
     scope, member = _find_member(row.name, cluster)
-    role, database = _describe_node(row, cluster) or (
-        _describe_role(row, member, cluster, is_own=not scope),
-        _describe_database(row, member, cluster),
-    )
+    if cells := _describe_node(row, cluster):
+        role, database = cells
+    else:
+        role = _describe_role(row, member, cluster, is_own=not scope)
+        database = _describe_database(row, member, cluster)
     star = _draw_star(row.name, member if scope else None, cluster)
     if cluster.nodes.error:
         role, database, star = (replace(cell, tone="quiet", bold=False) for cell in (role, database, star))
@@ -191,7 +196,9 @@ def _describe_role(row: NodeHealth, member: PatroniMember | None, cluster: Clust
         return Cell("?" if row.patroni == "unknown" else "not a member", "quiet")
     if is_own and cluster.patroni.error:
         # Without the key, only the server's own role is known.
-        return Cell("primary" if row.writes else "replica" if row.writes is False else "?", "quiet")
+        if row.writes is None:
+            return Cell("?", "quiet")
+        return Cell("primary" if row.writes else "replica", "quiet")
     if member.role == "Leader" and row.writes is False:
         return Cell("has the key", "warn")
     if member.role == "Replica" and row.writes:
@@ -202,7 +209,7 @@ def _describe_role(row: NodeHealth, member: PatroniMember | None, cluster: Clust
 def _describe_database(row: NodeHealth, member: PatroniMember | None, cluster: ClusterState) -> Cell:
     state = member.state if member is not None and member.answers else ""
     receivers = [receiver for other in cluster.nodes.value or () for receiver in other.receivers]
-    is_copied = row.writes is None and any(to.is_copy and to.node == row.name for to in receivers)
+    is_copied = row.writes is None and any(receiver.is_copy and receiver.node == row.name for receiver in receivers)
     if is_copied or state == "creating replica":
         return Cell("copying", "warn", "half")
     if row.postgres == "no answer":
@@ -241,7 +248,11 @@ def _describe_standby(row: NodeHealth, member: PatroniMember | None, cluster: Cl
     if not row.source:
         return Cell("no source", "warn")
     state = _build_link(row, row.source, cluster).state
+    if state == "stalled":
+        return Cell("stalled", "bad", "bad")
     if state != "streaming":
-        return Cell("stalled", "bad", "bad") if state == "stalled" else Cell("waiting", "warn")
-    lag = (member.replay_lag if member is not None else None) or 0
-    return Cell(f"lag {format_size(lag)}", "warn") if lag >= NOTABLE_LAG else Cell("streaming", "ok")
+        return Cell("waiting", "warn")
+    lag = None if member is None else member.replay_lag
+    if lag is not None and lag >= NOTABLE_LAG:
+        return Cell(f"lag {format_size(lag)}", "warn")
+    return Cell("streaming", "ok")

@@ -22,8 +22,10 @@ def draw_strip(cluster: ClusterState, width: int) -> tuple[Line, ...]:
     column = width // FIRST_ROW
     writers = legend.list_writers(cluster)
     share = width // max(1, len(writers))
-    shops = [legend.draw_shop(cluster, [writer], share - 2, names_server=True)[0] for writer in writers]
-    shops = shops or legend.draw_shop(cluster, (), width)
+    if writers:
+        shops = [legend.draw_shop(cluster, [writer], share - 2, names_server=True)[0] for writer in writers]
+    else:
+        shops = legend.draw_shop(cluster, (), width)
     for index, line in enumerate(shops):
         canvas.write(index * share, 0, *line)
     rows = list_rows(cluster)
@@ -36,16 +38,17 @@ def draw_strip(cluster: ClusterState, width: int) -> tuple[Line, ...]:
         canvas.write((FIRST_ROW - 1) * column, first + 1, *legend.draw_etcd(cluster, brief=True))
     else:
         canvas.write(0, first + 1, *legend.draw_etcd(cluster, brief=True))
-        note = next(iter(legend.list_notes(cluster)), ())
+        notes = legend.list_notes(cluster)
         counts_down = cluster.patroni.value is not None and cluster.patroni.value.lease_left is not None
-        canvas.write(
-            column, first + 1, *(note if note and not counts_down else legend.draw_key(cluster, width - column))
-        )
+        if notes and not counts_down:
+            canvas.write(column, first + 1, *notes[0])
+        else:
+            canvas.write(column, first + 1, *legend.draw_key(cluster, width - column))
     return canvas.lines
 
 
 def _describe_machine(machine: Machine, link: Link | None, width: int) -> Line:
-    """Return `pgha1 ★ leader` or `pgha2 ← pgha1 replica`. A database that is not well comes before the role."""
+    """Return `pgha1 ★ leader` or `pgha2 ← pgha1 replica`. A problem of the database comes before the role."""
     words = [Cell(shorten_name(machine.name, LONGEST_NAME), bold=True), machine.star]
     if link is not None:
         arrow = Cell("←", "ok") if link.state in ("streaming", "copying") else Cell("⇠", "warn")

@@ -49,8 +49,8 @@ def list_entries(cluster: ClusterState, since: float | None = None, own: Sequenc
         # The failure is too new for any decision, and those of an earlier one would seem to explain it.
         events = []
     start = _find_start(events) if since is None else since
-    told = [event for event in events if event.at >= start]
-    return _merge(sorted([*own, *told], key=lambda event: event.at))
+    recent = [event for event in events if event.at >= start]
+    return _merge(sorted([*own, *recent], key=lambda event: event.at))
 
 
 def has_recent_entry(cluster: ClusterState, seconds: float = MAX_PAUSE_SECONDS) -> bool:

@@ -89,7 +89,7 @@ class Narrator:
         elif decision := find_decision(message):
             self._read_decision(line, add_reason(decision, line.node, cluster))
         elif message and line.level != "DEBUG" and not is_detail(message):
-            self._tell_noise(line, _UNKNOWN, _NUMBER.sub("", message))
+            self._report_noise(line, _UNKNOWN, _NUMBER.sub("", message))
 
     def confirm_promotion(self, at: float) -> None:
         """Note that the node was a primary at this time, which completes a promotion that had begun."""
@@ -97,11 +97,11 @@ class Narrator:
         if line is not None and at >= line.at:
             self._promotion = None
             self._decided_at.clear()
-            self._tell(replace(line, at=at), _PROMOTED)
+            self._report(replace(line, at=at), _PROMOTED)
 
     def _read_leading(self, line: LogLine) -> None:
         if self.has_lost_etcd:
-            self._tell(line, Decision("etcd-back", "reached etcd again, and renewed the leader key."))
+            self._report(line, Decision("etcd-back", "reached etcd again, and renewed the leader key."))
         self.confirm_promotion(line.at)
         self._decided_at.clear()
         self._followed = line.node
@@ -109,17 +109,17 @@ class Narrator:
     def _read_following(self, line: LogLine, leader: str, cluster: ClusterState) -> None:
         self._promotion = None
         if waiting := explain_waiting(leader, cluster):
-            self._tell_once(line, waiting)
+            self._report_once(line, waiting)
             return
         has_returned = self.has_lost_etcd or any(decision.id in _BEFORE_FOLLOWING for decision in self._decided_at)
         if has_returned or self._followed not in ("", leader):
-            self._tell(line, Decision("following", f"began to follow {leader}."))
+            self._report(line, Decision("following", f"began to follow {leader}."))
         self._decided_at.clear()
         self._followed = leader
 
     def _read_decision(self, line: LogLine, decision: Decision) -> None:
         if decision.id == "etcd-retry":
-            self._tell_noise(line, decision, decision.id)
+            self._report_noise(line, decision, decision.id)
             return
         if decision.id in ("promoting", "key-retaken") and self.has_lost_etcd:
             self._decided_at.clear()
@@ -135,23 +135,23 @@ class Narrator:
             # Its message already reports that the node follows the winner.
             self._followed = ""
         if not any(earlier.id in _EXPLAINED_BY.get(decision.id, ()) for earlier in self._decided_at):
-            self._tell_once(line, decision)
+            self._report_once(line, decision)
 
-    def _tell_once(self, line: LogLine, decision: Decision) -> None:
+    def _report_once(self, line: LogLine, decision: Decision) -> None:
         last = self._decided_at.get(decision)
         self._decided_at[decision] = line.at
         if last is None or line.at - last > MAX_REPEAT_SECONDS:
-            self._tell(line, decision)
+            self._report(line, decision)
 
-    def _tell_noise(self, line: LogLine, decision: Decision, key: str) -> None:
+    def _report_noise(self, line: LogLine, decision: Decision, key: str) -> None:
         self._noise_at = {key: at for key, at in self._noise_at.items() if line.at - at <= MAX_REPEAT_SECONDS}
         if key in self._noise_at:
             self._noise_at[key] = line.at
         elif len(self._noise_at) < MAX_UNKNOWN_MESSAGES:
             self._noise_at[key] = line.at
-            self._tell(line, decision)
+            self._report(line, decision)
 
-    def _tell(self, line: LogLine, decision: Decision) -> None:
+    def _report(self, line: LogLine, decision: Decision) -> None:
         event = ClusterEvent(
             line.at,
             "decision",

@@ -67,7 +67,7 @@ def test_empty_etcd_pane_explains_itself(seen, words):
         (nodes({**BOTH, "patroni": "unknown"}), "Unknown: no answer from pgha1."),
         (nodes(NONE, {**NONE, "patroni": "running"}), NO_CLUSTER_FOUND),
     ],
-)  # fmt: skip
+)
 def test_empty_patroni_pane_explains_itself(seen, words):
     assert explain_no_cluster(seen) == words
 
@@ -112,7 +112,10 @@ async def test_stopped_cluster_is_found_by_its_data(at):
     assert await at.texts() == [] and at.searches == 0, "a running cluster needs no search for data"
     at.stop()
     for name in at.lab.nodes:
-        at.set_paths(name, ETCD_MEMBER_DIR, *([PATRONI_MARKER_PATH] if name in ("pgha1", "pgha2", "pgha3") else []))
+        paths = [ETCD_MEMBER_DIR]
+        if name in ("pgha1", "pgha2", "pgha3"):
+            paths.append(PATRONI_MARKER_PATH)
+        at.set_paths(name, *paths)
     assert await at.texts() == [
         "etcd is not running. Its data is on every node" + START_MEMBERS,
         "Patroni is not running. Its data is on pgha1, pgha2 and pgha3" + START_PATRONI,

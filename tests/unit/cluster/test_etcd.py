@@ -43,8 +43,14 @@ async def test_recorded_status_becomes_endpoint_rows():
     [
         (
             {
-                "header": {"member_id": "255", "cluster_id": "17"}, "leader": "255", "version": "3.5.16",
-                "dbSize": "20480", "isLearner": True, "raftTerm": "4", "raftIndex": "9", "raftAppliedIndex": "8",
+                "header": {"member_id": "255", "cluster_id": "17"},
+                "leader": "255",
+                "version": "3.5.16",
+                "dbSize": "20480",
+                "isLearner": True,
+                "raftTerm": "4",
+                "raftIndex": "9",
+                "raftAppliedIndex": "8",
                 "errors": ["NOSPACE", "CORRUPT"],
             },
             EtcdEndpoint("pgha1", "pgha1:2379", "ff", "3.5.16", 20480, True, True, 4, 9, 8, "NOSPACE; CORRUPT", "11"),
@@ -54,7 +60,7 @@ async def test_recorded_status_becomes_endpoint_rows():
             EtcdEndpoint("pgha1", "pgha1:2379", "ff", "", 0, False, False, 0, 0, 0, "etcdserver: no leader", "11"),
         ),
     ],
-)  # fmt: skip
+)
 async def test_status_fields_and_their_defaults(status, row):
     async with etcd_server({"Status": status}) as member:
         assert await etcd.fetch_endpoint(_node(member)) == row

@@ -249,7 +249,8 @@ async def test_restarting_member_does_not_replace_the_member_list(seen, monkeypa
 async def test_member_list_is_read_again_when_a_member_joins_or_leaves(seen):
     stopped = ServiceNotRunning("etcd is not running on pgha3")
     for answer, members in ((stopped, 2), (row("pgha3"), 3), (stopped, 2)):
-        seen.answers["pgha3"], seen.listed = answer, listed(members)
+        seen.answers["pgha3"] = answer
+        seen.listed = listed(members)
         await seen.poll()
         await seen.poll()
         assert counts(seen) == (members, members)
@@ -257,7 +258,8 @@ async def test_member_list_is_read_again_when_a_member_joins_or_leaves(seen):
 
 async def test_member_without_a_leader_does_not_replace_the_member_list(seen):
     await seen.poll()
-    seen.answers["pgha3"], seen.listed = row("pgha3", errors="etcdserver: no leader"), listed(5)
+    seen.answers["pgha3"] = row("pgha3", errors="etcdserver: no leader")
+    seen.listed = listed(5)
     seen.now += etcd.MEMBERS_EVERY + 1
     await seen.poll("pgha3")
     assert counts(seen) == (2, 3)

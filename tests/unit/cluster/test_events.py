@@ -14,11 +14,15 @@ SERVING = dict.fromkeys(NODES, "running")
 def etcd(up, *, leader="1", quorum=True, foreign="", reachable=NODES):
     rows = tuple(
         EtcdEndpoint(
-            name, f"{name}:2379", name[-1] if name[-1] in up else None, is_leader=name[-1] == leader,
-            refused=name[-1] not in up, cluster_id="bb" if name[-1] in foreign else "aa",
+            name,
+            f"{name}:2379",
+            name[-1] if name[-1] in up else None,
+            is_leader=name[-1] == leader,
+            refused=name[-1] not in up,
+            cluster_id="bb" if name[-1] in foreign else "aa",
         )
         for name in NODES
-    )  # fmt: skip
+    )
     return events.etcd_facts(EtcdView(rows, 3, len(up), leaderless=not quorum, cluster_id="aa"), reachable)
 
 
@@ -106,10 +110,19 @@ TWO = servers(server("pgha1", True), server("pgha2", True))
         pytest.param([etcd("123"), etcd("123", leader="2")], ["etcd leader changed: pgha1 -> pgha2"], id="etcd leader"),
         pytest.param([etcd("123"), *2 * [etcd("1", reachable=["pgha1"])]], [], id="members unreachable"),
         pytest.param(
-            [patroni("running"), patroni("running", "running"), patroni("running", "streaming"),
-             patroni("running", "running"), patroni("running")],
-            ["pgha2 joined the cluster: running", "pgha2 is streaming", "! pgha2: streaming -> running",
-             "! pgha2 left the cluster: its key in etcd is gone"],
+            [
+                patroni("running"),
+                patroni("running", "running"),
+                patroni("running", "streaming"),
+                patroni("running", "running"),
+                patroni("running"),
+            ],
+            [
+                "pgha2 joined the cluster: running",
+                "pgha2 is streaming",
+                "! pgha2: streaming -> running",
+                "! pgha2 left the cluster: its key in etcd is gone",
+            ],
             id="replica",
         ),
         pytest.param(
@@ -123,16 +136,23 @@ TWO = servers(server("pgha1", True), server("pgha2", True))
             id="timeline, not from an old key",
         ),
         pytest.param(
-            [patroni("running", "streaming", "starting"),
-             patroni("running", "streaming", "starting", pgha2="stopped", pgha3="stopped"),
-             patroni("running", "streaming", "starting", pgha2="unknown"), patroni("running", "streaming", "starting")],
+            [
+                patroni("running", "streaming", "starting"),
+                patroni("running", "streaming", "starting", pgha2="stopped", pgha3="stopped"),
+                patroni("running", "streaming", "starting", pgha2="unknown"),
+                patroni("running", "streaming", "starting"),
+            ],
             ["! pgha2: streaming -> stopped", "pgha2 is streaming"],
             id="crash before Patroni notices",
         ),
         pytest.param(
             [ONE, TWO, servers(server("pgha1", False), server("pgha2", True))],
-            ["pgha2 accepts writes", "! two servers accept writes: pgha1 and pgha2",
-             "! pgha1 no longer accepts writes: it is read-only", "pgha1 and pgha2 no longer both accept writes"],
+            [
+                "pgha2 accepts writes",
+                "! two servers accept writes: pgha1 and pgha2",
+                "! pgha1 no longer accepts writes: it is read-only",
+                "pgha1 and pgha2 no longer both accept writes",
+            ],
             id="two writers",
         ),
         pytest.param(
@@ -140,10 +160,14 @@ TWO = servers(server("pgha1", True), server("pgha2", True))
         ),
         pytest.param(
             [writing("1"), writing("123"), writing("1")],
-            ["pgha2 accepts writes", "pgha3 accepts writes",
-             "! 3 servers accept writes: pgha1 and pgha2 and pgha3",
-             "! pgha2 no longer accepts writes: it is read-only", "! pgha3 no longer accepts writes: it is read-only",
-             "pgha1 and pgha2 and pgha3 no longer all accept writes"],
+            [
+                "pgha2 accepts writes",
+                "pgha3 accepts writes",
+                "! 3 servers accept writes: pgha1 and pgha2 and pgha3",
+                "! pgha2 no longer accepts writes: it is read-only",
+                "! pgha3 no longer accepts writes: it is read-only",
+                "pgha1 and pgha2 and pgha3 no longer all accept writes",
+            ],
             id="three writers",
         ),
         pytest.param(
@@ -153,12 +177,14 @@ TWO = servers(server("pgha1", True), server("pgha2", True))
         ),
         pytest.param(
             [ONE, servers(server("pgha1", True, full=True)), ONE],
-            ["! PostgreSQL on pgha1 refuses connections: max_connections is reached",
-             "PostgreSQL on pgha1 accepts connections again"],
+            [
+                "! PostgreSQL on pgha1 refuses connections: max_connections is reached",
+                "PostgreSQL on pgha1 accepts connections again",
+            ],
             id="connections",
         ),
     ],
-)  # fmt: skip
+)
 def test_changes_become_events(polls, expected):
     assert changes(*polls) == expected
 

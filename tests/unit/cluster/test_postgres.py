@@ -76,9 +76,16 @@ def test_archiving_that_never_worked():
 
 @pytest.mark.parametrize(
     ("names", "streaming", "waits"),
-    [("", 0, False), ("x", 0, True), ("x, y", 1, False), ("ANY 2 (a, b)", 1, True), ("2 (a, b)", 2, False),
-     ("first 1 (*)", 1, False), ("*", 0, True)],
-)  # fmt: skip
+    [
+        ("", 0, False),
+        ("x", 0, True),
+        ("x, y", 1, False),
+        ("ANY 2 (a, b)", 1, True),
+        ("2 (a, b)", 2, False),
+        ("first 1 (*)", 1, False),
+        ("*", 0, True),
+    ],
+)
 def test_number_of_standbys_that_commits_wait_for(names, streaming, waits):
     assert bool(postgres.find_sync_wait(names, "/pgdata/17/data/postgresql.conf", streaming)) is waits
 

@@ -89,8 +89,11 @@ def _node(name, **changes):
 
 
 def test_writable_server_of_another_cluster_is_no_second_writer():
-    rows = (_node("pgha1", writes=True, system_id="7"), _node("pgha2", writes=True, system_id="8"),
-            _node("pgha3", writes=False, system_id="7"))  # fmt: skip
+    rows = (
+        _node("pgha1", writes=True, system_id="7"),
+        _node("pgha2", writes=True, system_id="8"),
+        _node("pgha3", writes=False, system_id="7"),
+    )
     assert find_writers(rows) == ["pgha1"]
     (trouble,) = find_alerts(ClusterState(nodes=_reading(rows)))
     assert (trouble.severity, trouble.text) == ("warning", "pgha2 accepts writes in a separate cluster")
@@ -364,8 +367,15 @@ def test_second_cluster_is_shown_as_such_and_is_no_problem():
     assert seen.row("pgha5").endswith("● member ○ shop replica ● read-only")
     pane = format_table(render.build_patroni_table(seen))
     assert [line.split()[0] for line in pane] == [
-        "pgha_patroni_cluster", "Member", "pgha1", "pgha2", "pgha3", "shop,", "pgha4", "pgha5",
-    ]  # fmt: skip
+        "pgha_patroni_cluster",
+        "Member",
+        "pgha1",
+        "pgha2",
+        "pgha3",
+        "shop,",
+        "pgha4",
+        "pgha5",
+    ]
     assert "★ Leader" in pane[6] and "● streaming" in pane[7]
 
 
@@ -377,13 +387,15 @@ def _alerts(**readings):
 
 STOPPED = {"etcd": "stopped", "patroni": "stopped", "postgres": "stopped"}
 VIEW = PatroniView(
-    "s", "7", "pgha1",
+    "s",
+    "7",
+    "pgha1",
     (
         PatroniMember("pgha1", "pgha1", "Leader", "running", 1, writes=True),
         PatroniMember("pgha2", "pgha2", "Replica", "streaming", 1, writes=False),
         PatroniMember("pgha3", "pgha3", "Replica", "streaming", 1, writes=False),
     ),
-)  # fmt: skip
+)
 SERVERS = (_node("pgha1", writes=True), _node("pgha2", writes=False), _node("pgha3", writes=False))
 
 
@@ -431,8 +443,9 @@ def test_stopped_node_explains_its_missing_services():
 def test_firewall_rule_explains_replicas_that_do_not_stream():
     cut = tuple(replace(member, state="running") for member in VIEW.members)
     assert _alerts(nodes=SERVERS, patroni=replace(VIEW, members=cut)) == [
-        "pgha2 is running but not streaming", "pgha3 is running but not streaming",
-    ]  # fmt: skip
+        "pgha2 is running but not streaming",
+        "pgha3 is running but not streaming",
+    ]
     rule = "OUTPUT -p tcp --sport 5432 -j DROP"
     assert _alerts(nodes=(replace(SERVERS[0], firewall=rule), *SERVERS[1:]), patroni=replace(VIEW, members=cut)) == [
         f"a firewall rule on pgha1 blocks packets: {rule}"

@@ -72,10 +72,21 @@ EVENT = {"at": 1.0, "kind": "node", "text": "x", "good": True}
 @pytest.mark.parametrize(
     "damaged",
     [
-        None, [], "x", 7, {}, {**EVENT, "kind": "unheard of"}, {**EVENT, "at": "1"}, {**EVENT, "at": True},
-        {**EVENT, "at": math.nan}, {**EVENT, "at": math.inf}, {**EVENT, "text": 5}, {**EVENT, "good": 1}, {"at": 1.0},
+        None,
+        [],
+        "x",
+        7,
+        {},
+        {**EVENT, "kind": "unheard of"},
+        {**EVENT, "at": "1"},
+        {**EVENT, "at": True},
+        {**EVENT, "at": math.nan},
+        {**EVENT, "at": math.inf},
+        {**EVENT, "text": 5},
+        {**EVENT, "good": 1},
+        {"at": 1.0},
     ],
-)  # fmt: skip
+)
 def test_damaged_event_is_an_error(damaged):
     assert from_json(ClusterEvent, EVENT).text == "x"
     with pytest.raises(ValueError):

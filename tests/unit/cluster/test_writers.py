@@ -123,8 +123,10 @@ async def test_watch_publishes_each_status_until_the_last_writer_has_ended(monke
     text = "\n\n".join([*CHECKS, ""])
 
     def script(node, command):
-        pieces = [Output("stdout", text[at : at + 5000]) for at in range(0, len(text), 5000)]
-        return [*(pieces if len(node.ran) == 1 else ()), CommandResult("exited", 0, 0.0)]
+        pieces = []
+        if len(node.ran) == 1:
+            pieces = [Output("stdout", text[at : at + 5000]) for at in range(0, len(text), 5000)]
+        return [*pieces, CommandResult("exited", 0, 0.0)]
 
     async with watched(script, monkeypatch) as (node, watch, seen):
         while (reading := await seen.get()).value:
@@ -155,10 +157,14 @@ async def test_monitor_follows_a_writer_that_connects_to_postgresql(monkeypatch)
     monkeypatch.setattr(writers, "CHECK_AGAIN_AFTER", 0.01)
     monitored = MonitoredLab(monkeypatch, count=5)
     node = monitored.lab.nodes["pgha4"]
-    node.script = lambda *_: [
-        *([Output("stdout", CHECKS[0] + "\n\n")] if "pgha1" in monitored.postgres else []),
-        CommandResult("exited", 0, 0.0),
-    ]
+
+    def script(*_):
+        pieces = []
+        if "pgha1" in monitored.postgres:
+            pieces.append(Output("stdout", CHECKS[0] + "\n\n"))
+        return [*pieces, CommandResult("exited", 0, 0.0)]
+
+    node.script = script
     async with monitored.watched():
         assert monitored.last("writes") is None
         monitored.postgres["pgha1"] = postgres.ServerRole(True, "7", writer=True)
@@ -189,7 +195,8 @@ def test_recorded_writers_are_shown_again():
     for second, value in enumerate((BEFORE, BEFORE, OUTAGE, AFTER, AFTER, STOPPED)):
         moved = tuple(replace(writer, confirmed=writer.confirmed + second) for writer in value)
         entry = recorder.record("writes", Reading(moved, None, 0.0), 100.0 + second)
-        kept += [{"at": 100.0 + second, **entry}] if entry is not None else []
+        if entry is not None:
+            kept.append({"at": 100.0 + second, **entry})
     assert [entry["at"] for entry in kept] == [100.0, 102.0, 103.0, 105.0], "figures alone are recorded less often"
     assert WRITES_EVERY > 1
     timeline = ClusterTimeline(json.dumps(entry).encode() for entry in kept)

@@ -15,7 +15,8 @@ from tests.map_states import NAMES, load_state
 from tests.ui import views
 from tests.unit.moments import moment
 
-COLUMN, PROJECTOR = (45, 16), (98, 20)
+COLUMN = (45, 16)
+PROJECTOR = (98, 20)
 """The room for the map at 120x40, and on a projector."""
 
 
