@@ -14,10 +14,10 @@ async def admit(lab: LocalLab, address: str, ports_by_node: Mapping[str, Sequenc
     """Admit an address to these TCP ports, until a node restarts or applies its filter again; raises LabError."""
 
     async def admit_on(name: str, ports: Sequence[int]) -> None:
-        done = await lab.nodes[name].run(build_script(address, ports))
-        if done.exit_status:
-            what = f"cannot admit your program in the packet filter: {done.stderr.strip()}"
-            raise LabError(what, node=name, todo="Check the machine: pghalab doctor")
+        output = await lab.nodes[name].run(build_script(address, ports))
+        if output.exit_status:
+            problem = f"cannot admit your program in the packet filter: {output.stderr.strip()}"
+            raise LabError(problem, node=name, todo="Check the machine: pghalab doctor")
 
     await run_all(admit_on(name, ports) for name, ports in ports_by_node.items() if ports)
 

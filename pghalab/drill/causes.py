@@ -31,11 +31,12 @@ def find_cause(evidence: Evidence) -> Cause | None:
 
 
 def _explain_passed(evidence: Evidence, work: Comparison) -> Cause | None:
-    return (
-        _explain_waiting(evidence)
-        or (_explain_connecting(evidence) if work.is_slow else None)
-        or (_explain_reading_replica(evidence) if work.reads_only else None)
-    )
+    cause = _explain_waiting(evidence)
+    if cause is None and work.is_slow:
+        cause = _explain_connecting(evidence)
+    if cause is None and work.reads_only:
+        cause = _explain_reading_replica(evidence)
+    return cause
 
 
 def _explain_failed(evidence: Evidence) -> Cause:
@@ -146,7 +147,9 @@ def _quote_output(output: Sequence[str]) -> Sequence[str]:
     """Return the last lines. Some runtimes print a stack after the error, so an earlier error comes first."""
     last = output[-QUOTED_LINES:]
     errors = [line for line in output if _ERROR.search(line)]
-    return last if not errors or errors[-1] in last else [errors[-1], *last[1:]]
+    if errors and errors[-1] not in last:
+        return [errors[-1], *last[1:]]
+    return last
 
 
 def _count_waiting(sockets: Sequence[Socket]) -> str:

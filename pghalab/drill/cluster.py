@@ -70,11 +70,11 @@ class DrillCluster:
 
     async def ask(self, node: Node, path: str, body: Mapping[str, object] | None = None, method: str = "POST") -> str:
         """Send a request to a server's Patroni, and return its answer."""
-        sends = "" if body is None else f"-X {method} -d @-"
-        command = f"curl -sS --fail-with-body {sends} http://localhost:8008/{path} 2>&1"
+        body_options = "" if body is None else f"-X {method} -d @-"
+        command = f"curl -sS --fail-with-body {body_options} http://localhost:8008/{path} 2>&1"
         return await run(node, command, stdin=json.dumps(body), timeout=60 + self.cycle)
 
-    async def wait_for(self, condition: Callable[[], Awaitable[object]], what: str) -> None:
+    async def wait_for(self, condition: Callable[[], Awaitable[object]], goal: str) -> None:
         """Repeat a question until its answer is true. Errors are expected meanwhile, and the last one is reported."""
         until = time.monotonic() + HEALTHY_WITHIN + 2 * self.cycle
         reason = ""
@@ -85,7 +85,7 @@ class DrillCluster:
             except LabError as error:
                 reason = f" {error.node}: {error.what}"
             await asyncio.sleep(POLL_EVERY)
-        raise LabError(f"The drill timed out while it waited for {what}.{reason}", todo="Try again: pghalab drill")
+        raise LabError(f"The drill timed out while it waited for {goal}.{reason}", todo="Try again: pghalab drill")
 
     async def configure(self, patch: Mapping[str, Any], clients: Sequence[str]) -> None:
         """Apply settings and let some addresses log in to the program's database. Wait until each server has both."""

@@ -53,7 +53,7 @@ class CommitLog:
         """The drill's own commits, each after the server has confirmed it."""
         self.commits: list[Commit] = []
         """The program's commits. The WAL does not show whether they were confirmed."""
-        self._forks: dict[int, int] = {}
+        self._fork_lsn_by_timeline: dict[int, int] = {}
         """Where the next leader has ended each timeline."""
         self._delay = math.inf
 
@@ -71,7 +71,7 @@ class CommitLog:
         kind, at, timeline, lsn, *changes = line.split()
         commit = Commit(float(at), node, int(timeline), int(lsn), tuple(map(Change.parse, changes)))
         if kind == "fork":
-            self._forks[commit.timeline] = commit.lsn
+            self._fork_lsn_by_timeline[commit.timeline] = commit.lsn
         elif kind == "beat":
             self._delay = min(self._delay, time.monotonic() - commit.at)
             self.beats.append(commit)
@@ -80,11 +80,12 @@ class CommitLog:
 
     def forget(self) -> None:
         """Forget all commits except the last beat."""
-        del self.beats[:-1], self.commits[:]
+        del self.beats[:-1]
+        self.commits.clear()
 
     def count_missing(self, commits: Sequence[Commit]) -> int:
         """Return how many of these commits the present leader lacks."""
-        return sum(commit.lsn >= self._forks.get(commit.timeline, math.inf) for commit in commits)
+        return sum(commit.lsn >= self._fork_lsn_by_timeline.get(commit.timeline, math.inf) for commit in commits)
 
     def list_writes(self) -> list[Commit]:
         """Return the program's commits in their order, without those that still waited for a synchronous replica."""

@@ -26,7 +26,8 @@ def draw_strip(times: Sequence[float], begin: float, end: float, width: int) -> 
     """Return a cell for each second, or for several if they would not fit, that shows whether it had a write."""
     step = max(1, math.ceil((end - begin) / width))
     written = {math.floor((at - begin) / step) for at in times}
-    full, empty = "█×" if supports_utf8() else "#x"
+    full = "█" if supports_utf8() else "#"
+    empty = "×" if supports_utf8() else "x"
     cells = range(int((end - begin) / step))
     return Text.assemble(*((full, "green") if cell in written else (empty, "red") for cell in cells))
 
@@ -93,4 +94,6 @@ class DrillDisplay:
     def _draw(self, width: int) -> Text:
         if (trial := self._trial) is not None:
             return draw_trial(trial, width)
-        return Text(self._activity and f"{self._activity}, {time.monotonic() - self._since:.0f} s")
+        if not self._activity:
+            return Text()
+        return Text(f"{self._activity}, {time.monotonic() - self._since:.0f} s")

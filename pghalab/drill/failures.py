@@ -18,7 +18,8 @@ async def switch_over(cluster: DrillCluster) -> None:
     """Hand the lead to the last server, or in synchronous mode to the replica that Patroni allows."""
     # This is the request that patronictl sends. The start of that program would blur the time of the failure.
     request = {"leader": cluster.first.name}
-    if not (await cluster.count_replicas(cluster.first))[1]:
+    _, synchronous_replicas = await cluster.count_replicas(cluster.first)
+    if not synchronous_replicas:
         request["candidate"] = cluster.servers[-1].name
     await cluster.ask(cluster.first, "switchover", request)
 

@@ -65,7 +65,8 @@ class HostProgram:
     async def fetch_exit_status(self) -> int | None:
         """Return its exit status, which is 128 plus the number for a signal; None while it runs."""
         if self._running:
-            self._exit_status = _peek_exit_status(self._running[0].pid)
+            process, _, _ = self._running
+            self._exit_status = _peek_exit_status(process.pid)
         return self._exit_status
 
     async def read_output(self) -> Sequence[str]:
@@ -93,15 +94,17 @@ class HostProgram:
 
     async def describe(self) -> str:
         """Return lines with its command, its settings and its libraries."""
-        libraries = await asyncio.to_thread(self._running[1].list_libraries) if self._running else set()
+        libraries: set[str] = set()
+        if self._running:
+            _, tree, _ = self._running
+            libraries = await asyncio.to_thread(tree.list_libraries)
         return "\n".join([*self._spec.describe(self._variables), *libraries])
 
     async def _start(self, target: Target, title: str, command: Sequence[str] = ()) -> None:
         record = paths.state_dir(self._lab) / RECORD_NAME
         marker = secrets.token_hex(16)
-        self._variables = self._spec.build_environment(target, environment.for_user_program()) | {
-            MARKER_VARIABLE: marker
-        }
+        self._variables = self._spec.build_environment(target, environment.for_user_program())
+        self._variables[MARKER_VARIABLE] = marker
         self._exit_status = None
         self._file.begin(title, target.password)
         process = self._spawn(self._spec.build_command(target, command), self._variables)
@@ -183,7 +186,9 @@ def _peek_exit_status(pid: int) -> int | None:
     result = os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT)
     if result is None:
         return None
-    return result.si_status + (0 if result.si_code == os.CLD_EXITED else 128)
+    if result.si_code == os.CLD_EXITED:
+        return result.si_status
+    return 128 + result.si_status
 
 
 def _remove_record(record: Path) -> None:

@@ -10,7 +10,8 @@ from pghalab.failures import DEFAULT_DRILL_FAILURES, Failure
 
 Via = Literal["direct", "haproxy", "pgbouncer"]
 PROXY_NAMES: Mapping[Via, str] = {"haproxy": "HAProxy", "pgbouncer": "PgBouncer"}
-WRITES, ANSWERS = "writes", "answers"
+WRITES = "writes"
+ANSWERS = "answers"
 """Kinds of work. The writes to each table are one, too, and so are its inserts, updates and deletes."""
 SLOW = 2.0
 """Seconds after which an answer is late."""
@@ -300,4 +301,15 @@ class DrillResult:
     @classmethod
     def begin(cls, plan: Plan, program: str) -> DrillResult:
         """Return the result before anything is measured."""
-        return cls(program, plan.via, bool(plan.probe), plan.limits, (), 0.0, None, {}, {}, plan.failures)
+        return cls(
+            program=program,
+            via=plan.via,
+            probed=bool(plan.probe),
+            limits=plan.limits,
+            outcomes=(),
+            usual_pause=0.0,
+            settings=None,
+            effective={},
+            versions={},
+            not_tested=plan.failures,
+        )

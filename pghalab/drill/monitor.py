@@ -55,8 +55,8 @@ class Monitor:
         self.requests: list[Request] = []
         """In the order of their end."""
         self.restarts = 0
-        self._tables: dict[int, str] = {}
-        """By relfilenode. The name is empty for TOAST, and if the table was dropped before it was looked up."""
+        self._tables_by_file: dict[int, str] = {}
+        """The name is empty for TOAST, and if the table was dropped before it was looked up."""
 
     @property
     def answers(self) -> list[float]:
@@ -72,11 +72,13 @@ class Monitor:
     async def run(self, title: str) -> AsyncGenerator[None]:
         """Start the program, and stop it if the block ends without an error. `title` heads its output in the file."""
         await self.program.start(self.setup.target, title)
-        probe = self.setup.plan.probe
-        restarts = self.setup.plan.restarts
-        async with run_beside(
-            *([self._send_requests(probe)] if probe else []), *([self._supervise()] if restarts else [])
-        ):
+        plan = self.setup.plan
+        background = []
+        if plan.probe:
+            background.append(self._send_requests(plan.probe))
+        if plan.restarts:
+            background.append(self._supervise())
+        async with run_beside(*background):
             yield
         # A connection that one failure has left hanging would count against the next one.
         await self.program.stop()
@@ -89,13 +91,15 @@ class Monitor:
         """Return the work since the start. The server of the last beat must answer."""
         log = self.setup.log
         writes = self._list_writes()
-        if unknown := {change.file for commit in writes for change in commit.changes} - self._tables.keys():
-            self._tables |= dict.fromkeys(unknown, "") | await fetch_table_names(self.setup.cluster.node(log.leader))
+        changed_files = {change.file for commit in writes for change in commit.changes}
+        if unknown := changed_files - self._tables_by_file.keys():
+            names = await fetch_table_names(self.setup.cluster.node(log.leader))
+            self._tables_by_file |= dict.fromkeys(unknown, "") | names
         tables = defaultdict(list)
         operations = defaultdict(list)
         for commit in writes:
-            changes = [change for change in commit.changes if self._tables[change.file]]
-            committed = {Operation(change.operation, self._tables[change.file]) for change in changes}
+            changes = [change for change in commit.changes if self._tables_by_file[change.file]]
+            committed = {Operation(change.operation, self._tables_by_file[change.file]) for change in changes}
             for operation in committed:
                 operations[operation].append(commit.at)
             for name in {operation.table for operation in committed}:

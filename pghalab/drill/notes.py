@@ -19,8 +19,11 @@ NOT_PRODUCTION = (
 
 def list_remarks(outcome: Outcome) -> list[str]:
     """Return what is worth knowing about a row, but does not fail it."""
-    remarks = [f"Your program had {format_count(outcome.restarts, 'restart')}."] if outcome.restarts else []
-    if not (work := outcome.work) or not work.is_back or not work.is_slow:
+    remarks = []
+    if outcome.restarts:
+        remarks.append(f"Your program had {format_count(outcome.restarts, 'restart')}.")
+    work = outcome.work
+    if not work or not work.is_back or not work.is_slow:
         return remarks
     if work.answer_time is not None and work.answer_time > SLOW:
         return [*remarks, f"It is back, but slow: an answer takes {work.answer_time:.1f} s."]

@@ -17,7 +17,7 @@ class OutputFile:
     def __init__(self, path: Path) -> None:
         self.path = path
         self._password = self._held_back = b""
-        self._room = LARGEST
+        self._bytes_left = LARGEST
         self._error: OSError | None = None
         try:
             files.write_atomic(path, "")
@@ -27,23 +27,24 @@ class OutputFile:
     def begin(self, title: str, password: str) -> None:
         """Write the heading of a run."""
         self._password = password.encode()
-        self._room = LARGEST
+        self._bytes_left = LARGEST
         self._append(f"--- pghalab: {title} ---\n".encode())
 
     def add(self, chunk: bytes) -> None:
         """Append output. An error is raised by `end`, because this is called from the event loop."""
         text = (self._held_back + chunk).replace(self._password, MARK.encode())
         # The end can be the beginning of the password.
-        text, self._held_back = text[: -len(self._password)], text[-len(self._password) :]
-        if 0 <= self._room < len(text):
-            self._append(text[: self._room] + f"\n--- pghalab: cut off after {LARGEST / 1e6:g} MB ---".encode())
-        elif self._room > 0:
+        self._held_back = text[-len(self._password) :]
+        text = text[: -len(self._password)]
+        if 0 <= self._bytes_left < len(text):
+            self._append(text[: self._bytes_left] + f"\n--- pghalab: cut off after {LARGEST / 1e6:g} MB ---".encode())
+        elif self._bytes_left > 0:
             self._append(text)
-        self._room -= len(text)
+        self._bytes_left -= len(text)
 
     def end(self) -> None:
         """Write the rest of a run; raises LabError if any of it could not be written."""
-        rest = self._held_back if self._room >= 0 else b""
+        rest = self._held_back if self._bytes_left >= 0 else b""
         self._held_back = b""
         self._append(rest if rest.endswith(b"\n") else rest + b"\n")
         if error := self._error:

@@ -38,7 +38,8 @@ async def request(url: str, timeout: float) -> str:
     """Request a URL from this machine, and return why that failed; empty if it succeeded."""
     check_url(url)
     try:
-        return _describe_status(await asyncio.wait_for(asyncio.to_thread(_fetch_status, url, timeout), timeout))
+        status = await asyncio.wait_for(asyncio.to_thread(_fetch_status, url, timeout), timeout)
+        return _describe_status(status)
     except TimeoutError:
         return _describe_timeout(timeout)
     except (OSError, UnicodeError, http.client.HTTPException) as error:
@@ -73,8 +74,10 @@ def build_shell_command(command: str, timeout: float) -> list[str]:
 def parse_shell_output(text: str, timeout: float, password: str) -> str:
     """Return why the command failed, with its last line; empty if it succeeded."""
     printed, _, status = text.rpartition("\n")
-    if status in ("0", _COMMAND_TIMED_OUT):
-        return "" if status == "0" else _describe_timeout(timeout)
+    if status == "0":
+        return ""
+    if status == _COMMAND_TIMED_OUT:
+        return _describe_timeout(timeout)
     output = ProgramOutput(password)
     output.add(printed.encode())
     return ": ".join([f"status {status}", *output.read_lines()[-1:]])
@@ -104,7 +107,9 @@ def _fetch_status(url: str, timeout: float) -> int:
     if parts.username:
         login = unquote(f"{parts.username}:{parts.password or ''}")
         headers["Authorization"] = f"Basic {base64.b64encode(login.encode()).decode()}"
-    path = (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
+    path = parts.path or "/"
+    if parts.query:
+        path += f"?{parts.query}"
     connection = connect(parts.netloc.rpartition("@")[2], timeout=timeout)
     try:
         connection.request("GET", quote(path, safe=string.punctuation), headers=headers)

@@ -82,10 +82,10 @@ class ProcessTree:
                 _send(running, signal.SIGKILL)
             await asyncio.sleep(POLL_SECONDS)
 
-    def _find_running(self, known: Collection[_Process] = ()) -> list[_Process]:
+    def _find_running(self, earlier: Collection[_Process] = ()) -> list[_Process]:
         if self.machine != machine():
             return []
-        identities = {(self.pid, self.started), *((process.pid, process.started) for process in known)}
+        identities = {(self.pid, self.started), *((process.pid, process.started) for process in earlier)}
         candidates = [process for process in _list_processes() if process.started >= self.started]
         members = {
             process
@@ -118,7 +118,9 @@ def _list_processes() -> Iterator[_Process]:
 def _read_process(pid: int) -> _Process:
     # proc_pid_stat(5): the fields after the name in parentheses begin with the third.
     fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
-    return _Process(pid, int(fields[1]), int(fields[3]), int(fields[19]), ended=fields[0] in (b"Z", b"X"))
+    return _Process(
+        pid, parent=int(fields[1]), session=int(fields[3]), started=int(fields[19]), ended=fields[0] in (b"Z", b"X")
+    )
 
 
 def _send(processes: Collection[_Process], number: signal.Signals) -> None:

@@ -89,11 +89,11 @@ async def _check_image(spec: ProgramSpec, engine: Engine) -> None:
 
 
 async def _check_networks(spec: ProgramSpec, engine: Engine) -> None:
-    networks = await engine.query("Listing the networks", engine.api.networks) if spec.networks else []
-    names = {network["Name"] for network in networks if LAB_LABEL not in (network.get("Labels") or {})} - {
-        "host",
-        "none",
-    }
+    if not spec.networks:
+        return
+    networks = await engine.query("Listing the networks", engine.api.networks)
+    names = {network["Name"] for network in networks if LAB_LABEL not in (network.get("Labels") or {})}
+    names -= {"host", "none"}
     for name in spec.networks:
         if name not in names:
             command = f"{find_client_command()} network ls"

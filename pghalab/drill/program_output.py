@@ -20,7 +20,8 @@ class ProgramOutput:
 
     def add(self, chunk: bytes) -> None:
         """Append output."""
-        self._truncated |= len(self._buffer) + len(chunk) > BUFFER_BYTES
+        if len(self._buffer) + len(chunk) > BUFFER_BYTES:
+            self._truncated = True
         self._buffer = (self._buffer + chunk)[-BUFFER_BYTES:]
 
     def read_lines(self) -> list[str]:

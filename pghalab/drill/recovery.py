@@ -69,7 +69,7 @@ async def wait_for_recovery(
     workload = baseline.workload
     allowed = cluster_back + PATIENCE + workload.pause if limit is None else began + limit
     deadline = max(cluster_back + LATE, allowed)
-    held_up = None
+    cause_of_delay = None
     # A program with time limits also tries the silent server, but with a new connection each time.
     waiting_ports = await _list_waiting_ports(monitor) if FAILURES[failure].is_silent else set()
     while True:
@@ -82,10 +82,12 @@ async def wait_for_recovery(
             return Recovery(now, None, await _find_cause(monitor, failure, began, None))
         if has_resumed and (work := await _compare(monitor, baseline, cluster_back, waiting_ports, is_final=is_over)):
             cause = await _find_cause(monitor, failure, began, work)
-            return Recovery(now, work, (held_up or cause) if work.is_back else cause)
+            if work.is_back and cause_of_delay is not None:
+                cause = cause_of_delay
+            return Recovery(now, work, cause)
         # Once the program is back, its sockets no longer show why it was late.
-        if held_up is None and not has_resumed and now > cluster_back + LATE + workload.pause:
-            held_up = await _find_cause(monitor, failure, began, None)
+        if cause_of_delay is None and not has_resumed and now > cluster_back + LATE + workload.pause:
+            cause_of_delay = await _find_cause(monitor, failure, began, None)
         await asyncio.sleep(POLL_EVERY)
 
 
@@ -119,9 +121,8 @@ async def _compare(
         # A program that writes rarely is still refused if no write has succeeded since.
         begin = min(lately, max([since, *activity.writes[-1:]]))
         refusing = await setup.cluster.list_refusing(setup.clients, begin, setup.log.leader)
-    work = replace(
-        work, refused_by=tuple(refusing), connections=(baseline.connections, await count_connections(monitor))
-    )
+    connections = await count_connections(monitor)
+    work = replace(work, refused_by=tuple(refusing), connections=(baseline.connections, connections))
     return work if work.is_back or is_final else None
 
 

@@ -120,9 +120,14 @@ def _summarize(result: DrillResult) -> str:
 
 
 def _format_table(result: DrillResult) -> list[str]:
-    rows = [["failure", "cluster back", *(["your program back"] if result.program else []), "lost", ""]]
+    outage_headings = ["cluster back"]
+    if result.program:
+        outage_headings.append("your program back")
+    rows = [["failure", *outage_headings, "lost", ""]]
     for outcome in result.outcomes:
-        outages = [outcome.cluster_outage, *([outcome.program_outage] if result.program else [])]
+        outages = [outcome.cluster_outage]
+        if result.program:
+            outages.append(outcome.program_outage)
         times = [f"not after {outcome.waited:.0f} s" if outage is None else f"{outage:.0f} s" for outage in outages]
         if outcome.work and not outcome.work.is_back:
             times[-1] = "only partly"
@@ -145,12 +150,14 @@ def _explain_row(outcome: Outcome, result: DrillResult, earlier: Sequence[Outcom
     cause = outcome.cause or Cause("", "")
     sentences = [*list_faults(outcome, result), *list_remarks(outcome), _sanitize(cause.text)]
     lines = _wrap(" ".join([f"{outcome.label}:", *sentences]))
-    for quote in _list_quotes([*(outcome.check.first_rows if outcome.check else ()), *cause.quotes]):
+    check_rows = outcome.check.first_rows if outcome.check else ()
+    for quote in _list_quotes([*check_rows, *cause.quotes]):
         lines += _wrap(quote, "  > ", "  >   ")
     if not cause.remedies:
         return lines
-    if same := next((other for other in earlier if other.cause and other.cause.remedies == cause.remedies), None):
-        return [*lines, f"  The remedies are the same as for {same.label}."]
+    for other in earlier:
+        if other.cause and other.cause.remedies == cause.remedies:
+            return [*lines, f"  The remedies are the same as for {other.label}."]
     width = max(len(setup) for setup, _ in cause.remedies) + 2
     for setup, remedy in cause.remedies:
         if width <= WIDTH // 3:
@@ -167,14 +174,15 @@ def _format_settings(settings: SettingsResult) -> list[str]:
     parameters = [name.removeprefix(prefix) for name in not_reproduced if name.startswith(prefix)]
     others = [name for name in not_reproduced if not name.startswith(prefix)]
     tested = [setting for setting in settings.applied if setting not in settings.untested]
-    paragraphs = [
-        f"Applied and tested: {', '.join(tested) or 'none'}",
-        *([f"Applied, but no failure depended on them: {', '.join(settings.untested)}"] if settings.untested else []),
-        *settings.changed,
-        *settings.notes,
-        *([f"Not reproduced: {', '.join(others)}"] if others else []),
-        *([f"Parameters not reproduced: {', '.join(parameters)}"] if parameters else []),
-    ]
+    paragraphs = [f"Applied and tested: {', '.join(tested) or 'none'}"]
+    if settings.untested:
+        paragraphs.append(f"Applied, but no failure depended on them: {', '.join(settings.untested)}")
+    paragraphs += settings.changed
+    paragraphs += settings.notes
+    if others:
+        paragraphs.append(f"Not reproduced: {', '.join(others)}")
+    if parameters:
+        paragraphs.append(f"Parameters not reproduced: {', '.join(parameters)}")
     return ["Your settings:", *(line for text in paragraphs for line in _wrap(text, "  ", "    "))]
 
 

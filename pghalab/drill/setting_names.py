@@ -9,14 +9,24 @@ from pghalab.course.diagnostics.dynamic_config import PATRONI_SETTINGS
 _PARAMETERS = "postgresql.parameters"
 _KEYS_BY_SECTION = {
     "": {
-        *PATRONI_SETTINGS, "master_start_timeout", "master_stop_timeout", "postgresql", "standby_cluster", "slots",
+        *PATRONI_SETTINGS,
+        "master_start_timeout",
+        "master_stop_timeout",
+        "postgresql",
+        "standby_cluster",
+        "slots",
         "ignore_slots",
     },
     "postgresql": {"use_pg_rewind", "use_slots", "parameters", "pg_hba", "pg_ident", "recovery_conf"},
     _PARAMETERS: {
-        "synchronous_commit", "max_connections", "wal_level", "wal_log_hints", "wal_keep_size", "hot_standby",
+        "synchronous_commit",
+        "max_connections",
+        "wal_level",
+        "wal_log_hints",
+        "wal_keep_size",
+        "hot_standby",
     },
-}  # fmt: skip
+}
 """Not complete, so a key that resembles none of these is not judged."""
 _SECTIONS_BY_KEY = {key: section for section, keys in _KEYS_BY_SECTION.items() for key in keys}
 _ALSO_VALID = ("bootstrap.pg_hba", "postgresql.pg_rewind")

@@ -69,9 +69,16 @@ _OLD_NAMES = {"primary_start_timeout": "master_start_timeout", "primary_stop_tim
 _LOCAL = (_REWIND, _COMMIT)
 """The settings for which a node's own file overrides the cluster's configuration."""
 _EFFECTIVE = (
-    "ttl", "loop_wait", "retry_timeout", "synchronous_mode", "synchronous_mode_strict", "failsafe_mode",
-    "maximum_lag_on_failover", "primary_start_timeout", _COMMIT,
-)  # fmt: skip
+    "ttl",
+    "loop_wait",
+    "retry_timeout",
+    "synchronous_mode",
+    "synchronous_mode_strict",
+    "failsafe_mode",
+    "maximum_lag_on_failover",
+    "primary_start_timeout",
+    _COMMIT,
+)
 _ELECTIONS = tuple(failure for failure in DRILL_FAILURES if FAILURES[failure].kills_leader)
 _TESTED_BY: Mapping[str, tuple[Failure, ...]] = {
     "ttl": _ELECTIONS,
@@ -119,8 +126,12 @@ def describe_settings(user: UserSettings, patroni_log: str, failures: Collection
         f"Patroni changed {name} from {old} to {new}, because {reason}."
         for name, old, new, reason in _find_corrections(patroni_log)
     )
-    untested = tuple(text for text in user.applied if set(failures).isdisjoint(_TESTED_BY.get(text.split(":")[0], ())))
-    return SettingsResult(user.applied, changed, user.ignored, user.notes, untested)
+    untested = []
+    for text in user.applied:
+        name = text.partition(":")[0]
+        if set(failures).isdisjoint(_TESTED_BY.get(name, ())):
+            untested.append(text)
+    return SettingsResult(user.applied, changed, user.ignored, user.notes, tuple(untested))
 
 
 def find_effective(config: Mapping[str, Any], patroni_log: str) -> dict[str, object]:
@@ -131,7 +142,8 @@ def find_effective(config: Mapping[str, Any], patroni_log: str) -> dict[str, obj
         section = config
         for parent in parents:
             section = section.get(parent) or {}
-        value = _SETTINGS[path].parse(str(section.get(name, section.get(_OLD_NAMES.get(name, name)))))
+        key = name if name in section else _OLD_NAMES.get(name, name)
+        value = _SETTINGS[path].parse(str(section.get(key)))
         effective[name] = _SETTINGS[path].default if value is None else value
     for name, old, new, _ in _find_corrections(patroni_log):
         if effective[name] == old:
@@ -171,7 +183,8 @@ def _choose(root: Mapping[str, Value]) -> UserSettings:
     if isinstance(count, int) and count > _REPLICAS:
         chosen["synchronous_node_count"] = _REPLICAS
         notes.append(f"Your synchronous_node_count is {count}, but the lab has only {_REPLICAS} replicas.")
-    if (pause := values.pop("pause", None)) and _BOOLEANS.get(str(pause.content).lower()):
+    pause = values.pop("pause", None)
+    if pause and _BOOLEANS.get(str(pause.content).lower()):
         notes.append("Your cluster is paused, so it has no automatic failover. The drill ran without pause.")
     if len(chosen) < len(_SETTINGS):
         example = "" if _REWIND in chosen else ", such as use_pg_rewind: false"
@@ -210,10 +223,10 @@ def _collect(root: Mapping[str, Value]) -> tuple[dict[str, Value], list[str]]:
         if _NODE_KEYS & root.keys():
             raise SettingsError("it has no bootstrap.dcs, so the cluster's settings are not in it")
         if not {"parameters", "use_pg_rewind", "use_slots"} & _get_section(root, "postgresql").keys():
-            is_misspelled = any(key.lower() in _CLUSTER_KEYS for key in root)
-            raise SettingsError(
-                "it has no setting of Patroni" + (", whose keys are in lower case" if is_misspelled else "")
-            )
+            problem = "it has no setting of Patroni"
+            if any(key.lower() in _CLUSTER_KEYS for key in root):
+                problem += ", whose keys are in lower case"
+            raise SettingsError(problem)
     return dict(_flatten(root)), []
 
 

@@ -52,7 +52,9 @@ class SettingsError(Exception):
     def to_lab_error(self, name: str) -> LabError:
         """Return the error for the user, with the file's name."""
         place = "Standard input" if name == "-" else one_line(name)
-        return LabError(f"{place}, line {self.line}: {self}." if self.line else f"{place}: {self}.", todo=self.todo)
+        if self.line:
+            place += f", line {self.line}"
+        return LabError(f"{place}: {self}.", todo=self.todo)
 
 
 @dataclass(frozen=True, slots=True, repr=False)
@@ -98,7 +100,8 @@ def _remove_surroundings(text: str) -> str:
         inside = False
         for index, line in enumerate(lines):
             is_fence = _FENCE.match(line) is not None
-            inside ^= is_fence
+            if is_fence:
+                inside = not inside
             if is_fence or not inside:
                 lines[index] = ""
     # Any other stray line is an error, because it can be a mistyped setting.
@@ -183,7 +186,8 @@ class _Builder:
                 name = key.value.strip() if isinstance(key, yaml.ScalarNode) else ""
                 own[name] = self.build(value, depth + 1)
                 continue
-            for source in reversed(value.value) if isinstance(value, yaml.SequenceNode) else [value]:
+            sources = value.value if isinstance(value, yaml.SequenceNode) else [value]
+            for source in reversed(sources):
                 content = self.build(source, depth + 1).content
                 if not isinstance(content, Mapping):
                     raise SettingsError("`<<` needs the alias of a mapping", key.start_mark.line + 1)

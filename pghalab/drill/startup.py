@@ -33,10 +33,10 @@ async def run_setup(setup: Setup, program: Program) -> None:
     while (status := await program.fetch_exit_status()) is None:
         if setup.log.now() > monitor.started + LONGEST_SCRIPT:
             problem = f"--setup has not ended within {LONGEST_SCRIPT:.0f} s"
-            raise await _describe(monitor, problem, ["It has to end by itself, as a migration does."])
+            raise await _build_error(monitor, problem, ["It has to end by itself, as a migration does."])
         await asyncio.sleep(POLL_EVERY)
     if status:
-        raise await _describe(monitor, f"--setup ended with status {status}", await _list_start_hints(monitor))
+        raise await _build_error(monitor, f"--setup ended with status {status}", await _list_start_hints(monitor))
     await program.stop()
 
 
@@ -69,7 +69,7 @@ async def watch_start(monitor: Monitor) -> Workload:
         if monitor.setup.log.now() > monitor.work_times[-1] + LONGEST_PERIOD:
             problem = f"{monitor.program.name} has {_name_work(monitor)}, but then not again for {LONGEST_PERIOD} s"
             hint = "It has to work at least once a minute. If it only works on request, add --probe or --probe-command."
-            raise await _describe(monitor, problem, [hint])
+            raise await _build_error(monitor, problem, [hint])
         await asyncio.sleep(POLL_EVERY)
     return workload
 
@@ -86,17 +86,16 @@ async def _wait_for_first_work(monitor: Monitor) -> None:
                 hints.append("If it needs longer to start, add --start-timeout SECONDS.")
             if waited > limit and not monitor.setup.plan.probe:
                 hints.append("If it only reads, or only works on request, add --probe URL.")
-            raise await _describe(monitor, f"{name} has not {_name_work(monitor)} within {waited:.0f} s", hints)
+            raise await _build_error(monitor, f"{name} has not {_name_work(monitor)} within {waited:.0f} s", hints)
         await asyncio.sleep(POLL_EVERY)
 
 
 async def _check_running(monitor: Monitor) -> None:
     if (status := await monitor.fetch_final_status()) is not None:
-        hints = [
-            *await _list_start_hints(monitor),
-            "It has to keep running. To start it again when it ends, add --restart.",
-        ]
-        raise await _describe(monitor, f"{monitor.program.name} ended with status {status} before the failure", hints)
+        hints = await _list_start_hints(monitor)
+        hints.append("It has to keep running. To start it again when it ends, add --restart.")
+        problem = f"{monitor.program.name} ended with status {status} before the failure"
+        raise await _build_error(monitor, problem, hints)
 
 
 async def _is_refused(monitor: Monitor) -> bool:
@@ -120,15 +119,20 @@ async def _read_errors(monitor: Monitor) -> list[str]:
     return [f"{node}: {line}" for node, lines in errors.items() for line in lines]
 
 
-async def _describe(monitor: Monitor, problem: str, hints: list[str]) -> LabError:
+async def _build_error(monitor: Monitor, problem: str, hints: list[str]) -> LabError:
     output = [f"  {line}" for line in (await monitor.program.read_output())[-LAST_LINES:]]
     errors = [f"  {line}" for line in await _read_errors(monitor)]
-    lines = [
-        f"Not tested: {problem}.",
-        *(f"The last probe failed: {request.error}" for request in monitor.requests[-1:] if request.error),
-        *(("Its last output:", *output) if output else ("It printed nothing.",)),
-        *(("The servers' errors:", *errors) if errors else ("The servers have logged no error for it.",)),
-    ]
+    lines = [f"Not tested: {problem}."]
+    if monitor.requests and monitor.requests[-1].error:
+        lines.append(f"The last probe failed: {monitor.requests[-1].error}")
+    if output:
+        lines += ["Its last output:", *output]
+    else:
+        lines.append("It printed nothing.")
+    if errors:
+        lines += ["The servers' errors:", *errors]
+    else:
+        lines.append("The servers have logged no error for it.")
     return LabError("\n".join(lines), todo="\n".join(hints) or "Correct that, and run the drill again.")
 
 

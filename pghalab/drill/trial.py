@@ -50,7 +50,8 @@ class Trial:
         if await self._wait_for_cluster(self.started) is None:
             raise LabError("The cluster accepts no writes.", todo="Try again: pghalab drill")
         failed_at = await self._cause_failure()
-        return self._measure_cluster(failed_at, await self._wait_for_cluster(self.setup.log.now()))
+        cluster_back = await self._wait_for_cluster(self.setup.log.now())
+        return self._measure_cluster(failed_at, cluster_back)
 
     async def _try_program(self, monitor: Monitor) -> Outcome:
         setup = self.setup
@@ -92,11 +93,13 @@ class Trial:
 
     async def _wait_for_cluster(self, since: float) -> float | None:
         """Return when a server has accepted writes again; None if none has in the time that Patroni can need."""
-        while not (times := [at for at in self.cluster_writes if at > since]) or max(times) < min(times) + STEADY:
+        while True:
+            times = [at for at in self.cluster_writes if at > since]
+            if times and max(times) >= min(times) + STEADY:
+                return min(times)
             if self.setup.log.now() > since + self.setup.cluster.cycle + PATIENCE:
                 return None
             await asyncio.sleep(POLL_EVERY)
-        return min(times)
 
     def _measure_cluster(self, failed_at: float, cluster_back: float | None) -> Outcome:
         log = self.setup.log
@@ -112,4 +115,6 @@ class Trial:
 
     async def _run_check(self) -> list[str]:
         setup = self.setup
-        return await run_check(setup.cluster.node(setup.log.leader), setup.plan.check) if setup.plan.check else []
+        if not setup.plan.check:
+            return []
+        return await run_check(setup.cluster.node(setup.log.leader), setup.plan.check)

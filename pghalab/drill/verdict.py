@@ -50,11 +50,17 @@ def describe_rate(rate: Rate) -> str:
     """Return a sentence on work that has become rarer."""
     if not rate.after:
         return f"Its {rate.work} have stopped."
-    factor, unit = (1, "second") if rate.before >= 1 else (60, "minute")
-    before, after = (f"{round(value * factor, 1):g}" for value in (rate.before, rate.after))
     if rate.after >= rate.before:
         return f"Its {rate.work} have only just begun again."
-    return f"Its {rate.work} fell from {before} to {after} a {unit}."
+    if rate.before >= 1:
+        unit = "second"
+        factor = 1
+    else:
+        unit = "minute"
+        factor = 60
+    before = round(rate.before * factor, 1)
+    after = round(rate.after * factor, 1)
+    return f"Its {rate.work} fell from {before:g} to {after:g} a {unit}."
 
 
 def describe_connections(work: Comparison) -> list[str]:

@@ -18,14 +18,17 @@ from pghalab.drill.models import ANSWERS, SLOW_SHARE, WRITES, Rate
 
 PERIODS = 3
 """Work is regular if it occurs in each of so many periods in a row."""
-SHORTEST_PERIOD, LONGEST_PERIOD = 6, 90
+SHORTEST_PERIOD = 6
+LONGEST_PERIOD = 90
 """Seconds. The period of a program is its longest pause."""
 STARTING = 60.0
 """Seconds after the first work in which a write to another table shows that the program is still starting."""
 LASTING = 12.0
 """Seconds for which work has to continue after a failure."""
-CHANCES, LONGEST_WAIT = 20, 60.0
-"""Rare work may be random. It is waited for until it was due so many times, but at most for so many seconds."""
+CHANCES = 20
+"""Rare work may be random, so it is waited for until it was due this many times."""
+LONGEST_WAIT = 60.0
+"""The most seconds to wait for rare work."""
 MIN_UNEVEN_COMMITS = 10
 """Fewer commits of an operation can fill each period by chance, so they are regular only at even intervals."""
 MAX_EVEN_RATIO = 1.1
@@ -107,9 +110,8 @@ def learn_workload(activity: Activity, now: float) -> Workload | None:
         if begin < measured[0]:
             break
         is_starting = any(at > begin + period for at in first_writes)
-        if not is_starting and all(
-            _measure_pause([begin, *_select(times, begin, now), now]) < period for times in regular
-        ):
+        pauses = (_measure_pause([begin, *_select(times, begin, now), now]) for times in regular)
+        if not is_starting and all(pause < period for pause in pauses):
             return _describe(activity, period, now)
     return None
 

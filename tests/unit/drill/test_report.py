@@ -120,9 +120,20 @@ def test_no_loss_without_lag_is_not_taken_as_safe() -> None:
 def test_json_has_rounded_figures_and_verdicts() -> None:
     data = to_json(RESULT)
     assert data["failures"][0] == {
-        "failure": "crash", "passed": True, "faults": [], "cluster_outage": 26.0, "program_outage": 27.3, "waited": 40,
-        "lost": 0, "unconfirmed": 0, "leader": "pgha3", "cause": None, "work": None, "restarts": 0, "check_rows": None,
-    }  # fmt: skip
+        "failure": "crash",
+        "passed": True,
+        "faults": [],
+        "cluster_outage": 26.0,
+        "program_outage": 27.3,
+        "waited": 40,
+        "lost": 0,
+        "unconfirmed": 0,
+        "leader": "pgha3",
+        "cause": None,
+        "work": None,
+        "restarts": 0,
+        "check_rows": None,
+    }
     assert (data["passed"], data["failures"][1]["cause"]["code"]) == (False, CAUSE.code)
     assert "hunter2" not in json.dumps(data)
 

@@ -65,8 +65,12 @@ def read(content: str | bytes) -> UserSettings:
 def test_known_settings_are_applied_and_others_named() -> None:
     user = read(SHOWN)
     assert user.applied == (
-        "ttl: 25", "loop_wait: 5", "synchronous_mode: quorum", "use_pg_rewind: true", "synchronous_commit: remote_apply"
-    )  # fmt: skip
+        "ttl: 25",
+        "loop_wait: 5",
+        "synchronous_mode: quorum",
+        "use_pg_rewind: true",
+        "synchronous_commit: remote_apply",
+    )
     assert user.ignored == ("postgresql.parameters.archive_command", "slots")
     assert (user.patch["ttl"], user.patch["retry_timeout"], user.patch["synchronous_mode"]) == (25, 10, "quorum")
     assert "hunter" not in repr(user)
@@ -242,7 +246,13 @@ def test_corrections_come_from_the_log_once() -> None:
 def test_effective_settings_have_defaults_and_skip_corrections_of_other_values() -> None:
     config = {"ttl": "40", "retry_timeout": 5, "synchronous_mode": "on", "master_start_timeout": 0}
     assert find_effective(config, LOG) == {
-        "ttl": 40, "loop_wait": 10, "retry_timeout": 5, "synchronous_mode": True, "synchronous_mode_strict": False,
-        "failsafe_mode": False, "maximum_lag_on_failover": 1048576, "primary_start_timeout": 0,
+        "ttl": 40,
+        "loop_wait": 10,
+        "retry_timeout": 5,
+        "synchronous_mode": True,
+        "synchronous_mode_strict": False,
+        "failsafe_mode": False,
+        "maximum_lag_on_failover": 1048576,
+        "primary_start_timeout": 0,
         "synchronous_commit": "on",
-    }  # fmt: skip
+    }

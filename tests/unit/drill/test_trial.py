@@ -52,7 +52,9 @@ class World(CommitLog):
 
     def tick(self):
         self.time += 0.5
-        node, timeline = ("pgha3", 2) if self.time > self.failed else ("pgha1", 1)
+        has_failed_over = self.time > self.failed
+        node = "pgha3" if has_failed_over else "pgha1"
+        timeline = 2 if has_failed_over else 1
         # The beats stay before the fork, as they do in synchronous mode.
         if not self.is_down("cluster"):
             self.add(node, f"beat {self.time} {timeline} {int(2 * self.time) if self.has('no_replica') else 0}")
