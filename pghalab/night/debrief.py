@@ -48,8 +48,15 @@ def describe_result(attempt: Attempt) -> str:
 
 def format_report(attempt: Attempt) -> list[str]:
     """Return the result, the other lines of the count, and what is still broken."""
-    counted = attempt.report.splitlines()
-    lines = [describe_result(attempt), *((counted or [f"Reason: {attempt.error}"]) if attempt.error else counted[1:])]
+    report_lines = attempt.report.splitlines()
+    lines = [describe_result(attempt)]
+    if not attempt.error:
+        # The result has the first line already.
+        lines += report_lines[1:]
+    elif report_lines:
+        lines += report_lines
+    else:
+        lines.append(f"Reason: {attempt.error}")
     for title, texts in (("Still broken:", attempt.still_broken), ("Could not be checked:", attempt.unchecked)):
         if texts:
             lines += ["", title, *(f"  {text}" for text in texts)]
@@ -66,7 +73,9 @@ def build_timeline(attempt: Attempt, adapt: Callable[[str], str]) -> list[Entry]
     entries = [(mark.at, Entry(since_alert(mark.at), mark.text)) for mark in attempt.marks]
     for command in attempt.commands:
         pattern = next((pattern for pattern in moments if re.search(pattern, command.command)), None)
-        comment = moments.pop(pattern) if pattern is not None and command.status == 0 else ""
+        comment = ""
+        if pattern is not None and command.status == 0:
+            comment = moments.pop(pattern)
         problem = f"error (status {command.status})" if command.status else ""
         entry = Entry(since_alert(command.at), one_line(command.command), command.node, problem, comment)
         entries.append((command.at, entry))

@@ -63,8 +63,7 @@ class Inspection:
         self._living = list(runner.lab.nodes.values())[: runner.course.definition.data_nodes]
         """The servers that the night has not killed."""
         self._servers: dict[str, _Server] = {}
-        self._faults: dict[str, _Fault] = {}
-        """By server."""
+        self._faults_by_server: dict[str, _Fault] = {}
         self._faults_of_dead: list[_Fault] = []
 
     async def note_alert(self) -> None:
@@ -75,7 +74,7 @@ class Inspection:
     async def note_bedtime(self) -> None:
         """Ask whether one server leads and all others stream."""
         self._servers = await self._ask_servers()
-        self._faults = _find_faults(self._servers)
+        self._faults_by_server = _find_faults(self._servers)
 
     async def note_ending(self) -> None:
         """Leave out the servers that the ending has killed, but keep their faults from bedtime."""
@@ -85,20 +84,24 @@ class Inspection:
         self._living = [node for node in self._living if node.name not in dead]
         at_bedtime = _find_faults(self._servers, is_past=True)
         self._faults_of_dead = [at_bedtime[name] for name in dead if name in at_bedtime]
-        self._faults = {name: fault for name, fault in self._faults.items() if name not in dead}
+        self._faults_by_server = {name: fault for name, fault in self._faults_by_server.items() if name not in dead}
 
     async def finish(self, patience: float) -> None:
         """Give the faults from bedtime some seconds to pass, then list those that are left and the night's own."""
         deadline = time.monotonic() + patience
-        while self._faults:
+        while self._faults_by_server:
             began = time.monotonic()
             faults = _find_faults(await self._ask_servers())
-            self._faults = {name: faults[name] for name in self._faults if name in faults}
-            if time.monotonic() >= deadline or not any(fault.may_pass for fault in self._faults.values()):
+            self._faults_by_server = {name: faults[name] for name in self._faults_by_server if name in faults}
+            if time.monotonic() >= deadline or not any(fault.may_pass for fault in self._faults_by_server.values()):
                 break
             await rest_after(began, CHECK_EVERY)
-        for fault in dict.fromkeys([*self._faults_of_dead, *self._faults.values(), *await self._find_own_faults()]):
-            (self._attempt.still_broken if fault.is_known else self._attempt.unchecked).append(fault.text)
+        own_faults = await self._find_own_faults()
+        for fault in dict.fromkeys([*self._faults_of_dead, *self._faults_by_server.values(), *own_faults]):
+            if fault.is_known:
+                self._attempt.still_broken.append(fault.text)
+            else:
+                self._attempt.unchecked.append(fault.text)
 
     async def _ask_servers(self) -> dict[str, _Server]:
         deadline = time.monotonic() + ANSWERS_WITHIN

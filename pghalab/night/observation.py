@@ -91,11 +91,15 @@ class NightObserver:
         """Take the shop's status, and mark when it stops or another server stores its orders."""
         writers = () if writes.error else writes.value or ()
         # The shop was there before any writer of the player.
-        shop = self._attempt.shop = min(writers, key=lambda writer: writer.started, default=None)
+        shop = min(writers, key=lambda writer: writer.started, default=None)
+        self._attempt.shop = shop
         if shop is not None and shop.runs:
             self._mark_seller(shop)
         is_closed = shop is not None and shop.runs and shop.per_second[-1:] == (0,)
-        (self._shows_orders.clear if is_closed else self._shows_orders.set)()
+        if is_closed:
+            self._shows_orders.clear()
+        else:
+            self._shows_orders.set()
 
     def _mark_seller(self, shop: WriterStatus) -> None:
         before = self._seller

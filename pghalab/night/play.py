@@ -73,7 +73,9 @@ async def run_night_step(runner: Runner, step: Step, reporter: Reporter | None =
 async def _wake_player(attempt: Attempt, act: Act, observer: NightObserver, inspection: Inspection) -> None:
     """Let the player work until they go to bed, or until the night's minutes are over."""
     seconds = 60.0 * attempt.night.lesson.minutes
-    attempt.phase, attempt.deadline, attempt.time_ran_out = "awake", time.time() + seconds, False
+    attempt.phase = "awake"
+    attempt.deadline = time.time() + seconds
+    attempt.time_ran_out = False
     limit = asyncio.timeout(seconds)
     try:
         async with limit:
@@ -81,17 +83,23 @@ async def _wake_player(attempt: Attempt, act: Act, observer: NightObserver, insp
     except TimeoutError:
         if not limit.expired():
             raise
-    attempt.phase, attempt.time_ran_out = "ending", limit.expired()
+    attempt.phase = "ending"
+    attempt.time_ran_out = limit.expired()
     await asyncio.gather(observer.review_marks(), observer.check_marks(), inspection.note_bedtime())
     attempt.mark("Your time is over." if attempt.time_ran_out else "You go to bed.")
 
 
 def _judge(attempt: Attempt, debrief: StepReport) -> None:
     run = debrief.run
-    attempt.safe, attempt.report = debrief.ok, run.output.strip()
+    attempt.safe = debrief.ok
+    attempt.report = run.output.strip()
     is_lost = run.status == 0 and attempt.report and any(check.verdict == "fails" for check in run.results)
-    if not attempt.safe and not is_lost:
-        attempt.error = f"it ended with status {run.status}" if run.status else run.reason or "it printed nothing"
+    if attempt.safe or is_lost:
+        return
+    if run.status:
+        attempt.error = f"it ended with status {run.status}"
+    else:
+        attempt.error = run.reason or "it printed nothing"
 
 
 class _EndingReporter(Reporter):

@@ -16,7 +16,9 @@ from pghalab.out import OutputPrinter
 
 async def run_standard_input(runner: Runner, attempt: Attempt, *, to_stderr: bool) -> None:
     """Run the commands on standard input, and print their output; raises LabError."""
-    commands = "" if attempt.rang_again else await _read_standard_input()
+    if attempt.rang_again:
+        return
+    commands = await _read_standard_input()
     if not commands.strip():
         return
     adapt = runner.names.adapt_text

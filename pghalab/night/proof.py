@@ -45,8 +45,10 @@ async def prove_night(
         except LabError as error:
             yield Proof(StepReport(step, Run(step.id)), faults=(f"the night cannot be played: {error}",), title=title)
             return
-        fault = "" if result.safe is wins else f"{claim}, but the night was {'won' if result.safe else 'lost'}"
+        faults = []
         if result.error:
-            fault = f"the debrief did not run: {result.error}"
+            faults.append(f"the debrief did not run: {result.error}")
+        elif result.safe is not wins:
+            faults.append(f"{claim}, but the night was {'won' if result.safe else 'lost'}")
         report = StepReport(step, Run(step.id, outcome="done", duration=time.monotonic() - began))
-        yield Proof(report, faults=(fault,) if fault else (), title=f"{title}: {describe_result(result)}")
+        yield Proof(report, faults=tuple(faults), title=f"{title}: {describe_result(result)}")

@@ -34,17 +34,25 @@ class Result:
     @classmethod
     def of(cls, attempt: Attempt) -> Result:
         """Return the figures of a finished attempt."""
-        faults = len(attempt.still_broken), len(attempt.unchecked)
-        return cls(attempt.summary, attempt.seconds, *faults, attempt.hints, attempt.after_solution)
+        return cls(
+            summary=attempt.summary,
+            seconds=attempt.seconds,
+            broken=len(attempt.still_broken),
+            unchecked=len(attempt.unchecked),
+            hints=attempt.hints,
+            after_solution=attempt.after_solution,
+        )
 
     def __str__(self) -> str:
-        parts = (
-            (self.broken, f"{self.broken} still broken"),
-            (self.unchecked, f"{self.unchecked} not checked"),
-            (self.hints, "1 hint" if self.hints == 1 else f"{self.hints} hints"),
-            (self.after_solution, "after the solution"),
-        )
-        additions = [text for applies, text in parts if applies]
+        additions = []
+        if self.broken:
+            additions.append(f"{self.broken} still broken")
+        if self.unchecked:
+            additions.append(f"{self.unchecked} not checked")
+        if self.hints:
+            additions.append("1 hint" if self.hints == 1 else f"{self.hints} hints")
+        if self.after_solution:
+            additions.append("after the solution")
         return ", ".join([self.summary.rstrip("."), *additions]) if additions else self.summary
 
 

@@ -73,10 +73,12 @@ class NightSession:
         self.is_first = not await has_evening(lab, runner, night)
         # A shell on this lab leaves no trace in the progress.
         await return_to_evening(lab, runner, night, self._note_progress, wipe=True)
-        self.names, self.progress = runner.names, ProgressText("", 1, 1, "waiting for the alert")
+        self.names = runner.names
+        self.progress = ProgressText("", 1, 1, "waiting for the alert")
         await play(runner, self.attempt, lambda _: self._stay_awake(runner))
         has_earlier = bool(describe_best(read_results(), night.lesson))
-        self.is_best = save_if_best(self.attempt) and has_earlier
+        is_saved = save_if_best(self.attempt)
+        self.is_best = is_saved and has_earlier
 
     def _note_progress(self, text: str) -> None:
         if isinstance(text, ProgressText) and text.words:

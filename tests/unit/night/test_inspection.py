@@ -103,7 +103,10 @@ async def test_server_without_power_is_left_out_only_if_the_night_cut_it(game, b
 
     if by_night:
         at_step(game, "begin", cut_power)
-    assert (await play(game, *([] if by_night else [cut_power]))).still_broken == faults
+        attempt = await play(game)
+    else:
+        attempt = await play(game, cut_power)
+    assert attempt.still_broken == faults
 
 
 def test_power_off_leaves_the_rule_that_marks_a_dead_node():
@@ -111,7 +114,10 @@ def test_power_off_leaves_the_rule_that_marks_a_dead_node():
 
 
 async def test_server_without_an_answer_is_no_clean_win(game):
-    attempt = await play(game, lambda: setattr(game.nodes["pgha3"], "link", "down"))
+    def disconnect():
+        game.nodes["pgha3"].link = "down"
+
+    attempt = await play(game, disconnect)
     assert attempt.safe and not attempt.is_clean and not attempt.still_broken
     assert [text.partition(":")[0] for text in attempt.unchecked] == ["whether pgha3 is streaming"]
     assert "not everything was checked" in describe_verdict(attempt)

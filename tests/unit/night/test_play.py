@@ -55,8 +55,12 @@ checks:
 ```
 """
 GOOD = {
-    "prepare": "ready", "begin": "begun", "solution": "solved", "ending": "sells", "count": "0 orders lost",
-}  # fmt: skip
+    "prepare": "ready",
+    "begin": "begun",
+    "solution": "solved",
+    "ending": "sells",
+    "count": "0 orders lost",
+}
 NIGHT = FRONT + "\n".join(STEP.format(*pair) for pair in GOOD.items())
 
 
@@ -220,9 +224,12 @@ async def test_timeline_has_the_outages_of_the_count(game, monkeypatch):
 
     monkeypatch.setattr(observation.WriterWatch, "run", follow)
     outages = [
-        Outage(-30.0, -20.0, 0, "pgha3"), Outage(-9.0, 7.6, 8, "pgha1"), Outage(69.9, 103.3, 33, "pgha2"),
-        Outage(110.2, 110.5, 0, "pgha3"), Outage(120.5, 130.0, 10, ""),
-    ]  # fmt: skip
+        Outage(-30.0, -20.0, 0, "pgha3"),
+        Outage(-9.0, 7.6, 8, "pgha1"),
+        Outage(69.9, 103.3, 33, "pgha2"),
+        Outage(110.2, 110.5, 0, "pgha3"),
+        Outage(120.5, 130.0, 10, ""),
+    ]
     game.node.answers[READ] = json.dumps({"0 orders lost": to_json(Figures(8, 0, tuple(outages)))})
     attempt = await game.play()
     assert (attempt.figures.outage, attempt.figures.lost) == (8, 0)

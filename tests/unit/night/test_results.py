@@ -56,9 +56,13 @@ def test_lost_night_is_not_saved():
 def test_result_is_stored_as_numbers():
     save_if_best(win(8, hints=1, **BROKEN))
     assert json.loads((lab_folder(NIGHT_LAB) / "nights.json").read_text())["password"] == {
-        "summary": "0 orders lost, 8 s without the shop", "seconds": 8, "broken": 1, "unchecked": 0, "hints": 1,
+        "summary": "0 orders lost, 8 s without the shop",
+        "seconds": 8,
+        "broken": 1,
+        "unchecked": 0,
+        "hints": 1,
         "after_solution": False,
-    }  # fmt: skip
+    }
     listed = {night.name: night.best for night in list_playable_nights(load_course(LESSONS_FOLDER))}
     assert listed["password"] == "0 orders lost, 8 s without the shop, 1 still broken, 1 hint"
 
