@@ -58,7 +58,10 @@ class Experiment:
     @property
     def survivor(self) -> str:
         """The last holder of the key, if it accepts writes. Only its rows count, because the others get rewound."""
-        return next((name for name in self.leaders[-1:] if name in self.observation.writable), "")
+        leaders = self.leaders
+        if leaders and leaders[-1] in self.observation.writable:
+            return leaders[-1]
+        return ""
 
     def begin_move(self, node: str, now: float) -> None:
         """Note whether the leader was still renewing its key before a further move on it."""
@@ -112,8 +115,8 @@ class Experiment:
         return now >= max(expired_at, self.changed_at + DECISION_SECONDS)
 
     def _has_successor(self) -> bool:
-        seen = self.observation
-        return seen.is_selling and seen.leader in seen.writable and seen.leader != self._leader_at_move
+        state = self.observation
+        return state.is_selling and state.leader in state.writable and state.leader != self._leader_at_move
 
     def answers(self, question: Question) -> bool:
         """Return whether these are the moves and settings of a question, however the user has made them."""
@@ -122,7 +125,7 @@ class Experiment:
 
     def build_result(self, measurement: Measurement) -> Result:
         """Return the result of a measurement in the present state."""
-        first_move = self.scenario[0][0]
+        first_move, _ = self.scenario[0]
         is_split = len(self.observation.writable) > 1
         return Result(
             settings=self.settings,

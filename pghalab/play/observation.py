@@ -41,7 +41,8 @@ def find_shop(cluster: ClusterState) -> WriterStatus | None:
     """Return the status of the shop; None unless it is known to be running."""
     if cluster.writes.error:
         return None
-    return next((one for one in cluster.writes.value or () if one.name == DEFAULT_WRITER and one.runs), None)
+    writers = cluster.writes.value or ()
+    return next((writer for writer in writers if writer.name == DEFAULT_WRITER and writer.runs), None)
 
 
 def find_leader(cluster: ClusterState) -> str:

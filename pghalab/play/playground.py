@@ -99,9 +99,12 @@ class Playground:
             raise LabError(f"“{MOVES[move].label}” is not possible: {obstacle}.", node=node)
         if move == "switchover":
             node = moves.find_candidate(node, self.cluster)
-        experiment = self._get_open_experiment() or await self._begin_experiment()
+        experiment = self._get_open_experiment()
+        if experiment is None:
+            experiment = await self._begin_experiment()
         failures = self.list_failures(node)
-        self._tell("you", MOVES[move].story.format(node=node), moves.format_command(self.lab, move, node, failures))
+        command = moves.format_command(self.lab, move, node, failures)
+        self._add_to_story("you", MOVES[move].story.format(node=node), command)
         experiment.begin_move(node, time.time())
         try:
             await moves.run_move(self.lab, move, node, failures)
@@ -118,19 +121,19 @@ class Playground:
             return
         change = settings.describe_differences(self.settings)
         command = format_change(self.settings, settings)
-        self._tell("you", f"set {change}.", command)
+        self._add_to_story("you", f"set {change}.", command)
         await run_command(get_client(self.lab), command)
         self._config_changed.set()
         await self._wait_until(
             lambda: self.settings == settings and not self.pending_settings and is_healthy(self.cluster),
             "The change has not taken effect",
         )
-        self._tell("lab", f"The change is in effect: {change}.")
+        self._add_to_story("lab", f"The change is in effect: {change}.")
 
     async def repair(self) -> None:
         """Undo all failures, and wait for a healthy cluster. If that fails, restore the snapshot."""
         experiment = self._get_open_experiment()
-        self._tell("you", "began the repair: reconnect, wake and start everything.")
+        self._add_to_story("you", "began the repair: reconnect, wake and start everything.")
         try:
             await repair.undo_failures(self.lab)
             if experiment is not None:
@@ -148,12 +151,12 @@ class Playground:
             cost = await self._describe_final_cost(experiment)
         if find_shop(self.cluster) is None:
             await self.open_shop()
-        self._tell("lab", f"The cluster is healthy. {cost}".strip())
+        self._add_to_story("lab", f"The cluster is healthy. {cost}".strip())
 
     def report_error(self, text: str, error: LabError) -> None:
         """Add a sentence and its cause to the story."""
         log.info("%s %s", text, error)
-        self._tell("lab", f"{text} {self._describe_error(error)}", good=False)
+        self._add_to_story("lab", f"{text} {self._describe_error(error)}", good=False)
 
     async def _start_again(self) -> None:
         self.experiment = None
@@ -161,7 +164,7 @@ class Playground:
         self._config_changed.set()
         await self.open_shop()
         await repair.wait_until_healthy(self.lab, lambda: self.cluster)
-        self._tell("lab", "The cluster is healthy. It has the data and the settings of the snapshot.")
+        self._add_to_story("lab", "The cluster is healthy. It has the data and the settings of the snapshot.")
 
     async def _describe_final_cost(self, experiment: Experiment) -> str:
         try:
@@ -250,6 +253,7 @@ class Playground:
     def _describe_error(self, error: LabError) -> str:
         return self._secrets.redact(one_line(str(error)))
 
-    def _tell(self, who: str, text: str, command: str = "", *, good: bool = True) -> None:
-        event = ClusterEvent(time.time(), "action", text, good, node=who, evidence=command and f"$ {command}")
+    def _add_to_story(self, actor: str, text: str, command: str = "", *, good: bool = True) -> None:
+        evidence = f"$ {command}" if command else ""
+        event = ClusterEvent(time.time(), "action", text, good, node=actor, evidence=evidence)
         self.actions = (*self.actions, event)[-EVENTS_KEPT:]

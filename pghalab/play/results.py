@@ -85,17 +85,17 @@ def format_seconds(seconds: float) -> str:
 
 def describe_leader(result: Result) -> str:
     """Return a sentence about the servers that accept writes."""
-    seen = result.observation
+    observation = result.observation
     if result.is_split:
-        return f"Split brain: {join_words(seen.writable)} accept writes."
+        return f"Split brain: {join_words(observation.writable)} accept writes."
     # Only failsafe mode keeps the replicas from taking a free key at any moment.
-    if result.survivor and (seen.leader or result.settings.failsafe):
+    if result.survivor and (observation.leader or result.settings.failsafe):
         return f"{result.survivor} took over." if result.has_failed_over else "No failover."
-    if seen.writable:
-        return f"{seen.writable[0]} accepts writes without the leader key."
+    if observation.writable:
+        return f"{observation.writable[0]} accepts writes without the leader key."
     if not result.is_down:
         return "The leader is unknown."
-    if seen.leader == "" and not result.has_failed_over:
+    if observation.leader == "" and not result.has_failed_over:
         return "No server took over."
     return "No server accepts writes."
 
