@@ -58,7 +58,7 @@ def load_certificate(cert: str, key: str) -> ssl.SSLContext | None:
         return None
     if not cert or not key:
         raise LabError("`--cert` and `--key` belong together.", todo="Add the other one.", kind="bad-value")
-    _find_problem(cert, _read_pem(cert), key, _read_pem(key))
+    _check_certificate(cert, _read_pem(cert), key, _read_pem(key))
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
     try:
         # With a password, this would wait for input.
@@ -89,7 +89,7 @@ def _read_pem(path: str) -> bytes:
     return content
 
 
-def _find_problem(cert: str, chain: bytes, key: str, secret: bytes) -> None:
+def _check_certificate(cert: str, chain: bytes, key: str, secret: bytes) -> None:
     """Raise LabError for the usual mistakes, for which OpenSSL has only a code."""
     from cryptography import x509
     from cryptography.hazmat.primitives.serialization import load_pem_private_key
@@ -101,11 +101,14 @@ def _find_problem(cert: str, chain: bytes, key: str, secret: bytes) -> None:
         public = load_pem_private_key(secret, None).public_key()
     except (TypeError, ValueError):
         return
-    fitting = [index for index, certificate in enumerate(certificates) if certificate.public_key() == public]
-    if fitting and fitting[0]:
+    public_keys = [certificate.public_key() for certificate in certificates]
+    if public not in public_keys:
+        return
+    if public_keys[0] != public:
         raise _unusable(f"the server's own certificate must come first in {cert}", "Move it to the top of the file.")
-    if fitting and (expired := certificates[0].not_valid_after_utc) < datetime.now(UTC):
-        raise _unusable(f"{cert} has expired on {expired:%Y-%m-%d}", "Renew it.")
+    expiry = certificates[0].not_valid_after_utc
+    if expiry < datetime.now(UTC):
+        raise _unusable(f"{cert} has expired on {expiry:%Y-%m-%d}", "Renew it.")
 
 
 def _unusable(reason: str, todo: str = "") -> LabError:

@@ -35,7 +35,7 @@ class ClassAudience:
         self._folder = folder
         self._statuses = statuses
         self._on_question = on_question
-        self._asked: PageEntry | None = None
+        self._open_question: PageEntry | None = None
 
     async def run(self) -> None:
         """Follow the instructor's console until cancelled."""
@@ -46,13 +46,13 @@ class ClassAudience:
         report = asyncio.ensure_future(self._report(console))
         try:
             async for message in console:
-                before = self._asked
+                before = self._open_question
                 self._receive(message)
-                if self._asked is not before:
-                    await self._on_question(self._asked.step if self._asked is not None else "")
+                if self._open_question is not before:
+                    await self._on_question(self._open_question.step if self._open_question is not None else "")
         finally:
-            if self._asked is not None:
-                self._asked = None
+            if self._open_question is not None:
+                self._open_question = None
                 await self._on_question("")
             report.cancel()
             with suppress(asyncio.CancelledError):
@@ -64,9 +64,9 @@ class ClassAudience:
                 entry: PageEntry = from_json(PageEntry, data, MAX_TEXT)
                 asked = entry.question or entry.estimate
                 if asked is not None and asked.open:
-                    self._asked = entry
-                elif self._asked is not None and self._asked.step == entry.step:
-                    self._asked = None
+                    self._open_question = entry
+                elif self._open_question is not None and self._open_question.step == entry.step:
+                    self._open_question = None
             case _:
                 pass
 
@@ -81,10 +81,10 @@ class ClassAudience:
 
     def _count_answers(self) -> Votes | Estimates | None:
         """Return the answers to the open question; None if there is none."""
-        if self._asked is None:
+        if self._open_question is None:
             return None
-        step = self._asked.step
-        question = self._asked.question
+        step = self._open_question.step
+        question = self._open_question.question
         answers: list[Answer] = [
             answer for status in self._statuses() for answer in status.answers if answer.step == step
         ]

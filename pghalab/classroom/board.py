@@ -36,9 +36,9 @@ class BoardRow:
     place: str = ""
     """The number of the step in its lesson: `3/9`."""
     minutes: int = 0
-    """In this step."""
+    """The time that the participant has spent in this step."""
     planned: int = 0
-    """Minutes."""
+    """The minutes that are planned for this step."""
     late: bool = False
     """The step is not done and takes longer than planned."""
     failures: int = 0
@@ -53,7 +53,6 @@ class BoardRow:
     """What the server does with the lab, such as `moving to lesson 15`, or why that failed."""
     in_drill: bool = False
     """The lesson has broken the cluster on purpose. `pghalab class --json` has this name."""
-    """The lesson has broken the cluster on purpose."""
     failed_steps: tuple[str, ...] = ()
     """The steps of the class so far that the participant has left after a failure: `14 Restart the replicas`."""
     skipped_steps: tuple[str, ...] = ()
@@ -140,7 +139,7 @@ class ClassSnapshot:
 
     participants: tuple[Participant, ...] = ()
     statuses: Mapping[str, ParticipantStatus] = field(default_factory=dict)
-    """By lab."""
+    """The status of each participant, by the name of the lab."""
     labs: Mapping[str, LabState] = field(default_factory=dict)
     activity: str = ""
     problem: str = ""
@@ -162,7 +161,7 @@ def build_rows(
         if participant.help_since:
             return 0, participant.help_since, "", participant.number
         if _is_late(status, now):
-            return 1, status.since + _plan(status), "", participant.number
+            return 1, status.since + _allowed_seconds(status), "", participant.number
         return 2, -len(status.undone), participant.name.casefold(), participant.number
 
     taken = sorted((participant for participant in classroom.participants if not participant.free), key=urgency)
@@ -172,27 +171,38 @@ def build_rows(
     )
 
 
-def _plan(status: ParticipantStatus) -> float:
+def _allowed_seconds(status: ParticipantStatus) -> float:
     return max(status.planned, SHORTEST_PLAN)
 
 
 def _is_late(status: ParticipantStatus, now: float) -> bool:
-    return bool(status.step) and not status.settled and now - status.since > _plan(status)
+    return bool(status.step) and not status.settled and now - status.since > _allowed_seconds(status)
 
 
 def _build_row(participant: Participant, status: ParticipantStatus, lab: LabState, now: float) -> BoardRow:
     has_step = bool(status.step)
     return BoardRow(
-        number=participant.number, name=participant.name, lab=participant.lab, presence=lab.presence,
-        lesson=f"{status.number} {status.lesson_title}" if has_step else "", step=status.title,
-        place=f"{status.at}/{status.of}" if has_step else "", minutes=_minutes(now - status.since) if has_step else 0,
-        planned=_minutes(_plan(status)) if has_step else 0, late=_is_late(status, now), failures=status.failures,
-        hints=status.hints, cluster=status.headline.removeprefix(f"lab {participant.lab} · "), health=status.health,
-        waiting=_minutes(now - participant.help_since) if participant.help_since else None, paused=lab.paused,
-        activity=lab.activity, in_drill=status.in_drill and status.health in ("broken", "degraded"),
+        number=participant.number,
+        name=participant.name,
+        lab=participant.lab,
+        presence=lab.presence,
+        lesson=f"{status.number} {status.lesson_title}" if has_step else "",
+        step=status.title,
+        place=f"{status.at}/{status.of}" if has_step else "",
+        minutes=_minutes(now - status.since) if has_step else 0,
+        planned=_minutes(_allowed_seconds(status)) if has_step else 0,
+        late=_is_late(status, now),
+        failures=status.failures,
+        hints=status.hints,
+        cluster=status.headline.removeprefix(f"lab {participant.lab} · "),
+        health=status.health,
+        waiting=_minutes(now - participant.help_since) if participant.help_since else None,
+        paused=lab.paused,
+        activity=lab.activity,
+        in_drill=status.in_drill and status.health in ("broken", "degraded"),
         failed_steps=tuple(step.title for step in status.undone if step.failed),
         skipped_steps=tuple(step.title for step in status.undone if not step.failed),
-    )  # fmt: skip
+    )
 
 
 def describe_undone(row: BoardRow) -> str:
@@ -212,10 +222,10 @@ def count_lessons(
     taken = (statuses.get(participant.lab) for participant in classroom.participants if not participant.free)
     counts = Counter(status.lesson for status in taken if status is not None)
     indexes = [index for index, lesson in enumerate(course.teaching_order) if counts[lesson.id]]
-    return tuple(
-        LessonCount(lesson.number, lesson.title, counts[lesson.id])
-        for lesson in (course.teaching_order[indexes[0] : indexes[-1] + 1] if indexes else ())
-    )
+    if not indexes:
+        return ()
+    lessons = course.teaching_order[indexes[0] : indexes[-1] + 1]
+    return tuple(LessonCount(lesson.number, lesson.title, counts[lesson.id]) for lesson in lessons)
 
 
 def merge_answers(earlier: Iterable[Answer], current: Iterable[Answer]) -> tuple[Answer, ...]:
@@ -263,12 +273,11 @@ def _build_poll(answers: AudienceAnswers, step: Step, course: Course) -> Poll:
     kind = step.kind
     title = f"{lesson.number} {lesson.title}"
     if isinstance(kind, EstimateStep):
-        return Poll(
-            step.id, title, kind.text, len(answers.estimates),
-            estimates=compare_estimates(answers.estimates, answers.measured, kind.unit)
-            if answers.measured is not None
-            else count_estimates(answers.estimates, kind.unit),
-        )  # fmt: skip
+        if answers.measured is None:
+            estimates = count_estimates(answers.estimates, kind.unit)
+        else:
+            estimates = compare_estimates(answers.estimates, answers.measured, kind.unit)
+        return Poll(step.id, title, kind.text, answered=len(answers.estimates), estimates=estimates)
     assert isinstance(kind, QuestionStep)
     options = tuple(
         PollOption(text, votes, index == kind.right)

@@ -88,27 +88,28 @@ class BoardServer:
     def __init__(self, build: Callable[[], Board], run: RunCommand) -> None:
         self._build = build
         self._run = run
-        self._clients = 0
+        self._client_count = 0
 
     async def serve(self, folder: Path) -> None:
         """Accept connections at the socket in this folder until cancelled; raises OSError."""
         await serve_clients(folder, self._serve_client)
 
     async def _serve_client(self, client: JsonLines) -> None:
-        if self._clients >= MAX_CLIENTS:
+        if self._client_count >= MAX_CLIENTS:
             raise ValueError(f"at most {MAX_CLIENTS} terminals can show the board")
-        self._clients += 1
+        self._client_count += 1
         tasks = {asyncio.ensure_future(self._keep_updated(client))}
         try:
             async for message in client:
                 match message:
                     case {"do": dict(data), "id": int(number)}:
-                        tasks.add(task := asyncio.ensure_future(self._answer(client, data, number)))
+                        task = asyncio.ensure_future(self._answer(client, data, number))
+                        tasks.add(task)
                         task.add_done_callback(tasks.discard)
                     case _:
                         raise ValueError("unexpected message from a terminal with the board")
         finally:
-            self._clients -= 1
+            self._client_count -= 1
             for task in tuple(tasks):
                 task.cancel()
             # If the server stops, the last board says whether the class has ended.
@@ -138,7 +139,7 @@ class BoardClient:
         self._on_board = on_board
         self._server: JsonLines | None = None
         self._answers: dict[int, asyncio.Future[str]] = {}
-        self._last = 0
+        self._last_id = 0
 
     async def run(self) -> None:
         """Follow the board until cancelled."""
@@ -163,11 +164,12 @@ class BoardClient:
 
     async def do(self, command: Command) -> str:
         """Run a command and return the answer; raises LabError if the server is not running."""
-        self._last += 1
-        number = self._last
+        self._last_id += 1
+        number = self._last_id
         if self._server is None or not self._server.send({"do": to_json(command), "id": number}):
             raise _server_error()
-        answer = self._answers[number] = asyncio.get_running_loop().create_future()
+        answer: asyncio.Future[str] = asyncio.get_running_loop().create_future()
+        self._answers[number] = answer
         return await asyncio.shield(answer)
 
 

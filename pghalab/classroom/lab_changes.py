@@ -53,13 +53,13 @@ class LabChanges:
         self._labs = labs
         self._consoles = consoles
         self._on_removed = on_removed
-        self._last = state.classroom.participants
+        self._saved_participants = state.classroom.participants
         """The participants as the last server left them, perhaps with unfinished changes."""
         self.activity = ""
         """The current change of the whole class."""
         self.activities: dict[str, str] = {}
         """The current change of each lab, or why the last one failed."""
-        self._changing: dict[str, asyncio.Lock] = {}
+        self._locks_by_lab: dict[str, asyncio.Lock] = {}
         self._slots = asyncio.Semaphore(PARALLEL)
         self._creating = asyncio.Lock()
         self._tasks: set[asyncio.Task[None]] = set()
@@ -67,19 +67,18 @@ class LabChanges:
     async def close_unready(self) -> None:
         """Close the consoles whose labs are paused, removed or not created yet."""
         for participant in self._state.classroom.participants:
-            if reason := _find_reason(participant):
+            if reason := _find_closing_reason(participant):
                 await self._consoles.close(participant.lab, reason)
 
     def start(self) -> None:
         """Create missing labs, start stopped ones, finish the changes of the last server, and watch the disk."""
-        self.remove([participant for participant in self._last if participant.removed])
-        remaining = [participant for participant in self._last if not participant.removed]
+        self.remove([participant for participant in self._saved_participants if participant.removed])
+        remaining = [participant for participant in self._saved_participants if not participant.removed]
         self.pause([participant for participant in remaining if participant.paused and not participant.target])
-        for target in sorted({participant.target for participant in remaining} - {""}):
-            self._spawn(
-                self._move([participant for participant in remaining if participant.target == target], target),
-                "moving labs",
-            )
+        targets = {participant.target for participant in remaining if participant.target}
+        for target in sorted(targets):
+            moving = [participant for participant in remaining if participant.target == target]
+            self._spawn(self._move(moving, target), "moving labs")
         self.create_labs()
         self._spawn(self._start_stopped_labs(), "starting the labs")
         self._spawn(self._guard_disk(), "checking the disk")
@@ -112,18 +111,23 @@ class LabChanges:
     async def _create_missing(self) -> None:
         problem = ""
         async with self._creating:
-            while missing := {
-                participant.lab: participant.number
-                for participant in self._state.classroom.participants
-                if not participant.ready and not participant.removed
-            }:
+            while missing := self._find_missing():
                 try:
                     await self._create(missing)
                 except LabError as error:
-                    self._state.problem = problem = f"Some labs could not be created. The server tries again. {error}"
+                    problem = f"Some labs could not be created. The server tries again. {error}"
+                    self._state.problem = problem
                     await asyncio.sleep(RETRY_SECONDS)
         if self._state.problem == problem:
             self._state.problem = ""
+
+    def _find_missing(self) -> dict[str, int]:
+        """Return the participant's number for each lab that is not created yet."""
+        return {
+            participant.lab: participant.number
+            for participant in self._state.classroom.participants
+            if not participant.ready and not participant.removed
+        }
 
     async def _create(self, numbers: Mapping[str, int]) -> None:
         lesson = self._state.classroom.lesson
@@ -273,18 +277,18 @@ class LabChanges:
 
         async def change(participant: Participant) -> None:
             lab = participant.lab
-            async with self._changing.setdefault(lab, asyncio.Lock()), self._slots:
+            async with self._locks_by_lab.setdefault(lab, asyncio.Lock()), self._slots:
                 if self._state.classroom.find(participant.code) is None:
                     return
                 self.activities[lab] = activity
                 try:
                     await self._consoles.close(lab, reason)
                     await work(lab, _log_progress(lab))
+                except LabError as error:
+                    self.activities[lab] = f"{activity} failed: {error.what}"
                 except Exception as error:
-                    if not isinstance(error, LabError):
-                        log.exception("%s %s failed", activity, lab)
-                    what = error.what if isinstance(error, LabError) else repr(error)
-                    self.activities[lab] = f"{activity} failed: {what}"
+                    log.exception("%s %s failed", activity, lab)
+                    self.activities[lab] = f"{activity} failed: {error!r}"
                 else:
                     self.activities.pop(lab, None)
                 await self._show_console(participant)
@@ -296,7 +300,7 @@ class LabChanges:
         current = self._state.classroom.find(participant.code)
         if current is None:
             return
-        if reason := _find_reason(current):
+        if reason := _find_closing_reason(current):
             await self._consoles.close(current.lab, reason)
             return
         try:
@@ -309,7 +313,7 @@ class LabChanges:
         while True:
             await asyncio.sleep(DISK_SECONDS)
             # A lab that is being changed must be able to finish.
-            changing = {lab for lab, lock in self._changing.items() if lock.locked()}
+            changing = {lab for lab, lock in self._locks_by_lab.items() if lock.locked()}
             labs = [
                 participant.lab
                 for participant in self._state.classroom.participants
@@ -328,11 +332,13 @@ class LabChanges:
                     await self._consoles.close(participant.lab, FULL)
 
 
-def _find_reason(participant: Participant) -> str:
+def _find_closing_reason(participant: Participant) -> str:
     """Return why the console of a participant is closed; empty if it may run."""
     if participant.removed:
         return REMOVED
-    return CREATING if not participant.ready else PAUSED if participant.paused else ""
+    if not participant.ready:
+        return CREATING
+    return PAUSED if participant.paused else ""
 
 
 def _log_progress(lab: str) -> Report:

@@ -58,11 +58,11 @@ class ParticipantResult:
     begun: tuple[int, ...] = ()
     """The numbers of the other lessons in which they ran a command or gave an answer."""
     alone: int = 0
-    """The number of exercises that they solved without help,"""
+    """The number of exercises that they solved without help."""
     with_hints: int = 0
-    """with hints,"""
+    """The number of exercises that they solved with hints."""
     with_solution: int = 0
-    """and with the solution."""
+    """The number of exercises that they solved with the solution."""
 
     @property
     def key(self) -> tuple[int, str]:
@@ -133,8 +133,8 @@ class Classroom:
     @property
     def last_number(self) -> int:
         """The highest number of a participant on any machine; 0 without participants."""
-        theirs = (participant for machine in self.machines for participant in machine.participants)
-        return max((participant.number for participant in (*self.participants, *theirs)), default=0)
+        remote = (participant for machine in self.machines for participant in machine.participants)
+        return max((participant.number for participant in (*self.participants, *remote)), default=0)
 
     def find_machine(self, code: str = "", number: int = 0) -> Machine | None:
         """Return the other machine that has the participant with this code or number, if any."""

@@ -24,39 +24,47 @@ class GroupPace:
         planned = {step: seconds for lesson in self._lessons for step, seconds in plan_times(lesson).items()}
         self._steps = dict(zip(planned, pairwise(accumulate(planned.values(), initial=0.0)), strict=True))
         """The planned seconds from the start of the course to the begin and the end of each step."""
-        self._last: tuple[float, float] | None = None
+        self._last_advance: tuple[float, float] | None = None
         """When the group has last moved on, and its position in planned seconds."""
-        self._needed = self._planned = 0.0
-        """The measured and the planned seconds of the same steps."""
+        self._measured_seconds = 0.0
+        self._planned_seconds = 0.0
+        """The time that was planned for the measured steps."""
 
     def update(self, state: ClassSnapshot, now: float) -> None:
         """Measure how far the group is. Breaks and moves to a lesson do not count."""
         positions = list(self._find_positions(state))
         if not positions or any(participant.target for participant in state.participants):
-            self._last = None
+            self._last_advance = None
             return
         position = median(positions)
-        began, before = self._last or (now, position)
+        began, before = self._last_advance or (now, position)
         if position > before and now - began < 60 * BREAK_MINUTES:
-            self._needed += now - began
-            self._planned += position - before
-        if self._last is None or position != before:
-            self._last = now, position
+            self._measured_seconds += now - began
+            self._planned_seconds += position - before
+        if self._last_advance is None or position != before:
+            self._last_advance = now, position
 
     def _find_positions(self, state: ClassSnapshot) -> Iterable[float]:
         """Yield the planned seconds before the first open step of each participant."""
         for participant in state.participants:
             status = state.statuses.get(participant.lab)
             if not participant.free and status is not None and status.step in self._steps:
-                yield self._steps[status.step][status.settled]
+                begin, end = self._steps[status.step]
+                yield end if status.settled else begin
 
     def describe_lunch(self, now: float) -> str:
         """Return in which lesson the group will be at lunch; empty after it, or until the pace is known."""
         clock = time.localtime(now)
         left = 60 * (LUNCH - 60 * clock.tm_hour - clock.tm_min) - clock.tm_sec
-        if self._last is None or left <= 0 or self._planned < LEAST_PLANNED or not self._needed:
+        if (
+            self._last_advance is None
+            or left <= 0
+            or self._planned_seconds < LEAST_PLANNED
+            or not self._measured_seconds
+        ):
             return ""
-        reached = self._last[1] + left * self._planned / self._needed
+        _, position = self._last_advance
+        reached = position + left * self._planned_seconds / self._measured_seconds
         lesson = next((lesson for lesson in self._lessons if reached < self._steps[lesson.steps[-1].id][1]), None)
         where = f"in lesson {lesson.number}, {lesson.title}," if lesson else "at the end of the course"
         return f"At this pace, the group will be {where} at {format_time(LUNCH)}."

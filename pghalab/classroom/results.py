@@ -54,21 +54,29 @@ def measure_result(participant: Participant, export: JournalExport, progress: Pr
                 times.append(entry.at)
                 if step := export.step(entry.step):
                     done.add(step.id)
-    seconds = sum(later - earlier for earlier, later in pairwise(sorted(times)) if later - earlier < 60 * BREAK_MINUTES)
+    gaps = [later - earlier for earlier, later in pairwise(sorted(times))]
+    seconds = sum(gap for gap in gaps if gap < 60 * BREAK_MINUTES)
     lessons = tuple(lesson.number for lesson in export.begun_lessons if _is_done(lesson, done))
     begun = tuple(lesson.number for lesson in export.begun_lessons if lesson.number not in lessons)
     solved = count_solved(progress, export.course.lessons)
     return ParticipantResult(
-        participant.number, participant.name, lessons, round(seconds / 60), begun,
-        alone=solved["alone"], with_hints=solved["hints"], with_solution=solved["solution"],
-    )  # fmt: skip
+        number=participant.number,
+        name=participant.name,
+        lessons=lessons,
+        minutes=round(seconds / 60),
+        begun=begun,
+        alone=solved["alone"],
+        with_hints=solved["hints"],
+        with_solution=solved["solution"],
+    )
 
 
 def _is_done(lesson: Lesson, done: set[str]) -> bool:
     """Return whether every step of a lesson with a command is done. In one without commands, the questions count."""
     commands = {step.id for step in list_required_commands(lesson)}
     questions = {step.id for step in lesson.steps if isinstance(step.kind, QuestionStep)}
-    return bool(needed := commands or questions) and needed <= done
+    needed = commands or questions
+    return bool(needed) and needed <= done
 
 
 def save_results(classroom: Classroom, course: Course, folder: Path) -> None:
@@ -93,8 +101,10 @@ def _write_table(results: Iterable[ParticipantResult]) -> str:
     writer.writerow(("Participant", *lessons, *_EXERCISES))
     for result in results:
         name = one_line(result.name).strip()
-        done, begun = (" ".join(map(str, numbers)) for numbers in (result.lessons, result.begun))
-        name = f"'{name}" if name.startswith(_FORMULA) else name
+        if name.startswith(_FORMULA):
+            name = f"'{name}"
+        done = " ".join(map(str, result.lessons))
+        begun = " ".join(map(str, result.begun))
         writer.writerow((name, len(result.lessons), result.minutes, done, begun, *_count_exercises(result)))
     return f"\ufeff{table.getvalue()}"
 
@@ -102,7 +112,7 @@ def _write_table(results: Iterable[ParticipantResult]) -> str:
 def _render_page(
     classroom: Classroom, course: Course, results: Sequence[ParticipantResult], answers: Iterable[AudienceAnswers]
 ) -> Iterator[str]:
-    title = _line(course.definition.title)
+    title = _render_line(course.definition.title)
     day = time.strftime("%Y-%m-%d", time.localtime(classroom.started))
     count = format_count(len(results), "participant")
     yield (
@@ -130,7 +140,9 @@ def _render_page(
     if numbers := {number for result in results for number in (*result.lessons, *result.begun)}:
         yield '<h2>The lessons</h2>\n<ul class="contents">\n'
         yield from (
-            f"<li>{lesson.number} {_line(lesson.title)}</li>\n" for lesson in course.lessons if lesson.number in numbers
+            f"<li>{lesson.number} {_render_line(lesson.title)}</li>\n"
+            for lesson in course.lessons
+            if lesson.number in numbers
         )
         yield "</ul>\n"
     yield "</html>\n"
@@ -141,7 +153,10 @@ def _count_exercises(result: ParticipantResult) -> tuple[int, int, int]:
 
 
 def _list_lessons(numbers: Sequence[int]) -> str:
-    return f"{'lessons' if len(numbers) > 1 else 'lesson'} {', '.join(map(str, numbers))}" if numbers else "none"
+    if not numbers:
+        return "none"
+    noun = "lessons" if len(numbers) > 1 else "lesson"
+    return f"{noun} {', '.join(map(str, numbers))}"
 
 
 def _render_questions(course: Course, answers: Iterable[AudienceAnswers]) -> Iterator[str]:
@@ -154,9 +169,9 @@ def _render_questions(course: Course, answers: Iterable[AudienceAnswers]) -> Ite
             if wrong:
                 questions.append((wrong / sum(tally.votes), wrong, sum(tally.votes), kind))
     for _, wrong, votes, kind in sorted(questions, key=lambda question: -question[0])[:MOST_QUESTIONS]:
-        right = _line(kind.choices[kind.right])
-        yield f"<tr><td>{_line(kind.text)}</td><td>{wrong} of {votes}</td><td>{right}</td></tr>\n"
+        right = _render_line(kind.choices[kind.right])
+        yield f"<tr><td>{_render_line(kind.text)}</td><td>{wrong} of {votes}</td><td>{right}</td></tr>\n"
 
 
-def _line(text: str) -> str:
+def _render_line(text: str) -> str:
     return "".join(map(to_html, parse_line(LabNames().adapt_prose(text))))

@@ -29,9 +29,9 @@ async def serve_class(
     classroom: Classroom, course: Course, labs: EngineLabs, consoles: ParticipantConsoles | None = None
 ) -> bool:
     """Serve the class, and return whether it has ended; False after a signal. Raises LabError, OSError."""
-    theirs = (participant for machine in classroom.machines for participant in machine.participants)
+    remote = (participant for machine in classroom.machines for participant in machine.participants)
     codes = (classroom.join_code, classroom.board_code, classroom.machine_code)
-    for code in (*codes, *(participant.code for participant in (*classroom.participants, *theirs))):
+    for code in (*codes, *(participant.code for participant in (*classroom.participants, *remote))):
         if code:
             hide_in_log(code)
     context = load_certificate(classroom.cert, classroom.key)
@@ -41,8 +41,8 @@ async def serve_class(
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         loop.add_signal_handler(number, stopped.set)
     consoles = consoles or ParticipantConsoles()
-    create = SwarmService if classroom.machines else ClassService
-    service = create(classroom, course, labs, consoles, join_address(classroom), board_address(classroom))
+    service_class = SwarmService if classroom.machines else ClassService
+    service = service_class(classroom, course, labs, consoles, join_address(classroom), board_address(classroom))
     web = ClassServer(service, consoles)
     audience = ClassAudience(
         lab_folder(classroom.instructor_lab),

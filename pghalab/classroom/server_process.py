@@ -65,8 +65,8 @@ async def ensure_server() -> Board:
         return board
     output = create_folder(class_folder()) / _OUTPUT
     process = await asyncio.to_thread(_start, output)
-    until = time.monotonic() + START_SECONDS
-    while time.monotonic() < until:
+    deadline = time.monotonic() + START_SECONDS
+    while time.monotonic() < deadline:
         if (board := await read_board(class_folder())) is not None:
             return board
         # Another terminal may have started it at the same time.
@@ -107,10 +107,10 @@ async def end_server() -> None:
     """Let the server close all consoles and end, if it runs; raises LabError."""
     with contextlib.suppress(LabError):
         await send_command(Command("end"))
-    until = time.monotonic() + END_SECONDS
+    deadline = time.monotonic() + END_SECONDS
     while True:
         if not _is_running():
             return
-        if time.monotonic() > until:
+        if time.monotonic() > deadline:
             raise ServerRuns(f"The server of the class has not ended after {END_SECONDS:g} s.", kind="taken")
         await asyncio.sleep(0.2)

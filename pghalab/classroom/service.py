@@ -238,14 +238,14 @@ class ClassService:
         if command.action == "helped":
             for participant in participants:
                 self.set_help(participant, needed=False)
-            return f"{_name(participants)} is no longer waiting for help."
+            return f"{_name_participants(participants)} is no longer waiting for help."
         if command.action == "diagnose":
             return await self._diagnose(participants[0])
         if command.action == "remove":
             if not command.participants:
                 raise LabError("Choose whom to remove. To end the class: pghalab class stop", kind="bad-value")
             self._changes.remove(participants)
-            return f"Removing {_name(participants)}."
+            return f"Removing {_name_participants(participants)}."
         return self._start_change(command, participants)
 
     def _start_change(self, command: Command, participants: Sequence[Participant]) -> str:
@@ -253,7 +253,7 @@ class ClassService:
         participants = [participant for participant in participants if participant.ready]
         if not participants:
             raise LabError("The lab is still being created.", todo="Try again when it is ready.", kind="busy")
-        who = _name(participants)
+        who = _name_participants(participants)
         match command.action:
             case "lesson":
                 lesson = find_lesson(self._course, command.text)
@@ -329,6 +329,8 @@ class ClassService:
             )
 
 
-def _name(participants: Sequence[Participant]) -> str:
+def _name_participants(participants: Sequence[Participant]) -> str:
     """Return whom a command concerns: a name, or the number of labs."""
-    return participants[0].name or participants[0].lab if len(participants) == 1 else f"{len(participants)} labs"
+    if len(participants) == 1:
+        return participants[0].name or participants[0].lab
+    return f"{len(participants)} labs"

@@ -30,25 +30,25 @@ class ClassState:
         """Why the last command failed, or why the class cannot be saved."""
         self._course = course
         self._clock = clock
-        self._saved_classroom, self._saved_statuses = classroom, dict(self.statuses)
+        self._saved_classroom = classroom
+        self._saved_statuses = dict(self.statuses)
 
     def update(self, number: int, **changes: Any) -> Participant | None:
         """Change a participant; None if the participant was removed."""
-        participant = next(
-            (participant for participant in self.classroom.participants if participant.number == number), None
-        )
-        if participant is None:
-            return None
-        changed = replace(participant, **changes)
-        self.replace(self.classroom.with_participant(changed))
-        return changed
+        for participant in self.classroom.participants:
+            if participant.number == number:
+                changed = replace(participant, **changes)
+                self.replace(self.classroom.with_participant(changed))
+                return changed
+        return None
 
     def remove(self, lab: str) -> None:
         """Remove the participant with this lab. Their answers remain in the results of the class."""
         if (removed := self.classroom.find_lab(lab)) is None:
             return
         self.replace(self.classroom.without_participant(removed.number))
-        if (last := self.statuses.pop(lab, None)) is not None and last.answers:
+        last = self.statuses.pop(lab, None)
+        if last is not None and last.answers:
             # The next participant may have a lab of the same name.
             self.statuses[f"{lab} {removed.name}"] = ParticipantStatus(answers=last.answers)
 

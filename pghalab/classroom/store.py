@@ -107,10 +107,10 @@ def copy_course(classroom: Classroom) -> Classroom:
         return classroom
     source = Path(classroom.course)
     copy = class_folder() / "course"
-    folders = [path for path in source.iterdir() if path.is_dir() and path.name != FOLDER]
+    ignored = {path.name for path in source.iterdir() if path.is_dir() and path.name != FOLDER}
     try:
         shutil.rmtree(copy, ignore_errors=True)
-        shutil.copytree(source, copy, symlinks=True, ignore=lambda _, names: {path.name for path in folders} & {*names})
+        shutil.copytree(source, copy, symlinks=True, ignore=lambda _, names: ignored.intersection(names))
     except OSError as error:
         raise unusable_file(copy, error) from error
     return replace(classroom, course=str(copy.absolute()))

@@ -40,21 +40,20 @@ def build_timetable(lessons: Iterable[Lesson], start: int) -> Iterator[Timetable
     A break begins between the two lessons that are nearest to its time.
     """
     now = start
-    rested = start
+    working_since = start
     has_eaten = start >= LUNCH
     for lesson in lessons:
-        is_due = _is_nearer_now(now, lesson.minutes, rested + WORK_MINUTES)
-        if (
-            now > start
-            and not has_eaten
-            and (_is_nearer_now(now, lesson.minutes, LUNCH) or (is_due and now >= LUNCH - NEAR_LUNCH))
-        ):
+        is_break_due = _is_nearer_now(now, lesson.minutes, working_since + WORK_MINUTES)
+        is_lunch_due = _is_nearer_now(now, lesson.minutes, LUNCH) or (is_break_due and now >= LUNCH - NEAR_LUNCH)
+        if now > start and not has_eaten and is_lunch_due:
             yield TimetableEntry(now, LUNCH_MINUTES, "Lunch")
-            now = rested = now + LUNCH_MINUTES
+            now += LUNCH_MINUTES
+            working_since = now
             has_eaten = True
-        elif now > rested and is_due:
+        elif now > working_since and is_break_due:
             yield TimetableEntry(now, BREAK_MINUTES, "Break")
-            now = rested = now + BREAK_MINUTES
+            now += BREAK_MINUTES
+            working_since = now
         yield TimetableEntry(now, lesson.minutes, lesson.title, lesson)
         now += lesson.minutes
 

@@ -120,6 +120,7 @@ class ClassServer(CodeServer):
             *(participant.code for participant in classroom.participants),
             *(participant.code for machine in classroom.machines for participant in machine.participants),
         )
+        # Every code is compared, so the time does not show which one matched.
         return any([is_same_code(code, expected) for expected in codes if expected])
 
     def find_source(self, request: web.Request) -> str:
@@ -206,7 +207,8 @@ class ClassServer(CodeServer):
                 return web.json_response({"problem": error.what}, status=400)
             if participant is None:
                 return web.json_response({"problem": "The class is full. Ask the instructor."}, status=409)
-            code = self._joined[viewer, name] = participant.code
+            code = participant.code
+            self._joined[viewer, name] = code
         return web.json_response({"code": code})
 
     async def _join_from_machine(self, request: web.Request) -> web.StreamResponse:
@@ -255,13 +257,10 @@ class ClassServer(CodeServer):
 
     def _find_watched(self, request: web.Request) -> Participant:
         number = request.query.get("number", "")
-        participant = next(
-            (participant for participant in self._service.classroom.participants if str(participant.number) == number),
-            None,
-        )
-        if participant is None:
-            raise web.HTTPNotFound
-        return participant
+        for participant in self._service.classroom.participants:
+            if str(participant.number) == number:
+                return participant
+        raise web.HTTPNotFound
 
     async def _terminal(self, request: web.Request) -> web.StreamResponse:
         """Connect a browser's terminal to a console."""

@@ -17,8 +17,10 @@ MAX_UNSENT = 2_000_000
 """Bytes of output that may wait for a browser. A slower one gets the whole screen again instead."""
 WRITE_TIMEOUT = 20.0
 """Seconds after which a browser that reads nothing is disconnected."""
-MIN_SIZE, MAX_SIZE = (20, 5), (500, 200)
-"""Columns and rows of a console."""
+MIN_SIZE = (20, 5)
+"""The columns and rows of the smallest console."""
+MAX_SIZE = (500, 200)
+"""The columns and rows of the largest console."""
 
 
 class BrowserView:
@@ -43,9 +45,9 @@ class BrowserView:
         self._console = console
         self._output = bytearray()
         self._messages: list[str] = []
-        self._is_last = False
+        self._closes_when_sent = False
         self._waiting = asyncio.Event()
-        self._has_missed = False
+        self._needs_repaint = False
         self._idle = asyncio.Event()
         """Set while the browser has everything."""
         self._idle.set()
@@ -60,8 +62,8 @@ class BrowserView:
         """Show output of the console."""
         if len(self._output) + len(output) > MAX_UNSENT:
             self._output.clear()
-            self._has_missed = True
-        if not self._has_missed:
+            self._needs_repaint = True
+        if not self._needs_repaint:
             self._output += output
         self._wake()
 
@@ -75,7 +77,8 @@ class BrowserView:
         handout at the end of the class. `deliver_file_start` and `open_url` are as in `textual-serve`.
         """
         self._messages.append(json.dumps([kind, value]))
-        self._is_last |= kind == "moved"
+        if kind == "moved":
+            self._closes_when_sent = True
         self._wake()
 
     def _wake(self) -> None:
@@ -92,7 +95,8 @@ class BrowserView:
             while True:
                 await self._waiting.wait()
                 self._waiting.clear()
-                messages, output = self._messages, bytes(self._output)
+                messages = self._messages
+                output = bytes(self._output)
                 self._messages = []
                 self._output = bytearray()
                 async with asyncio.timeout(WRITE_TIMEOUT):
@@ -100,11 +104,11 @@ class BrowserView:
                         await self._browser.send_bytes(output)
                     for message in messages:
                         await self._browser.send_str(message)
-                if self._is_last and not self._messages:
+                if self._closes_when_sent and not self._messages:
                     await self._browser.close()
                     return
-                if self._has_missed:
-                    self._has_missed = False
+                if self._needs_repaint:
+                    self._needs_repaint = False
                     self._console.repaint(self)
                 if not self._waiting.is_set():
                     self._idle.set()

@@ -46,4 +46,6 @@ class ParticipantConsoles:
     def presence(self, lab: str) -> Presence:
         """Return whether the console runs, and whether a browser shows it."""
         console = self.find(lab)
-        return "closed" if not console.running else "here" if console.attended else "away"
+        if not console.running:
+            return "closed"
+        return "here" if console.attended else "away"

@@ -95,7 +95,7 @@ class ConsoleProcess:
         if self.running:
             return
         self.modes.clear()
-        self._process = process = await asyncio.create_subprocess_exec(
+        self._process = await asyncio.create_subprocess_exec(
             *self._command,
             stdin=asyncio.subprocess.PIPE,
             stdout=asyncio.subprocess.PIPE,
@@ -105,10 +105,10 @@ class ConsoleProcess:
             # Signals of the server's terminal are not meant for it.
             start_new_session=True,
         )
-        self._reader = asyncio.create_task(self._read(process), name=f"console of {self.lab}")
+        self._reader = asyncio.create_task(self._read(self._process), name=f"console of {self.lab}")
         self._send_all("opened")
         for view in self._views:
-            self._greet(view)
+            self._reset_terminal(view)
 
     async def close(self, reason: str) -> None:
         """End the console, and let its browsers show the reason until it is opened again."""
@@ -141,7 +141,7 @@ class ConsoleProcess:
                 view.send("shared", True)
             elif self._helper is not None:
                 view.send("asked")
-        self._greet(view)
+        self._reset_terminal(view)
         if self.reason:
             view.send("closed", self.reason)
         if not read_only:
@@ -200,14 +200,16 @@ class ConsoleProcess:
 
     def repaint(self, view: BrowserView) -> None:
         """Draw the whole screen again, for a browser that has missed output."""
-        self._greet(view)
+        self._reset_terminal(view)
         self._send("repaint")
 
     @property
     def _views(self) -> list[BrowserView]:
-        return [*([self.typist] if self.typist is not None else []), *self._watchers]
+        if self.typist is None:
+            return list(self._watchers)
+        return [self.typist, *self._watchers]
 
-    def _greet(self, view: BrowserView) -> None:
+    def _reset_terminal(self, view: BrowserView) -> None:
         """Give a terminal the modes that the console has set so far."""
         if view is not self.typist:
             view.send("size", self._size)
@@ -261,7 +263,7 @@ class ConsoleProcess:
         for view in self._views:
             view.write(output)
 
-    async def tell(self, message: str) -> None:
+    async def forward_message(self, message: str) -> None:
         """Pass a message of `textual-serve` on to the browser that types."""
         if self.typist is not None:
             kind, value = json.loads(message)
@@ -278,7 +280,7 @@ class _Service(AppService):
         super().__init__(
             "",
             write_bytes=console.show,
-            write_str=console.tell,
+            write_str=console.forward_message,
             close=console.end,
             download_manager=console.downloads,
         )
@@ -299,16 +301,18 @@ class _Service(AppService):
         handlers = {b"D": self.on_data, b"M": self.on_meta, b"P": self.on_packed}
         with suppress(asyncio.IncompleteReadError, ConnectionResetError):
             while True:
-                kind, size = await output.readexactly(1), await output.readexactly(4)
-                await handlers[kind](await output.readexactly(int.from_bytes(size, "big")))
+                kind = await output.readexactly(1)
+                size = int.from_bytes(await output.readexactly(4), "big")
+                handle = handlers[kind]
+                await handle(await output.readexactly(size))
 
 
-async def _read_end(stream: asyncio.StreamReader, longest: int = 4000) -> str:
+async def _read_end(stream: asyncio.StreamReader, max_bytes: int = 4000) -> str:
     """Read everything, and return the end of it."""
-    kept = b""
+    tail = b""
     while data := await stream.read(65536):
-        kept = (kept + data)[-longest:]
-    return kept.decode(errors="replace").strip()
+        tail = (tail + data)[-max_bytes:]
+    return tail.decode(errors="replace").strip()
 
 
 def build_environment(environment: Mapping[str, str], size: tuple[int, int]) -> dict[str, str]:

@@ -46,7 +46,12 @@ class Resource:
         return max(0, int(self.available / self.needed))
 
     def __str__(self) -> str:
-        unit, size = ("GiB", GIB) if self.needed >= MIB else ("processors", 1)
+        if self.needed >= MIB:
+            unit = "GiB"
+            size = GIB
+        else:
+            unit = "processors"
+            size = 1
         available = self.available / size
         needed = self.needed / size
         return f"{self.name}: {available:.1f} {unit} for {self.labs} labs, each {needed:.2g} {unit}"

@@ -150,9 +150,9 @@ async def open_lab(
     A new lab gets the nodes of the course. Raises LabError, also if a console controls the lab.
     """
     lock = LabLock(name, doing=doing)
-    until = time.monotonic() + CONSOLE_SECONDS
+    deadline = time.monotonic() + CONSOLE_SECONDS
     while await asyncio.to_thread(lock.acquire) is not None:
-        if time.monotonic() > until:
+        if time.monotonic() > deadline:
             await asyncio.to_thread(lock.__enter__)
             break
         await asyncio.sleep(0.2)

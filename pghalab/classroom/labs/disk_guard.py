@@ -40,7 +40,8 @@ async def pause_large_labs(engine: Engine, labs: Collection[str]) -> dict[str, i
         for container in await engine.containers()
         if container.lab in labs and container.node and container.state == "running"
     ]
-    large = {lab: size for lab, size in (await measure_labs(engine, nodes)).items() if size > DISK_LIMIT}
+    sizes = await measure_labs(engine, nodes)
+    large = {lab: size for lab, size in sizes.items() if size > DISK_LIMIT}
     await lifecycle.run_all(
         engine.call(f"Pausing {node.name}", engine.pause_container, node.id) for node in nodes if node.lab in large
     )

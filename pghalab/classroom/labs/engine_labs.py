@@ -25,9 +25,10 @@ from pghalab.session.snapshots import read_position
 
 log = logging.getLogger(__name__)
 
-BEFORE_MOVE, BEFORE_RETURN = "before-move", "before-return"
-"""The state that a lab had before a move, or before the return to such a state, is saved under these names. A number
-follows if the name is taken."""
+BEFORE_MOVE = "before-move"
+"""The name of the snapshot that is saved before a move. A number follows if the name is taken."""
+BEFORE_RETURN = "before-return"
+"""The name of the snapshot that is saved before a move is undone. A number follows if the name is taken."""
 
 
 class EngineLabs:
@@ -149,7 +150,8 @@ async def list_other_labs() -> list[str]:
         survey = await survey_engine(engine)
     names = {container.lab or "" for container in survey.containers}
     names |= {network.lab or "" for network in survey.networks} | {volume.lab or "" for volume in survey.volumes}
-    return _sort({lab for lab in names if find_group(lab)} - await asyncio.to_thread(_list_folders))
+    own_labs = await asyncio.to_thread(_list_folders)
+    return _sort({lab for lab in names if find_group(lab) and lab not in own_labs})
 
 
 async def choose_group() -> str:

@@ -45,19 +45,19 @@ async def prepare_lesson(lesson: str, report: Report, group: str = FIRST_GROUP) 
     before this one. After an interruption, the next call continues.
     """
     course = load_course()
-    target = lesson
-    lesson = find_shared(course, lesson)
+    shared = find_shared(course, lesson)
     prepared = await _read_prepared(course, group)
-    if lesson not in prepared:
-        activity = f"Preparing lesson {next(lesson.number for lesson in course.lessons if lesson.id == target)}"
+    if shared not in prepared:
+        number = next(candidate.number for candidate in course.lessons if candidate.id == lesson)
+        activity = f"Preparing lesson {number}"
         report(f"{activity}\n")
         async with _lock_preparation():
             # Another process may have prepared it meanwhile.
             prepared = await _read_prepared(course, group)
-            if lesson not in prepared:
-                await _prepare(course, find_lesson(course, lesson), prepared, activity, report, group)
+            if shared not in prepared:
+                await _prepare(course, find_lesson(course, shared), prepared, activity, report, group)
                 prepared = await _read_prepared(course, group)
-    return _begin_at(prepared[lesson], course, target)
+    return _begin_at(prepared[shared], course, lesson)
 
 
 async def _prepare(
@@ -126,7 +126,10 @@ def name_lab(lesson: str, group: str = FIRST_GROUP) -> str:
 def find_start(course: Course, lesson_id: str, prepared: Mapping[str, SnapshotInfo]) -> SnapshotInfo | None:
     """Return the snapshot of the nearest earlier lesson that was prepared; None if there is none."""
     ids = [lesson.id for lesson in course.lessons]
-    return next((prepared[earlier] for earlier in reversed(ids[: ids.index(lesson_id)]) if earlier in prepared), None)
+    for earlier in reversed(ids[: ids.index(lesson_id)]):
+        if earlier in prepared:
+            return prepared[earlier]
+    return None
 
 
 async def _read_prepared(course: Course, group: str) -> dict[str, SnapshotInfo]:
@@ -136,9 +139,11 @@ async def _read_prepared(course: Course, group: str) -> dict[str, SnapshotInfo]:
     prepared = {}
     for lesson in course.lessons:
         if saved := list_finished(volumes, name_lab(lesson.id, group)):
-            # Earlier releases named the snapshot after the lab.
-            names = LessonStart("lesson", course, lesson).snapshot, name_lab(lesson.id).removeprefix("class-")
-            if name := next(filter(saved.get, names), ""):
+            name = LessonStart("lesson", course, lesson).snapshot
+            if name not in saved:
+                # Earlier releases named the snapshot after the lab.
+                name = name_lab(lesson.id).removeprefix("class-")
+            if name in saved:
                 prepared[lesson.id] = saved[name]
     return prepared
 

@@ -104,8 +104,8 @@ def share_places(places: Sequence[Participant], capacities: Sequence[int]) -> li
     """Return the places for each machine, whose capacity is the given number of labs. The emptiest gets the next."""
     shares: list[list[Participant]] = [[] for _ in capacities]
     for place in places:
-        most = max(range(len(capacities)), key=lambda index: capacities[index] - len(shares[index]))
-        shares[most].append(place)
+        emptiest = max(range(len(capacities)), key=lambda index: capacities[index] - len(shares[index]))
+        shares[emptiest].append(place)
     return list(map(tuple, shares))
 
 

@@ -86,8 +86,11 @@ def _list_files(course: Path | None) -> dict[str, bytes]:
         "requirements.txt": "\n".join(sorted(metadata.requires("pghalab") or ())).encode(),
         "constraints.txt": "\n".join(f"{name}=={version}" for name, version in sorted(versions.items())).encode(),
     }
-    for folder, target in ((_PACKAGE, "source/pghalab"), (course, "source/course")):
-        for path in sorted(folder.rglob("*")) if folder is not None else ():
+    folders = {"source/pghalab": _PACKAGE}
+    if course is not None:
+        folders["source/course"] = course
+    for target, folder in folders.items():
+        for path in sorted(folder.rglob("*")):
             if path.is_file() and path.suffix != ".pyc" and ".git" not in path.parts and not is_litter(path):
-                files[f"{target}/{path.relative_to(folder or path).as_posix()}"] = path.read_bytes()
+                files[f"{target}/{path.relative_to(folder).as_posix()}"] = path.read_bytes()
     return files

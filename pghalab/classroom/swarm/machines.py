@@ -65,8 +65,8 @@ async def start_machines(classroom: Classroom) -> None:
         nodes_image = await build_nodes_image(name_lab(classroom.lesson), load_course(), _say_line)
         course = None if classroom.course == BUILTIN else Path(classroom.course)
         image = await build_class_image(engine, nodes_image, course, _say_line)
-        theirs = classroom if course is None else replace(classroom, course=COURSE_FOLDER)
-        await global_service.create_service(engine, theirs, image, nodes_image)
+        remote_classroom = classroom if course is None else replace(classroom, course=COURSE_FOLDER)
+        await global_service.create_service(engine, remote_classroom, image, nodes_image)
         try:
             await _follow_start(engine, classroom)
         except LabError as error:
@@ -94,8 +94,8 @@ def _require_capacity(names: Sequence[str], capacities: Sequence[int], count: in
 async def _follow_start(engine: Engine, classroom: Classroom) -> None:
     """Wait until the servers have started, and print how to fix those that have not."""
     waiting = {machine.node: machine for machine in classroom.machines}
-    until = time.monotonic() + START_SECONDS
-    while waiting and time.monotonic() < until:
+    deadline = time.monotonic() + START_SECONDS
+    while waiting and time.monotonic() < deadline:
         tasks = await global_service.read_tasks(engine)
         for node, machine in tuple(waiting.items()):
             task = tasks.get(node)
@@ -170,8 +170,8 @@ async def end_machines(classroom: Classroom, handouts: Path) -> None:
 
 async def _wait_for_end(engine: Engine, ending: dict[str, Machine]) -> Iterable[Machine]:
     """Wait until the machines have deleted their labs, and return those that have not; raises LabError."""
-    until = time.monotonic() + END_SECONDS
-    while ending and time.monotonic() < until:
+    deadline = time.monotonic() + END_SECONDS
+    while ending and time.monotonic() < deadline:
         tasks = await global_service.read_tasks(engine)
         for node in tuple(ending):
             if (task := tasks.get(node)) is None or task.state == "complete":

@@ -73,7 +73,8 @@ class SwarmService(ClassService):
         name = other.machine.name
         last = other.snapshot
         if other.connected:
-            activity, problem = (f"{name}: {text}" if text else "" for text in (last.activity, last.problem))
+            activity = f"{name}: {last.activity}" if last.activity else ""
+            problem = f"{name}: {last.problem}" if last.problem else ""
             return replace(last, activity=activity, problem=problem)
         joined = tuple(participant for participant in last.participants if not participant.free)
         labs = {
@@ -108,10 +109,10 @@ class SwarmService(ClassService):
         numbers = set(command.participants)
         requests: list[Awaitable[str]] = []
         for other in self._others:
-            theirs = numbers & {participant.number for participant in other.machine.participants}
-            numbers -= theirs
-            if theirs or not command.participants:
-                requests.append(other.run_command(replace(command, participants=tuple(sorted(theirs)))))
+            remote_numbers = numbers & {participant.number for participant in other.machine.participants}
+            numbers -= remote_numbers
+            if remote_numbers or not command.participants:
+                requests.append(other.run_command(replace(command, participants=tuple(sorted(remote_numbers)))))
         if numbers or not command.participants:
             requests.insert(0, super().run_command(replace(command, participants=tuple(sorted(numbers)))))
         answers = await asyncio.gather(*requests, return_exceptions=True)

@@ -134,9 +134,12 @@ def reachable_addresses(host: str) -> list[str]:
     """Return the addresses under which other machines reach a server that listens on `host`."""
     if not ipaddress.ip_address(host).is_unspecified:
         return [host]
-    far = ["192.0.2.1", *(str(network[1]) for network in _list_networks())]
-    far += ["2001:db8::1"] if ":" in host else []
-    addresses = dict.fromkeys(address for address in map(_find_source, far) if address and not is_loopback(address))
+    destinations = ["192.0.2.1", *(str(network[1]) for network in _list_networks())]
+    if ":" in host:
+        destinations.append("2001:db8::1")
+    addresses = dict.fromkeys(
+        address for address in map(_find_source, destinations) if address and not is_loopback(address)
+    )
     return list(addresses) or [LOOPBACK]
 
 
@@ -149,14 +152,14 @@ def _list_networks() -> list[ipaddress.IPv4Network]:
     ]
 
 
-def _find_source(far: str) -> str:
+def _find_source(destination: str) -> str:
     """Return the address that this machine uses to reach another one; empty if it cannot.
 
     Nothing is sent: connecting a UDP socket only selects the local address.
     """
-    family = socket.AF_INET6 if ":" in far else socket.AF_INET
+    family = socket.AF_INET6 if ":" in destination else socket.AF_INET
     with contextlib.suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as probe:
-        probe.connect((far, 9))
+        probe.connect((destination, 9))
         return str(probe.getsockname()[0])
     return ""
 

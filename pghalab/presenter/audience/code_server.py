@@ -68,7 +68,6 @@ HTTP_LOG.addFilter(MalformedRequestFilter())
 MAX_WRONG = 30
 """Wrong codes from one address within `WINDOW_SECONDS`. Then new viewers from there must wait."""
 WINDOW_SECONDS = 60.0
-"""Seconds."""
 MAX_SOURCES = 10_000
 
 
@@ -255,9 +254,13 @@ class CodeServer:
         """Give the browser a cookie with a random name, unless it has one."""
         if self.find_viewer(request) is None:
             response.set_cookie(
-                COOKIE, self._sign(secrets.token_hex(16)), httponly=True, samesite="Strict", path="/",
+                COOKIE,
+                self._sign(secrets.token_hex(16)),
+                httponly=True,
+                samesite="Strict",
+                path="/",
                 secure=request.scheme == "https",
-            )  # fmt: skip
+            )
 
 
 def read_code(request: web.Request) -> str:

@@ -88,7 +88,7 @@ class PageState:
         self.notice = WAITING
         """Why nothing new is shown; empty while the console is connected."""
         self._status = PageStatus("", "", "")
-        self._console = 0.0
+        self._connected_at = 0.0
         """When this console connected. Browsers drop the entries of an earlier one."""
         self._version = 1
         self._parts: dict[str, tuple[int, bytes]] = {}
@@ -100,7 +100,7 @@ class PageState:
         """Show this status; the console is connected."""
         if self.notice:
             self.notice = ""
-            self._console = time.time()
+            self._connected_at = time.time()
             self._parts.clear()
         self._status = status
         self._put_status()
@@ -108,7 +108,8 @@ class PageState:
     def set_entry(self, entry: PageEntry) -> None:
         """Show a step, or its new state."""
         data = to_json(entry)
-        data["text"], data["explanation"] = parse_markdown(entry.text), parse_markdown(entry.explanation)
+        data["text"] = parse_markdown(entry.text)
+        data["explanation"] = parse_markdown(entry.explanation)
         if entry.question is not None:
             data["question"]["text"] = parse_line(entry.question.text)
             data["question"]["options"] = list(map(parse_line, entry.question.options))
@@ -126,7 +127,7 @@ class PageState:
             self._put_status()
 
     def _put_status(self) -> None:
-        self._put("", "status", {**to_json(self._status), "notice": self.notice, "console": self._console})
+        self._put("", "status", {**to_json(self._status), "notice": self.notice, "console": self._connected_at})
 
     def _put(self, name: str, kind: str, data: object) -> None:
         self._version += 1

@@ -31,7 +31,7 @@ class PageProcess:
     async def start(self, listen: str) -> tuple[str, ...]:
         """Serve on this address of the machine and return the URLs; raises LabError."""
         await self.stop()
-        self._process = process = await asyncio.create_subprocess_exec(
+        process = await asyncio.create_subprocess_exec(
             *(sys.executable, "-u", "-m", "pghalab", "--lab", self._lab, "serve", "--listen", listen, "--until-eof"),
             stdin=asyncio.subprocess.PIPE,
             stdout=asyncio.subprocess.PIPE,
@@ -39,6 +39,7 @@ class PageProcess:
             # Signals that the terminal sends to the console are not meant for it.
             start_new_session=True,
         )
+        self._process = process
         assert process.stdout is not None and process.stderr is not None
         urls: list[str] = []
         try:
