@@ -76,9 +76,14 @@ class InputEncoder:
         letter = name if len(name) == 1 else ""
         if not letter and name not in NAMED:
             return b""
-        code = NAMED.get(name) or (letter.upper() if letter.isascii() and letter.isalpha() else "UNIDENTIFIED")
-        if letter == " ":
+        if name in NAMED:
+            code = NAMED[name]
+        elif letter == " ":
             code = "SPACE"
+        elif letter.isascii() and letter.isalpha():
+            code = letter.upper()
+        else:
+            code = "UNIDENTIFIED"
         text = (letter.upper() if modifiers.shift else letter).encode()
         lib.ghostty_key_event_set_action(event, lib.GHOSTTY_KEY_ACTION_PRESS)
         lib.ghostty_key_event_set_key(event, getattr(lib, f"GHOSTTY_KEY_{code}"))
@@ -88,8 +93,8 @@ class InputEncoder:
         lib.ghostty_key_event_set_consumed_mods(event, int(modifiers.shift and bool(letter)))
         lib.ghostty_key_event_set_unshifted_codepoint(event, ord(letter.lower()[0]) if letter else 0)
         lib.ghostty_key_encoder_setopt_from_terminal(self._key_encoder[0], self._screen.handle)
-        encode = lib.ghostty_key_encoder_encode
-        return self._read(encode(self._key_encoder[0], event, self._buffer, _BUFFER_SIZE, self._length), self._buffer)
+        result = lib.ghostty_key_encoder_encode(self._key_encoder[0], event, self._buffer, _BUFFER_SIZE, self._length)
+        return self._read(result, self._buffer)
 
     def press(self, button: str, x: int, y: int, modifiers: Modifiers = NO_MODIFIERS) -> bytes:
         """Return the bytes for a pressed button of BUTTONS; none if the program did not enable the mouse."""
@@ -114,7 +119,8 @@ class InputEncoder:
             lib.ghostty_mouse_event_clear_button(event)
         lib.ghostty_mouse_event_set_mods(event, modifiers.bits)
         lib.ghostty_mouse_event_set_position(event, {"x": x + 0.5, "y": y + 0.5})
-        self._size.screen_width, self._size.screen_height = self._screen.columns, self._screen.rows
+        self._size.screen_width = self._screen.columns
+        self._size.screen_height = self._screen.rows
         self._button_pressed[0] = bool(button) and action == lib.GHOSTTY_MOUSE_ACTION_MOTION
         lib.ghostty_mouse_encoder_setopt_from_terminal(encoder, self._screen.handle)
         lib.ghostty_mouse_encoder_setopt(encoder, lib.GHOSTTY_MOUSE_ENCODER_OPT_SIZE, self._size)

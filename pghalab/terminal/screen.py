@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from functools import lru_cache
 from typing import Any, NamedTuple
@@ -87,7 +88,7 @@ class RowDecoder:
         view = self._view[0]
         # Most cells of most rows are empty, and stripping bytes is faster than unpacking the cells.
         used = len(bytes(engine.ffi.buffer(view.ptr, view.len * _CELL_BYTES)).rstrip(b"\0"))
-        cells: list[int] = engine.ffi.unpack(view.ptr, -(-used // _CELL_BYTES)) if used else []
+        cells: list[int] = engine.ffi.unpack(view.ptr, math.ceil(used / _CELL_BYTES)) if used else []
         visible = self._text_bits | self._style_bits | self._special_bits
         while cells and not cells[-1] & visible:
             cells.pop()
@@ -299,7 +300,8 @@ class Screen:
     def resize(self, columns: int, rows: int) -> None:
         """Change the size, and wrap long lines again."""
         wider = columns > self.columns
-        self.columns, self.rows = max(MIN_SIZE, columns), max(MIN_SIZE, rows)
+        self.columns = max(MIN_SIZE, columns)
+        self.rows = max(MIN_SIZE, rows)
         if wider:
             self._limit_scrollback()
         self._terminal.resize(self.columns, self.rows)
@@ -320,17 +322,20 @@ class Screen:
         while lib.ghostty_render_state_row_iterator_next_dirty(iterator, self._row_number):
             number = int(self._row_number[0])
             self.lines[number] = self._decoder.read_row(iterator)
-            none = lib.ghostty_render_state_row_get(
-                iterator, lib.GHOSTTY_RENDER_STATE_ROW_DATA_SELECTION, self._row_selection
-            )
-            self.selection[number] = (
-                None if none else (int(self._row_selection.start_x), int(self._row_selection.end_x))
-            )
+            self.selection[number] = self._read_selected_columns(iterator)
             changed.append(number)
         lib.ghostty_render_state_get(state, lib.GHOSTTY_RENDER_STATE_DATA_CURSOR, self._cursor)
         self.cursor = self._read_cursor()
         lib.ghostty_render_state_clean(state)
         return changed
+
+    def _read_selected_columns(self, iterator: Any) -> tuple[int, int] | None:
+        lib = self._lib
+        selection = self._row_selection
+        error = lib.ghostty_render_state_row_get(iterator, lib.GHOSTTY_RENDER_STATE_ROW_DATA_SELECTION, selection)
+        if error:
+            return None
+        return int(selection.start_x), int(selection.end_x)
 
     def _read_cursor(self) -> Cursor | None:
         cursor = self._cursor
@@ -360,12 +365,12 @@ class Screen:
     def modes(self) -> Modes:
         """The current modes."""
         mode = self._terminal.mode
+        active_screen = self._terminal.get("active_screen", "GhosttyTerminalScreen")
         return Modes(
             mouse=any(mode(number) for number in (9, 1000, 1002, 1003)),
             paste=mode(2004),
             focus=mode(1004),
-            alternate=self._terminal.get("active_screen", "GhosttyTerminalScreen")
-            == self._lib.GHOSTTY_TERMINAL_SCREEN_ALTERNATE,
+            alternate=active_screen == self._lib.GHOSTTY_TERMINAL_SCREEN_ALTERNATE,
             alternate_scroll=mode(1007),
         )
 

@@ -46,8 +46,11 @@ class Selection:
         """Start a selection at a visible cell; select a word or line immediately."""
         self.clear()
         anchor = self._ffi.new("GhosttyTrackedGridRef*")
-        if not load_engine().track(self._screen.handle, self._point(x, y), anchor):
-            self._anchor, self._unit, self._anchor_screen = anchor, unit, self._current_screen
+        error = load_engine().track(self._screen.handle, self._point(x, y), anchor)
+        if not error:
+            self._anchor = anchor
+            self._unit = unit
+            self._anchor_screen = self._current_screen
         if unit is not Unit.CELL:
             self.extend(x, y)
 
@@ -63,7 +66,8 @@ class Selection:
             return
         end = self._terminal_ref(x, y)
         selection = self._new_struct("GhosttySelection")
-        selection.start, selection.end = start[0], end[0]
+        selection.start = start[0]
+        selection.end = end[0]
         if self._unit is not Unit.CELL:
             first = self._unit_at(start)
             last = self._unit_at(end)

@@ -12,10 +12,12 @@ from pghalab.theme import OK, QUIET
 
 def format_estimates(values: Sequence[ValueCount], label: str = "Your estimates: ") -> Content:
     """Return the estimates in one line, with the measured value highlighted between them."""
-    parts = [
-        Content.styled(f" {value.text} ", f"bold reverse {OK}")
-        if not value.count
-        else Content(f"{value.text} ×{value.count}" if value.count > 1 else value.text)
-        for value in values
-    ]
+    parts = []
+    for value in values:
+        if not value.count:
+            parts.append(Content.styled(f" {value.text} ", f"bold reverse {OK}"))
+        elif value.count > 1:
+            parts.append(Content(f"{value.text} ×{value.count}"))
+        else:
+            parts.append(Content(value.text))
     return Content.assemble((label, QUIET), Content("  ").join(parts))

@@ -35,10 +35,12 @@ def describe_problem(node: DOMNode, state: SessionState, *, offers_recording: bo
     # The first problem is enough, without what was expected.
     text = repair.problem.split(" (expected")[0].split("; ")[0].rstrip(".")
     # Names of nodes and programs keep their case.
-    text = f"T{text[1:]}" if text.startswith("the ") else text
+    if text.startswith("the "):
+        text = f"T{text[1:]}"
     # A lesson that cannot begin yet is no fault of the lab.
-    sign, style = ("!", WARN) if repair.by == "prepare" else ("✗", BAD)
-    return (plain(f"{sign} {text}. ") + key).stylize(f"bold {style}")
+    if repair.by == "prepare":
+        return (plain(f"! {text}. ") + key).stylize(f"bold {WARN}")
+    return (plain(f"✗ {text}. ") + key).stylize(f"bold {BAD}")
 
 
 def describe_way_back(node: DOMNode, state: SessionState) -> Content:

@@ -44,7 +44,10 @@ class MapView(StableStatic):
 
     def _paint(self) -> None:
         width, height = self.content_size
-        if width and (lines := self.draw(self._cluster, width, height)) != self._lines:
+        if not width:
+            return
+        lines = self.draw(self._cluster, width, height)
+        if lines != self._lines:
             self._lines = lines
             self.set_text(Content("\n").join(map(theme.line_content, lines)))
 
@@ -58,7 +61,8 @@ class MapView(StableStatic):
         if len(lines) > height:
             return draw_strip(cluster, width)
         margin = Cell(" " * ((width - max(map(measure_line, lines))) // 2))
-        return ((),) * ((height - len(lines)) // 3) + tuple((margin, *line) for line in lines)
+        blank_lines = ((),) * ((height - len(lines)) // 3)
+        return blank_lines + tuple((margin, *line) for line in lines)
 
 
 class MapStrip(MapView):
@@ -97,7 +101,8 @@ class SelectableMap(MapView):
         self._map = lay_out_map(cluster, max(width, LEAST_WIDTH), height, self._overlay)
         self._origin = Offset((width - self._map.width) // 2, (height - len(self._map.lines)) // 3).clamped
         margin = Cell(" " * self._origin.x)
-        return ((),) * self._origin.y + tuple((margin, *line) for line in self._map.lines)
+        blank_lines = ((),) * self._origin.y
+        return blank_lines + tuple((margin, *line) for line in self._map.lines)
 
     def on_click(self, event: events.Click) -> None:
         """Report the node below the pointer."""

@@ -16,7 +16,8 @@ def arrange_in_columns(lines: Sequence[Content], width: int, *, height: int = 1)
     right = lines[half:]
     if len(lines) <= max(height, 1):
         return list(lines)
-    left_width, right_width = (max(line.cell_length for line in column) for column in (left, right))
+    left_width = max(line.cell_length for line in left)
+    right_width = max(line.cell_length for line in right)
     if left_width + GAP + right_width > width:
         return list(lines)
     return [

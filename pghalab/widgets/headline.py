@@ -24,7 +24,8 @@ class Headline(StableStatic):
 
     def show(self, line: Line, prefix: Content | None = None) -> None:
         """Show a line of `build_headline`, after a text that is never left out."""
-        self._line, self._prefix = line, prefix or Content("")
+        self._line = line
+        self._prefix = prefix or Content("")
         self._paint()
 
     def on_resize(self) -> None:

@@ -50,11 +50,13 @@ class KeyTable:
             self._others["In a shell"] = self._list_rows((name, ACTIONS[name].label) for name in names)
 
     def _list_rows(self, labels: Iterable[tuple[str, str]]) -> list[KeyRow]:
-        return [
-            KeyRow([format_key(key) for key in keys(self._screen, name)] if name in ACTIONS else [name], label)
-            for name, label in labels
-            if name not in ACTIONS or self._policy.allows(name)
-        ]
+        rows = []
+        for name, label in labels:
+            if name not in ACTIONS:
+                rows.append(KeyRow([name], label))
+            elif self._policy.allows(name):
+                rows.append(KeyRow([format_key(key) for key in keys(self._screen, name)], label))
+        return rows
 
     def _list_active_keys(self, listed: Container[str]) -> list[KeyRow]:
         """Return the keys that are not listed yet: the screen's, then the focused widget's, then the global ones."""
@@ -70,18 +72,13 @@ class KeyTable:
         main = {purpose: rows for purpose, rows in self._main.items() if rows}
         purpose_width = max(map(len, main), default=0) + GAP
         lines = iter(_align([row for rows in main.values() for row in rows]))
-        blocks = [
-            [
-                Content.styled(("" if at else purpose).ljust(purpose_width), "bold") + next(lines)
-                for at in range(len(rows))
-            ]
-            for purpose, rows in main.items()
-        ]
-        blocks += [
-            [Content.styled(title, "bold"), *arrange_in_columns(_align(rows), width)]
-            for title, rows in self._others.items()
-            if rows
-        ]
+        blocks = []
+        for purpose, rows in main.items():
+            headings = [purpose] + [""] * (len(rows) - 1)
+            blocks.append([Content.styled(heading.ljust(purpose_width), "bold") + next(lines) for heading in headings])
+        for title, rows in self._others.items():
+            if rows:
+                blocks.append([Content.styled(title, "bold"), *arrange_in_columns(_align(rows), width)])
         return Content("\n\n").join(Content("\n").join(block) for block in blocks)
 
 

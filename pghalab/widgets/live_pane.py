@@ -105,7 +105,8 @@ class LivePane(KeyScroll):
         if not width:
             return
         left = f"{self.key_label}{self.heading}{'  ← →' if self.too_wide else ''} "
-        self._age_shown = age, style = self._age()
+        self._age_shown = self._age()
+        age, style = self._age_shown
         right = f" {age}" if age else ""
         title = Content.assemble(
             left, ("─" * (width - len(left) - len(right)), "not bold $secondary 35%"), (right, style)
@@ -309,7 +310,10 @@ class EventsPane(LivePane):
 
     def build_table(self, width: int = 0) -> TableView:
         """Return the events, the newest first."""
-        return render.build_events(self.cluster.events[-MAX_EVENTS if width else 0 :])
+        events = self.cluster.events
+        if width:
+            events = events[-MAX_EVENTS:]
+        return render.build_events(events)
 
 
 PANE_ORDER = ("map", "nodes", "writes", "patroni", "etcd", "events")
@@ -330,7 +334,9 @@ class PaneColumn(KeyScroll, can_focus=False):
     def __init__(self, *, id: str | None = None, with_events: bool = False) -> None:  # noqa: A002
         """`with_events` shows the events without a request."""
         super().__init__(id=id)
-        self._on_request = set(ON_REQUEST) - {"events"} if with_events else set(ON_REQUEST)
+        self._on_request = set(ON_REQUEST)
+        if with_events:
+            self._on_request.discard("events")
         self._hidden: Collection[str] = ()
         """The panes that the user hid."""
         self._added: Collection[str] = ()
@@ -368,8 +374,9 @@ class PaneColumn(KeyScroll, can_focus=False):
         self._display_panes()
         panes = list(self.query_children(LivePane))
         order = sorted(panes, key=lambda pane: (pane.id != "map", pane.id not in names, PANE_ORDER.index(str(pane.id))))
-        for pane in order if order != panes else ():
-            self.move_child(pane, before=self.query_one("#hidden"))
+        if order != panes:
+            for pane in order:
+                self.move_child(pane, before=self.query_one("#hidden"))
         # The events would leave no room for the panes below them.
         self.query_one(EventsPane).set_class(order[-1].id != "events", "-above")
 
@@ -386,8 +393,8 @@ class PaneColumn(KeyScroll, can_focus=False):
 
     def _display_panes(self) -> None:
         for pane in self.query_children(LivePane):
-            is_wanted = pane.id not in self._on_request or pane.id in (*self._added, *self._watched)
-            pane.display = pane.available and is_wanted and pane.id not in self._hidden
+            is_requested = pane.id not in self._on_request or pane.id in (*self._added, *self._watched)
+            pane.display = pane.available and is_requested and pane.id not in self._hidden
 
     def add(self, name: str) -> None:
         """Show a pane that is only shown on request."""

@@ -73,28 +73,25 @@ class Outline(Choices):
             for title, lessons in parts
             if title and lessons
         }
-        rows = [
-            (headings.get(lesson.id, ""), lesson, text(lesson.title), *lesson_state(lesson, states, skipped))
-            for _, lessons in parts
-            for lesson in lessons
-        ]
+        shown_lessons = [lesson for _, lessons in parts for lesson in lessons]
         # A part can be optional as a whole. Its lessons may still be what a user came for, so they have no label.
         mixed = {lesson.part for lesson in course.lessons if not lesson.optional}
         recommended = (course.first_failure, *on_route)
-        for heading, lesson, title, word, label in rows:
-            if heading:
-                prompts[f"part:{lesson.id}"] = plain(heading)
-            prompts[f"lesson:{lesson.id}"] = self._lesson(
+        for lesson in shown_lessons:
+            if lesson.id in headings:
+                prompts[f"part:{lesson.id}"] = plain(headings[lesson.id])
+            state, label = lesson_state(lesson, states, skipped)
+            prompts[f"lesson:{lesson.id}"] = self._format_lesson(
                 lesson,
-                title,
-                word,
+                text(lesson.title),
+                state,
                 label,
                 optional=lesson.optional and lesson.part in mixed and lesson not in recommended,
                 beside=bool(on_route) and lesson not in on_route,
             )
             if step is not None and any(step.id == lesson_step.id for lesson_step in lesson.steps):
                 for lesson_step in lesson.steps:
-                    prompts[f"step:{lesson_step.id}"] = _step(
+                    prompts[f"step:{lesson_step.id}"] = _format_step(
                         lesson_step, states.get(lesson_step.id, "unseen"), lesson_step.id == step.id, text
                     )
         if list(prompts) == list(self._shown):
@@ -122,25 +119,29 @@ class Outline(Choices):
             self.scroll_to_region(Region(0, at - 1, 1, 1), force=True, animate=False, immediate=True)
         super().scroll_to_highlight(top)
 
-    def _lesson(self, lesson: Lesson, title: str, word: str, label: str, *, optional: bool, beside: bool) -> Content:
-        sign, style = state_symbol(word)
-        tail = f" · {label}" if word == "begun" else ""
+    def _format_lesson(
+        self, lesson: Lesson, title: str, state: str, label: str, *, optional: bool, beside: bool
+    ) -> Content:
+        sign, style = state_symbol(state)
+        tail = f" · {label}" if state == "begun" else ""
         if optional:
             tail += " · optional"
         return Content.assemble(
             (f"{sign} ", style),
             (f"{lesson.number:>2}  ", QUIET),
             plain(title, QUIET if beside else ""),
-            (tail, style if word == "begun" else QUIET),
+            (tail, style if state == "begun" else QUIET),
         )
 
 
-def _step(step: Step, state: StepState | Literal["unseen"], here: bool, text: Callable[[str], str]) -> Content:
+def _format_step(
+    step: Step, state: StepState | Literal["unseen"], is_current: bool, text: Callable[[str], str]
+) -> Content:
     sign, style = state_symbol(state)
     optional = " · optional" if step.optional else ""
     return Content.assemble(
-        ("   ▸ " if here else "     ", "bold"),
+        ("   ▸ " if is_current else "     ", "bold"),
         (f"{sign} ", style),
-        plain(text(step.title), "bold" if here else ""),
+        plain(text(step.title), "bold" if is_current else ""),
         (optional, QUIET),
     )

@@ -65,10 +65,11 @@ class Table(Static):
         first = (first[0], min(first[1], room))
         pages = [[first]]
         space = room - first[1]
+        if space <= MIN_COLUMN_SPACE:
+            return pages
         left = space
-        for at, width in (
-            sorted(others, key=lambda pair: self._columns[pair[0]].rank) if space > MIN_COLUMN_SPACE else ()
-        ):
+        others.sort(key=lambda pair: self._columns[pair[0]].rank)
+        for at, width in others:
             width = min(width + 2, space)
             if width > left:
                 pages.append([first])
@@ -84,16 +85,18 @@ class Table(Static):
             self._set_content(Content(""))
             return
         self._page = min(self._page, len(pages) - 1)
-        columns = self._columns
-        titles = [_cell(Content.styled(columns[at].title, "dim"), w, columns[at].right) for at, w in pages[self._page]]
-        lines = [Content("  ").join(titles)]
-        lines += [
-            Content("  ").join(_cell(row[at], w, columns[at].right) for at, w in pages[self._page])
-            if len(row) > 1
-            else row[0]
-            for row in self._rows
-        ]
+        page = pages[self._page]
+        titles = [Content.styled(column.title, "dim") for column in self._columns]
+        lines = [self._join_cells(titles, page)]
+        for row in self._rows:
+            if len(row) > 1:
+                lines.append(self._join_cells(row, page))
+            else:
+                lines.append(row[0])
         self._set_content(Content("\n").join(lines))
+
+    def _join_cells(self, row: Sequence[Content], page: Sequence[tuple[int, int]]) -> Content:
+        return Content("  ").join(_cell(row[index], width, self._columns[index].right) for index, width in page)
 
     def _set_content(self, content: Content) -> None:
         if content.is_same(self._painted):

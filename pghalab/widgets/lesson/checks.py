@@ -56,7 +56,7 @@ class ChecksView(StableStatic):
         self._passed |= {(result.number, result.node) for result in status.results if result.ok}
 
         def explain(results: Sequence[CheckResult], *, is_due: bool) -> list[Content]:
-            due = [r for r in results if is_due or (r.known and (r.number, r.node) in self._passed)]
+            due = [result for result in results if is_due or self._has_passed_before(result)]
             shown = [result for result in due if result.is_reworded or not brief]
             # After a check has failed, the later ones mostly repeat it. The lesson's own words add something.
             return _list_reasons([result for result in shown if result.number == shown[0].number or result.is_reworded])
@@ -67,14 +67,19 @@ class ChecksView(StableStatic):
             self._rows.append(_format_goal(goal, text, running=running))
             reasons = [] if goal.reached else explain(goal.failures, is_due=has_begun or not untried)
             style = QUIET if running or untried else ""
-            # While the checks wait, the later ones fail only because the first one does.
-            self._rows += [(Content("  "), reason.stylize(style)) for reason in reasons[: 1 if running else None]]
+            if running:
+                # While the checks wait, the later ones fail only because the first one does.
+                reasons = reasons[:1]
+            self._rows += [(Content("  "), reason.stylize(style)) for reason in reasons]
         if not status.done:
             is_due = all(goal.reached for goal in goals) or not (untried or running)
             sign = Content.styled("! ", WARN)
             self._rows += [(sign, reason) for reason in explain(list_other_failures(step, status), is_due=is_due)]
         self.display = True
         self._wrap_rows()
+
+    def _has_passed_before(self, result: CheckResult) -> bool:
+        return result.known and (result.number, result.node) in self._passed
 
     def on_resize(self) -> None:
         """Wrap the goals again."""
@@ -85,8 +90,11 @@ class ChecksView(StableStatic):
         lines = []
         for sign, text in self._rows:
             width = self.content_size.width - sign.cell_length
-            first, *others = (text.wrap(width) if width > 0 else []) or [text]
-            lines += [sign + first.rstrip(), *(Content(" " * sign.cell_length) + line.rstrip() for line in others)]
+            wrapped = text.wrap(width) if width > 0 else []
+            first, *others = wrapped or [text]
+            indent = Content(" " * sign.cell_length)
+            lines.append(sign + first.rstrip())
+            lines += [indent + line.rstrip() for line in others]
         self.set_text(Content("\n").join(lines))
 
     def show(
@@ -111,7 +119,10 @@ class ChecksView(StableStatic):
             return
         self.display = True
         text = _list_checks(status, expected, running=running, untried=untried)
-        self.set_text(Content("\n").join([text.split("\n")[0], *_list_own_words(status)]) if brief else text)
+        if brief:
+            heading = text.split("\n")[0]
+            text = Content("\n").join([heading, *_list_own_words(status)])
+        self.set_text(text)
 
 
 def describe_status(status: StepStatus) -> str:
@@ -122,7 +133,8 @@ def describe_status(status: StepStatus) -> str:
 def _format_goal(goal: Goal, text: Callable[[str], str], *, running: bool) -> _Row:
     sentence = paragraph(text(goal.text))
     if not goal.reached:
-        return Content.styled("◐ ", WARN) if running else Content("○ "), sentence
+        sign = Content.styled("◐ ", WARN) if running else Content("○ ")
+        return sign, sentence
     has_changed = any(result.known for result in goal.failures)
     return Content.styled("✓ ", OK), sentence + Content.styled(" · has changed since" if has_changed else "", QUIET)
 
@@ -163,34 +175,47 @@ def _list_checks(status: StepStatus, expected: int, *, running: bool, untried: b
     for result in status.results:
         groups.setdefault(result.check, []).append(result)
     if not groups:
-        word = "checking…" if running else f"{expected} passed" if status.done else f"{expected} not run yet"
-        return Content.assemble(("Checks  ", "bold"), (word, QUIET))
-    holding = sum(all(result.ok for result in group) for group in groups.values())
-    head_style = OK if holding == len(groups) else QUIET if untried else WARN
+        if running:
+            summary = "checking…"
+        elif status.done:
+            summary = f"{expected} passed"
+        else:
+            summary = f"{expected} not run yet"
+        return Content.assemble(("Checks  ", "bold"), (summary, QUIET))
+    passed = sum(all(result.ok for result in group) for group in groups.values())
+    if passed == len(groups):
+        head_style = OK
+    elif untried:
+        head_style = QUIET
+    else:
+        head_style = WARN
     # The cluster may have changed since the step was done.
-    head = f"{holding} of {len(groups)} {'passed' if status.done and not running else 'pass'}"
+    head = f"{passed} of {len(groups)} {'passed' if status.done and not running else 'pass'}"
     lines = [Content.assemble(("Checks  ", "bold"), (head, head_style))]
     for check, group in groups.items():
-        good = [result.node for result in group if result.ok and result.node]
-        bad = [result for result in group if not result.ok]
-        if not bad:
-            where = f"  {format_node_names(good)}" if good else ""
+        passing_nodes = [result.node for result in group if result.ok and result.node]
+        failures = [result for result in group if not result.ok]
+        if not failures:
+            where = f"  {format_node_names(passing_nodes)}" if passing_nodes else ""
             lines.append(Content.assemble(("✓ ok  ", OK), plain(check), (where, QUIET)))
             continue
-        unknown = not any(result.known for result in bad)
+        unknown = not any(result.known for result in failures)
         if untried and not unknown:
-            same, *others = _group_alike(bad)
+            same, *others = _group_alike(failures)
             nodes = format_node_names([result.node for alike in others for result in alike if result.node])
             more = f" · also open on {nodes}" if nodes else ""
-            saw = f"  {_name_nodes(same) if same[0].wanted else ''}{shorten(same[0].saw)}{more}"
-            lines.append(Content.assemble(("○ not yet  ", QUIET), plain(check), plain(saw, QUIET)))
+            finding = f"  {_name_nodes(same) if same[0].wanted else ''}{shorten(same[0].saw)}{more}"
+            lines.append(Content.assemble(("○ not yet  ", QUIET), plain(check), plain(finding, QUIET)))
             continue
-        symbol = (
-            ("? cannot be checked  ", WARN) if unknown else ("◐ not yet  ", WARN) if running else ("✗ failed  ", BAD)
-        )
-        where = f"  passes on {format_node_names(good)}" if good else ""
+        if unknown:
+            symbol = ("? cannot be checked  ", WARN)
+        elif running:
+            symbol = ("◐ not yet  ", WARN)
+        else:
+            symbol = ("✗ failed  ", BAD)
+        where = f"  passes on {format_node_names(passing_nodes)}" if passing_nodes else ""
         lines.append(Content.assemble(symbol, plain(check), (where, QUIET)))
-        lines += [Content("     ") + _describe_failure(same) for same in _group_alike(bad)]
+        lines += [Content("     ") + _describe_failure(same) for same in _group_alike(failures)]
     return Content("\n").join(lines)
 
 

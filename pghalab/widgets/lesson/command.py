@@ -51,7 +51,8 @@ def wrap_command(line: str, width: int) -> list[str]:
     room = max(2, width - len(WRAP_MARK))
     rows = [""]
     for word in _split_words(line, room):
-        if rows[-1] and cell_len((rows[-1] + word).rstrip()) > (room if len(rows) > 1 else width):
+        limit = room if len(rows) > 1 else width
+        if rows[-1] and cell_len((rows[-1] + word).rstrip()) > limit:
             rows.append("")
         rows[-1] += word
     return rows
@@ -60,8 +61,14 @@ def wrap_command(line: str, width: int) -> list[str]:
 def _split_words(line: str, width: int) -> Iterator[str]:
     """Yield the words with the spaces after them. Only a word that is longer than a row is split."""
     for word in _WORD.findall(line):
-        for part in _PART.findall(word) if cell_len(word.rstrip()) > width else (word,):
-            yield from chop_cells(part, width) if cell_len(part.rstrip()) > width else (part,)
+        if cell_len(word.rstrip()) <= width:
+            yield word
+            continue
+        for part in _PART.findall(word):
+            if cell_len(part.rstrip()) <= width:
+                yield part
+            else:
+                yield from chop_cells(part, width)
 
 
 class CommandView(Static):
@@ -79,10 +86,14 @@ class CommandView(Static):
 
     def show(self, command: StepCommand | None, remark: Content | None = None, parts: Sequence[str] = ()) -> None:
         """Show the command, or each of its `parts` after a prompt. The remark follows as ordinary text."""
-        if command is not None and command.asked:
+        if command is None or not command.text:
+            self.show_all([], remark)
+            return
+        if command.asked:
             parts = split_commands(command.text)
-        commands = [replace(command, text=part) for part in parts or [command.text]] if command and command.text else []
-        self.show_all(commands, remark)
+        if not parts:
+            parts = [command.text]
+        self.show_all([replace(command, text=part) for part in parts], remark)
 
     def show_all(self, commands: Sequence[StepCommand], remark: Content | None = None) -> None:
         """Show several commands, each after its own prompt."""
@@ -129,9 +140,14 @@ class CommandView(Static):
 
     def get_selection(self, selection: Selection) -> tuple[str, str] | None:
         """Return the selected text without the marks and line breaks of the wrapping, so that it can be pasted."""
-        picked = ""
+        selected = ""
         for number, (mark, row) in enumerate(self._list_rows(self.content_size.width)):
-            if (span := selection.get_span(number)) is not None:
-                start, end = (max(0, column - len(mark)) for column in span)
-                picked += ("\n" if picked and not mark else "") + row.plain[start : None if span[1] == -1 else end]
-        return picked, "\n"
+            span = selection.get_span(number)
+            if span is None:
+                continue
+            start = max(0, span[0] - len(mark))
+            end = None if span[1] == -1 else max(0, span[1] - len(mark))
+            if selected and not mark:
+                selected += "\n"
+            selected += row.plain[start:end]
+        return selected, "\n"

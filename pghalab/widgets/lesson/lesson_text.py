@@ -28,10 +28,14 @@ class FairTableContent(MarkdownTableContent):
         columns = list(zip(self.headers, *self.rows, strict=False))
         available = self.size.width - (_PADDING + 1) * len(columns) + 1
         texts = [[cell.plain for cell in column] for column in columns]
-        widths = share_width([max(map(cell_len, column)) for column in texts],
-                             [max(cell_len(word) for cell in column for word in (cell.split() or [""]))
-                              for column in texts], available)  # fmt: skip
+        cell_widths = [max(map(cell_len, column)) for column in texts]
+        word_widths = [_measure_longest_word(column) for column in texts]
+        widths = share_width(cell_widths, word_widths, available)
         self.styles.grid_columns = " ".join(str(width + _PADDING) for width in widths) if widths else "auto"
+
+
+def _measure_longest_word(cells: Sequence[str]) -> int:
+    return max((cell_len(word) for cell in cells for word in cell.split()), default=0)
 
 
 class FairTable(MarkdownTable):

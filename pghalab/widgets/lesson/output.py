@@ -192,8 +192,9 @@ class OutputView(ScrollView, ScrollKeys, can_focus=True):
     @property
     def _folded_height(self) -> int:
         """The number of rows of a folded output: half as many again as of one that scrolls."""
-        most = self.styles.base.max_height
-        return (int(most.value) if most is not None and most.unit is Unit.CELLS else MAX_ROWS) * 3 // 2
+        max_height = self.styles.base.max_height
+        rows = int(max_height.value) if max_height is not None and max_height.unit is Unit.CELLS else MAX_ROWS
+        return rows * 3 // 2
 
     def _wrap(self, width: int) -> None:
         self._wrap_width = width
@@ -228,7 +229,9 @@ class OutputView(ScrollView, ScrollKeys, can_focus=True):
         if self._rows[line].is_marked:
             style = self.get_component_rich_style("output--marked")
         segments = [Segment(text, style)]
-        if (selection := self.text_selection) is not None and (span := selection.get_span(line)) is not None:
+        selection = self.text_selection
+        span = selection.get_span(line) if selection is not None else None
+        if span is not None:
             start, end = span
             end = len(text) if end == -1 else end
             highlight = self.screen.get_component_rich_style("screen--selection")
@@ -241,14 +244,17 @@ class OutputView(ScrollView, ScrollKeys, can_focus=True):
 
     def get_selection(self, selection: Selection) -> tuple[str, str] | None:
         """Return the selected text with the original line breaks."""
-        picked = ""
+        selected = ""
         for number, row in enumerate(self._rows):
             if (span := selection.get_span(number)) is None:
                 continue
             start, end = span
-            joint = "" if not picked or row.continues else "\n"
-            picked += joint + row.text[start : None if end == -1 else end]
-        return picked, "\n"
+            if end == -1:
+                end = len(row.text)
+            if selected and not row.continues:
+                selected += "\n"
+            selected += row.text[start:end]
+        return selected, "\n"
 
     def selection_updated(self, selection: Selection | None) -> None:
         """Highlight the selection."""

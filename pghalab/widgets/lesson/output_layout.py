@@ -76,7 +76,9 @@ class OutputWords:
     def _find_words(self, lines: Sequence[str]) -> Iterator[Mention]:
         for word in self.words:
             starts = [(at, line.find(word)) for at, line in enumerate(lines) if word in line]
-            for at, start in starts if len(starts) <= MOST_MENTIONS else starts[:1]:
+            if len(starts) > MOST_MENTIONS:
+                starts = starts[:1]
+            for at, start in starts:
                 yield Mention(at, start, start + len(word))
 
     def _find_patterns(self, lines: Sequence[str]) -> Iterator[Mention]:
@@ -89,7 +91,9 @@ class OutputWords:
                 match = regex.search(pattern, text, regex.MULTILINE, timeout=TIMEOUT)
             except (TimeoutError, regex.error):
                 continue  # The check or the estimate that has the pattern reports this.
-            for place in {match.start(), match.end() - 1} if match is not None and match[0] else ():
+            if match is None or not match[0]:
+                continue
+            for place in {match.start(), match.end() - 1}:
                 at = text.count("\n", 0, place)
                 begin = text.rfind("\n", 0, place) + 1
                 line = lines[at]
@@ -108,7 +112,9 @@ class OutputWords:
             if label is not None and f" {label[1].lower()} " in self.text:
                 places.setdefault(label[1], []).append(at)
         for line_numbers in places.values():
-            for at in line_numbers if len(line_numbers) <= MOST_MENTIONS else line_numbers[:1]:
+            if len(line_numbers) > MOST_MENTIONS:
+                line_numbers = line_numbers[:1]
+            for at in line_numbers:
                 yield Mention(at, 0, len(lines[at]))
 
     def find_columns(self, lines: Sequence[str]) -> Iterator[Mention]:
@@ -181,8 +187,9 @@ def lay_out(
     rows = []
     for number, line in enumerate(lines):
         start = 0
-        for text in (tables[number],) if number in tables else wrap_line(line, width):
-            rows.append(OutputRow(text, start > 0, number, start, number in marked))
+        texts = (tables[number],) if number in tables else wrap_line(line, width)
+        for text in texts:
+            rows.append(OutputRow(text, continues=start > 0, line=number, start=start, is_marked=number in marked))
             start += len(text)
     if not height or len(rows) <= height:
         return rows
@@ -219,6 +226,7 @@ def _fold_rows(rows: Sequence[OutputRow], height: int, named: Collection[int], k
         others = sorted(range(len(rows)), key=lambda at: min((at < mark, abs(at - mark)) for mark in marked))
     else:
         visible = {*named, 0, last}
+        # Take rows from the top and from the bottom in turn.
         others = [at // 2 + 1 if at % 2 else last - at // 2 for at in range(1, last)]
     for at in others:
         # One more row can also need a row for the gap behind it.
@@ -232,7 +240,8 @@ def _fold_rows(rows: Sequence[OutputRow], height: int, named: Collection[int], k
             result.append(OutputRow(f"{FOLD} {gap} more lines{key} {FOLD}"))
         else:
             result += rows[before + 1 : at]
-        result += rows[at : at + 1]
+        if at <= last:
+            result.append(rows[at])
     return result
 
 
@@ -248,13 +257,21 @@ def wrap_line(line: str, width: int) -> tuple[str, ...]:
         return (line,)
     rows = []
     while cell_len(line) > width:
-        cut = max(1, len(set_cell_size(line, width).rstrip())) if not line.isascii() else width
-        if line.isascii():
-            space, *others = (line.rfind(mark, width // 2, cut) + 1 for mark in " &,/:")
-            cut = space or max(others) or cut
+        cut = _find_line_break(line, width)
         rows.append(line[:cut])
         line = line[cut:]
     return (*rows, line)
+
+
+def _find_line_break(line: str, width: int) -> int:
+    """Return how many characters of a long line belong in its first row."""
+    if not line.isascii():
+        return max(1, len(set_cell_size(line, width).rstrip()))
+    for separators in (" ", "&,/:"):
+        position = max(line.rfind(separator, width // 2, width) for separator in separators)
+        if position >= 0:
+            return position + 1
+    return width
 
 
 def _is_framed(line: str) -> bool:
@@ -286,11 +303,9 @@ def _fold_tables(lines: Sequence[str], width: int, mentions: Collection[Mention]
         while last + 1 < len(lines) and _is_row(lines[last + 1], bounds):
             last += 1
         table_mentions = [mention for mention in mentions if first <= mention.line <= last]
-        columns = (
-            _choose_columns(bounds, width, table_mentions)
-            if any(mention.end > width for mention in table_mentions)
-            else None
-        )
+        columns = None
+        if any(mention.end > width for mention in table_mentions):
+            columns = _choose_columns(bounds, width, table_mentions)
         for number in range(first, last + 1):
             line = lines[number]
             table_lines[number] = line if columns is None else _fold_columns(line, border, bounds, columns)
@@ -334,7 +349,8 @@ def _fold_columns(line: str, border: str, bounds: Sequence[int], columns: Sequen
     for before, column in pairwise([-1, *columns, len(bounds) - 1]):
         if column - before > 1:
             text += fold + source[bounds[column] : bounds[column] + 1]
-        text += source[bounds[column] + 1 : bounds[column + 1] + 1] if column < len(bounds) - 1 else ""
+        if column < len(bounds) - 1:
+            text += source[bounds[column] + 1 : bounds[column + 1] + 1]
     if _is_title(line):
         title = f"{line.rstrip('-+ ')} "
         text = title + text[len(title) :]

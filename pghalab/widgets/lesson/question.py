@@ -108,8 +108,8 @@ class QuestionCard(Vertical):
     def _explain(self, choice: int) -> None:
         self._answer = choice
         right = choice == self.question.right and not self.hides_answer
-        symbol, style = ("✓ Right. ", OK) if right else ("✗ Not quite. ", BAD)
-        text = Content.assemble((symbol, f"bold {style}"), paragraph(self._text(self.question.explain[choice])))
+        verdict = ("✓ Right. ", f"bold {OK}") if right else ("✗ Not quite. ", f"bold {BAD}")
+        text = Content.assemble(verdict, paragraph(self._text(self.question.explain[choice])))
         self.query_one(".explain", Static).update(Content(SAVED) if self.hides_answer else text)
         self.set_class(right, "-right")
         options = self.query_one(OptionList)
@@ -127,14 +127,16 @@ class QuestionCard(Vertical):
         self.post_message(self.Answered(event.option_index))
 
     def _choice(self, index: int, answer: int | None = None) -> Content:
-        mark = "  "
-        style = ""
-        if index == answer and self.hides_answer:
-            mark = "● "
-        elif index == answer:
-            mark, style = ("✓ ", OK) if index == self.question.right else ("✗ ", BAD)
+        if index != answer:
+            mark = ("  ", "")
+        elif self.hides_answer:
+            mark = ("● ", "")
+        elif index == self.question.right:
+            mark = ("✓ ", OK)
+        else:
+            mark = ("✗ ", BAD)
         text = paragraph(self._text(self.question.choices[index]))
-        return Content.assemble((mark, style), (f"{'abcd'[index]}  ", "bold"), text)
+        return Content.assemble(mark, (f"{'abcd'[index]}  ", "bold"), text)
 
 
 MOST = 9
@@ -217,7 +219,7 @@ class QuorumTable(Vertical, can_focus=True):
         for count in range(1, MOST + 1):
             row = EtcdView((), count, count)
             mark = "▸" if count == self.members else " "
-            note = "  no gain over " + str(count - 1) if count % 2 == 0 else ""
+            note = f"  no gain over {count - 1}" if count % 2 == 0 else ""
             text = f" {mark} {count:^7}   {row.majority:^8}   {row.can_lose:^17}"
             lines.append(Content.assemble((text, "bold reverse" if count == self.members else ""), (note, QUIET)))
         return Content("\n").join(lines)

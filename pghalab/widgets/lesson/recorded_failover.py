@@ -25,8 +25,10 @@ from pghalab.widgets.text import plain
 
 STEP = "failover-measure"
 """The recorded step that reports the outage after the leader was killed."""
-BEFORE, AFTER = 4, 5
-"""Seconds that are shown before the leader dies, and after another server accepts writes."""
+BEFORE = 4
+"""Seconds that are shown before the leader dies."""
+AFTER = 5
+"""Seconds that are shown after another server accepts writes."""
 SPEED = 3
 """Recorded seconds in each second."""
 _GAP = re.compile(r"^longest gap +([\d.]+) s, .*, (\w+) to (\w+)$", re.MULTILINE)

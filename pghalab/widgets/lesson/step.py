@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import takewhile
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, TypeVar, cast
 
 from textual.content import Content
 from textual.events import Key
@@ -39,6 +39,8 @@ from pghalab.widgets.text import paragraph, plain
 
 if TYPE_CHECKING:
     from pghalab.course.diagnostics import Diagnosis
+
+Part = TypeVar("Part", bound=Widget)
 
 RESULTS = "StepCard, StepCard OutputView, ChecksView, .predictions, .after, .correction"
 """The widgets that show the result of a run."""
@@ -107,9 +109,9 @@ class StepView(KeyScroll, can_focus=True):
         """Whether the view scrolls with the results of a run, until the user scrolls."""
         self._scrolled_to = 0.0
         self._result_regions: list[Region] = []
-        """The positions of the results at the last tick,"""
+        """The positions of the results at the last tick."""
         self._results_moved_at = 0.0
-        """and the time of their last change (`time.monotonic`)."""
+        """When these positions last changed, as `time.monotonic`."""
         self._next_keys: Content | None = None
         """The keys that continue, as they are shown."""
         self.is_typing = False
@@ -126,7 +128,9 @@ class StepView(KeyScroll, can_focus=True):
         self.has_typed = True
 
     def _show_hint_offer(self) -> None:
-        for hints in self.query_children(".hints").results(Static) if self.ready and not self.hints_shown else ():
+        if not self.ready or self.hints_shown:
+            return
+        for hints in self.query_children(".hints").results(Static):
             hints.update(self._offer_hint())
 
     def _offer_hint(self) -> Content:
@@ -153,6 +157,10 @@ class StepView(KeyScroll, can_focus=True):
             await replace_children(self, partial(self._create_parts, lesson, step))
             self.scroll_home(animate=False)
         self.ready = True
+
+    def _list_parts(self, kind: type[Part]) -> list[Part]:
+        """Return the children of this type; none while another step is being loaded."""
+        return list(self.query_children(kind)) if self.ready else []
 
     def _create_parts(self, lesson: Lesson, step: Step) -> list[Widget]:
         first = step is lesson.steps[0]
@@ -217,31 +225,32 @@ class StepView(KeyScroll, can_focus=True):
     def scroll_sideways(self, by: int) -> bool:
         """Scroll wide output sideways. Return False if there is none."""
         views = [view for view in self.query(OutputView) if view.display and view.size.width]
-        return any([view.scroll_sideways(by) for view in views])
+        scrolled = [view.scroll_sideways(by) for view in views]
+        return any(scrolled)
 
     @property
     def is_command_visible(self) -> bool:
         """Whether the command that Enter runs is visible; true if there is none."""
-        for card in self.query_children(StepCard) if self.ready else ():
+        for card in self._list_parts(StepCard):
             part = card.query_one(".command")
             return self.region.contains_point(part.region.offset) and part.region.bottom <= self.region.bottom
         return True
 
     def scroll_to_command(self) -> None:
         """Scroll to the command that Enter runs."""
-        for part in self.query_children("StepCard") if self.ready else ():
+        for part in self._list_parts(StepCard):
             part.scroll_visible(animate=False, top=part.size.height > self.size.height)
 
     def show_command(self, command: StepCommand) -> None:
         """Show the command that the step has run, or would run now."""
-        for card in self.query_children(StepCard) if self.ready else ():
+        for card in self._list_parts(StepCard):
             card.show_command(command)
         self._is_asking = bool(command.asked)
         self._show_next_keys()
 
     def show_own_commands(self, commands: Sequence[tuple[str, str]]) -> None:
         """Show the commands that the user has typed for an exercise, each with its shell."""
-        for card in self.query_children(StepCard) if self.ready else ():
+        for card in self._list_parts(StepCard):
             card.show_own_commands(commands, ran_solution=self._run is not None and not self._run.typed)
 
     def show_status(self, status: StepStatus, *, done_by: str = "") -> None:
@@ -345,25 +354,26 @@ class StepView(KeyScroll, can_focus=True):
 
     def set_answer_hidden(self, *, hidden: bool) -> None:
         """Hide the right answer to the question, or show it."""
-        for card in self.query_children(QuestionCard) if self.ready else ():
+        for card in self._list_parts(QuestionCard):
             card.hides_answer = hidden
 
     def show_earlier_guess(self, guess: Prediction | None) -> None:
         """Show the user's earlier estimate instead of the question's choices and hints; None asks the question."""
-        for card in self.query_children(QuestionCard) if self.ready else ():
+        for card in self._list_parts(QuestionCard):
             card.earlier_guess = guess
-        for hints in self.query_children(".hints") if guess is not None else ():
-            hints.display = False
+        if guess is not None:
+            for hints in self.query_children(".hints"):
+                hints.display = False
         self._show_next_keys()
 
     def recall_answer(self, choice: int) -> None:
         """Show the answer of an earlier visit."""
-        for card in self.query_children(QuestionCard) if self.ready else ():
+        for card in self._list_parts(QuestionCard):
             card.recall(choice)
 
     def show_answer(self, choice: int) -> None:
         """Explain the user's choice."""
-        for card in self.query_children(QuestionCard) if self.ready else ():
+        for card in self._list_parts(QuestionCard):
             card.show(choice)
 
     def show_predictions(self, predictions: Sequence[Prediction]) -> None:
@@ -413,15 +423,19 @@ class StepView(KeyScroll, can_focus=True):
 
         `scroll` scrolls to them. In an exercise, the repair is shown only with the solution.
         """
+        if not self.ready:
+            return
         lines = []
+        if diagnoses:
+            lines.append(Content.styled("Problems found in the lab", f"bold {WARN}"))
+        elif asked:
+            lines.append(Content.styled("No common mistake found in the lab.", QUIET))
         for diagnosis in diagnoses:
             lines.append(Content.assemble(("✗ ", BAD), plain(diagnosis.problem)))
-            lines += [] if self.concealed else [plain(f"  {diagnosis.todo}", QUIET)]
-        if asked and not lines:
-            lines = [Content.styled("No common mistake found in the lab.", QUIET)]
-        for view in self.query_children(".diagnoses").results(Static) if self.ready else ():
-            head = Content.styled("Problems found in the lab", f"bold {WARN}")
-            view.update(Content("\n").join([head, *lines]) if diagnoses else Content("\n").join(lines))
+            if not self.concealed:
+                lines.append(plain(f"  {diagnosis.todo}", QUIET))
+        for view in self.query_children(".diagnoses").results(Static):
+            view.update(Content("\n").join(lines))
             view.display = bool(lines)
             if lines and scroll:
                 # Scroll to the hint that the user asked for, which is below the diagnosis.
@@ -442,12 +456,12 @@ class StepView(KeyScroll, can_focus=True):
 
     def offer_why(self, *, offered: bool) -> None:
         """Show or hide the folded “Why?”."""
-        for why in self.query_children(WhyView) if self.ready else ():
+        for why in self._list_parts(WhyView):
             why.display = offered
 
     def toggle_why(self) -> bool:
         """Open or fold “Why?”. Return False if it is not offered."""
-        for why in self.query_children(WhyView) if self.ready else ():
+        for why in self._list_parts(WhyView):
             if why.display:
                 self._follows_results = False
                 why.toggle()
@@ -473,11 +487,14 @@ class StepView(KeyScroll, can_focus=True):
 
     def show_results(self) -> None:
         """Scroll to the command, its checks and the explanation, and keep following as they grow."""
-        self._follows_results, self._scrolled_to, self._result_regions = True, self.scroll_y, []
+        self._follows_results = True
+        self._scrolled_to = self.scroll_y
+        self._result_regions = []
         self.call_after_refresh(self._scroll_to_results)
 
     def _scroll_to_results(self) -> None:
-        self._follows_results = self._follows_results and self.scroll_y == self._scrolled_to
+        if self.scroll_y != self._scrolled_to:
+            self._follows_results = False
         if not self._follows_results:
             return
         for part in self._list_results():
@@ -531,18 +548,18 @@ class StepView(KeyScroll, can_focus=True):
     @property
     def expected_opened(self) -> bool:
         """Whether the expected output is open."""
-        return any(not part.collapsed for part in self.query_children(Collapsible)) if self.ready else False
+        return any(not part.collapsed for part in self._list_parts(Collapsible))
 
     def toggle_expected(self) -> bool:
         """Open or close the expected output; False when there is none."""
-        for part in self.query_children(Collapsible) if self.ready else ():
+        for part in self._list_parts(Collapsible):
             part.collapsed = not part.collapsed
             return True
         return False
 
     def tick(self) -> None:
         """Update the elapsed time."""
-        for card in self.query_children(StepCard) if self.ready else ():
+        for card in self._list_parts(StepCard):
             card.tick()
         self._show_next_keys()
         if self._follows_results:
@@ -559,9 +576,11 @@ class StepView(KeyScroll, can_focus=True):
 
     def on_key(self, event: Key) -> None:
         """Let the letters of an open question and of the quorum table work, also while the text has the focus."""
+        if not self.has_focus:
+            return
         is_open = self._status is not None and not self._status.done
         cards = {"question": self.query_children(QuestionCard) if is_open else (), "quorum": self.query(QuorumTable)}
-        for place, widgets in cards.items() if self.has_focus else ():
+        for place, widgets in cards.items():
             for widget in widgets:
                 for action in PLACES[place].actions:
                     if event.key == keys(self, f"{place}.{action.name}")[0]:

@@ -79,7 +79,7 @@ class StepCard(Vertical):
         self.card = card
         self._words = words
         self._command = StepCommand()
-        self._shown = -1
+        self._shown_pieces = -1
         self._run: LiveRun | None = None
         self._status = StepStatus()
         self._concealed = False
@@ -131,10 +131,10 @@ class StepCard(Vertical):
             view.show(None, Content.styled(self.card.text, QUIET))
         elif reason := name_unknown(command.unknown):
             view.show(command, plain(f"{reason[0].upper()}{reason[1:]}.", WARN))
+        elif command.asked:
+            view.show(command, plain("A command that you have typed before is hidden.", QUIET))
         else:
-            view.show(
-                command, plain("A command that you have typed before is hidden.", QUIET) if command.asked else None
-            )
+            view.show(command)
 
     def show_own_commands(self, commands: Sequence[tuple[str, str]], *, ran_solution: bool) -> None:
         """Show the user's commands beside the solution. The ones that ran last stand above the status and output."""
@@ -216,11 +216,11 @@ class StepCard(Vertical):
     def _show_output(self, run: LiveRun) -> None:
         if run is not self._run:
             self._run = run
-            self._shown = -1
+            self._shown_pieces = -1
         buffer = run.buffer
-        if buffer.pieces == self._shown and run.active:
+        if buffer.pieces == self._shown_pieces and run.active:
             return
-        self._shown = buffer.pieces
+        self._shown_pieces = buffer.pieces
         lines = buffer.lines
         view = self.query_one(OutputView)
         view.set_class(bool(lines), "-some")
@@ -232,9 +232,9 @@ class StepCard(Vertical):
         view.show(lines, whole=run.active)
         log = self.query_one(".log", StableStatic)
         log.display = run.log is not None and bool(lines)
-        self._show_log_keys(run, dropped := buffer.dropped)
+        self._show_log_keys(run, buffer.dropped)
         # The width of a new view is known only after the layout.
-        self.call_after_refresh(self._show_log_keys, run, dropped)
+        self.call_after_refresh(self._show_log_keys, run, buffer.dropped)
 
     def _show_log_keys(self, run: LiveRun, dropped: int) -> None:
         """Name the keys that show the rest of the output."""
@@ -268,9 +268,10 @@ def describe_run(run: LiveRun, status: StepStatus, *, hides_checks: bool = False
         return Content.styled(f"{sign} {words}; nothing was run", style)
     if status.done and run.outcome == "done":
         return Content.styled(f"{sign} {words} · {run.facts}", style)
-    if not status.done and run.outcome in ("failed", "refused", "stopped"):
-        sign, style = ("■", WARN) if run.outcome == "stopped" else ("✗", BAD)
-        line = Content.styled(f"{sign} {run.outcome} · {run.facts}", style)
+    if not status.done and run.outcome == "stopped":
+        line = Content.styled(f"■ stopped · {run.facts}", WARN)
+    elif not status.done and run.outcome in ("failed", "refused"):
+        line = Content.styled(f"✗ {run.outcome} · {run.facts}", BAD)
     else:
         line = Content.styled(f"{sign} {words} · last run: {run.outcome} · {run.facts}", style)
     # After the command has run, the reason is a failed check.

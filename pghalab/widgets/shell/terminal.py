@@ -44,7 +44,7 @@ LONG_FRAME = 1 / 40
 """Pause in seconds after a frame with more output than that, which repaints the whole screen."""
 
 SLICE = 32 * 1024
-"""Bytes that are fed between two looks at the clock."""
+"""Bytes that are fed between two checks of the time."""
 
 MAX_FEEDING = 0.008
 """Seconds that one frame spends on feeding. The rest waits for the next frame, so that keys are answered in between."""
@@ -68,7 +68,7 @@ class OutputThrottle:
         self._answer = answer
         self._waiting: deque[bytes] = deque()
         self._drawn = asyncio.Event()
-        """Set while little output waits to be drawn, and once the pump is closed."""
+        """Set while little output waits to be drawn, and once the throttle is closed."""
         self._replies = bytearray()
         self._next_frame = 0.0
         """The earliest time of the next frame."""
@@ -223,7 +223,7 @@ class TerminalView(Widget, can_focus=True):
         self._waiting_input: list[events.Key | events.Paste] = []
         """Keys and pastes that arrived before the engine was loaded."""
         self._below = 0
-        self._known_size = (0, 0)
+        self._reported_size = (0, 0)
         """Columns and rows as last reported to the program."""
 
     @property
@@ -296,8 +296,8 @@ class TerminalView(Widget, can_focus=True):
         screen = self.terminal.screen
         before = screen.cursor
         rows = set(screen.update())
-        if before != (now := screen.cursor):
-            rows |= {cursor.y for cursor in (before, now) if cursor}
+        if screen.cursor != before:
+            rows |= {cursor.y for cursor in (before, screen.cursor) if cursor}
         if rows:
             self.refresh(*(Region(0, row, self.content_size.width, 1) for row in rows))
         if (below := screen.scroll_position.below) != self._below:
@@ -306,7 +306,7 @@ class TerminalView(Widget, can_focus=True):
 
     def render_line(self, y: int) -> Strip:
         """Return one row."""
-        if self._known_size != self.available_size:
+        if self._reported_size != self.available_size:
             # Textual sends no Resize for a size that it computed when a widget's position was requested.
             self.call_next(self.on_resize)
         width = self.content_size.width
@@ -318,7 +318,9 @@ class TerminalView(Widget, can_focus=True):
             return render_row(self.terminal.screen, y, width, base, hollow=not (self.has_focus or self.watched))
         # Without a terminal, show the reason.
         reason = f"{self.missing} Press Enter for a shell on the whole screen." if self.missing else ""
-        return [Segment(set_cell_size("".join(textwrap.wrap(reason, max(1, width))[y : y + 1]), width), base)]
+        lines = textwrap.wrap(reason, max(1, width))
+        line = lines[y] if y < len(lines) else ""
+        return [Segment(set_cell_size(line, width), base)]
 
     @property
     def available_size(self) -> tuple[int, int]:
@@ -329,7 +331,8 @@ class TerminalView(Widget, can_focus=True):
         """Wrap the lines for the new width."""
         if not self.content_size:
             return  # not shown: the program keeps the size that it had
-        columns, rows = self._known_size = self.available_size
+        self._reported_size = self.available_size
+        columns, rows = self._reported_size
         if self.terminal is not None:
             self.terminal.screen.resize(columns, rows)
             self.show()

@@ -51,7 +51,10 @@ def key_name(event: events.Key) -> tuple[str, Modifiers]:
         return base, pressed
     if base == "space":
         return " ", pressed
-    return (base if len(base) == 1 else key_to_character(REPLACED_KEYS.get(base, base)) or ""), pressed
+    if len(base) == 1:
+        return base, pressed
+    name = key_to_character(REPLACED_KEYS.get(base, base))
+    return name or "", pressed
 
 
 def get_modifiers(event: events.MouseEvent) -> Modifiers:
@@ -100,8 +103,10 @@ class Mouse:
             return
         self._moved_to = at
         if self._selecting:
-            if at.y < 0 or at.y >= terminal.screen.rows:
-                terminal.screen.scroll(at.y if at.y < 0 else at.y - terminal.screen.rows + 1)
+            if at.y < 0:
+                terminal.screen.scroll(at.y)
+            elif at.y >= terminal.screen.rows:
+                terminal.screen.scroll(at.y - terminal.screen.rows + 1)
             terminal.selection.extend(at.x, at.y)
             self._view.show()
         elif terminal.screen.modes.mouse and not event.shift:
