@@ -74,9 +74,14 @@ def complete_commands(text: str) -> str:
 
 def get_console_command(*arguments: str) -> str:
     """Return the command that opens this console again, ready to paste. With `arguments`, it has no lab and course."""
-    lab = () if _lab == DEFAULT_LAB else ("--lab", _lab)
-    course = ("--course", _course) if _course else ()
-    return shlex.join((_program, *(arguments or (*lab, *course))))
+    if arguments:
+        return shlex.join((_program, *arguments))
+    words = [_program]
+    if _lab != DEFAULT_LAB:
+        words += ["--lab", _lab]
+    if _course:
+        words += ["--course", _course]
+    return shlex.join(words)
 
 
 def find_program() -> str:

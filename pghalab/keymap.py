@@ -24,8 +24,14 @@ _KEY_LABELS = {
     "left": "←", "right": "→", **{f"f{number}": f"F{number}" for number in range(1, 25)},
 }  # fmt: skip
 _ALIASES = {"esc": "escape", "return": "enter", "pgup": "pageup", "pgdn": "pagedown", "del": "delete", "ins": "insert"}
-_TEXTUAL_NAMES = {"slash": "solidus", "backslash": "reverse solidus", "at": "commercial at", "minus": "hyphen-minus",
-          "plus": "plus sign", "underscore": "low line"}  # fmt: skip
+_TEXTUAL_NAMES = {
+    "slash": "solidus",
+    "backslash": "reverse solidus",
+    "at": "commercial at",
+    "minus": "hyphen-minus",
+    "plus": "plus sign",
+    "underscore": "low line",
+}
 """Textual's names of characters that differ from their Unicode names."""
 _RESERVED = {
     **dict.fromkeys(("up", "down", "pageup", "pagedown", "home", "end"), "it moves and scrolls everywhere"),
@@ -133,12 +139,16 @@ def _require_free(name: str, action: Action, key: str) -> None:
 
 def normalize_key(key: str) -> str:
     """Return Textual's name of a key that a user wrote: `?`, `Ctrl+R`, `shift+q`, `PgUp`; raises InvalidSetting."""
-    head, base = (key[:-1], "+") if key.endswith("+") else key.rpartition("+")[::2]
+    if key.endswith("+"):
+        head = key.removesuffix("+")
+        base = "+"
+    else:
+        head, _, base = key.rpartition("+")
     modifiers_given = [modifier.strip().lower() for modifier in head.removesuffix("+").split("+")] if head else []
     modifiers = set(modifiers_given)
     base = base.strip()
-    doubled = key.endswith("+") and head and not head.endswith("+")
-    if not base or doubled or not modifiers <= set(_MODIFIERS) or len(modifiers) != len(modifiers_given):
+    ends_with_separator = key.endswith("+") and head and not head.endswith("+")
+    if not base or ends_with_separator or not modifiers <= set(_MODIFIERS) or len(modifiers) != len(modifiers_given):
         raise InvalidSetting(f"{quote(key)} is not a key")
     lowered = _ALIASES.get(base.lower(), base.lower())
     if len(base) == 1:
@@ -196,11 +206,15 @@ def format_key(key: str) -> str:
     """Return a key as texts name it: `Ctrl+R`, `Ctrl-]`, `?`, `F5`."""
     *modifiers, base = key.split("+")
     character = _character(base)
-    word = _KEY_LABELS.get(base) or (character or base)
-    if modifiers and len(word) == 1 and word.isalpha():
+    word = _KEY_LABELS.get(base) or character or base
+    if not modifiers:
+        return word
+    if len(word) == 1 and word.isalpha():
         word = word.upper()
-    joint = "-" if len(word) == 1 and not word.isalnum() and word not in "←→↑↓" else "+"
-    return joint.join(["+".join(modifier.capitalize() for modifier in modifiers), word]) if modifiers else word
+    is_punctuation = len(word) == 1 and not word.isalnum() and word not in "←→↑↓"
+    separator = "-" if is_punctuation else "+"
+    prefix = "+".join(modifier.capitalize() for modifier in modifiers)
+    return f"{prefix}{separator}{word}"
 
 
 def _find_conflict(lines: Mapping[str, KeymapLine]) -> tuple[KeymapLine, str] | None:
@@ -218,9 +232,9 @@ def _find_same_keys(line: KeymapLine, keymap: Keymap) -> Iterator[tuple[str, str
         if _need_different_keys(line.id, other):
             for key in line.keys:
                 # Conflicts between default keys are intended.
-                meant = key in keys_of(line.id, {}) and key in keys_of(other, {})
-                yields = other not in keymap and key in action.added
-                if key in keys_of(other, keymap) and not meant and not yields:
+                is_default = key in keys_of(line.id, {}) and key in keys_of(other, {})
+                is_released = other not in keymap and key in action.added
+                if key in keys_of(other, keymap) and not is_default and not is_released:
                     yield other, key
 
 

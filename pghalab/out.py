@@ -32,7 +32,7 @@ def configure_encoding() -> None:
     """Replace characters that the encoding of stdout or stderr does not have by ASCII, and accept any input."""
     codecs.register_error("pghalab", _unencodable)
     # Python treats the C locale as UTF-8. Only LC_ALL shows that the user really wants ASCII.
-    encoding = "ascii" if os.environ.get("LC_ALL") in ("C", "POSIX") and not _chosen_encoding() else None
+    encoding = "ascii" if os.environ.get("LC_ALL") in ("C", "POSIX") and not _has_chosen_encoding() else None
     for stream in (sys.stdout, sys.stderr):
         reconfigure = getattr(stream, "reconfigure", None)
         if reconfigure is not None:
@@ -42,7 +42,7 @@ def configure_encoding() -> None:
         sys.stdin.reconfigure(errors="replace")
 
 
-def _chosen_encoding() -> bool:
+def _has_chosen_encoding() -> bool:
     return bool(os.environ.get("PYTHONIOENCODING") or os.environ.get("PYTHONUTF8"))
 
 
@@ -109,8 +109,11 @@ def to_control_codes(text: Text) -> str:
 
 def say_paged(text: str) -> None:
     """Print clean text, which may have colours. If it is higher than the terminal, the user's pager shows it."""
-    if not (can_draw() and _is_higher_than_terminal(text) and _run_pager(text)):
-        _write(sys.stdout, text)
+    if can_draw() and _is_higher_than_terminal(text):
+        was_shown = _run_pager(text)
+        if was_shown:
+            return
+    _write(sys.stdout, text)
 
 
 def _is_higher_than_terminal(text: str) -> bool:
@@ -136,10 +139,10 @@ def _run_pager(text: str) -> bool:
     # Ctrl+C is for the pager, which keeps the terminal until it ends.
     handler = signal.signal(signal.SIGINT, lambda *_: None)
     try:
-        done = subprocess.run(pager, shell=True, input=data, env=environment, check=False)
+        process = subprocess.run(pager, shell=True, input=data, env=environment, check=False)
     finally:
         signal.signal(signal.SIGINT, handler)
-    return done.returncode not in CANNOT_RUN_STATUSES
+    return process.returncode not in CANNOT_RUN_STATUSES
 
 
 def say_error(text: object, *, end: str = "\n") -> None:
@@ -308,9 +311,13 @@ class LiveLines:
         self._draw = draw
         self._console = Console(stderr=True, highlight=False, markup=False)
         self._live = Live(
-            console=self._console, get_renderable=lambda: draw(self._console.width), refresh_per_second=2,
-            transient=True, redirect_stdout=False, redirect_stderr=False,
-        )  # fmt: skip
+            console=self._console,
+            get_renderable=lambda: draw(self._console.width),
+            refresh_per_second=2,
+            transient=True,
+            redirect_stdout=False,
+            redirect_stderr=False,
+        )
 
     @property
     def is_shown(self) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import cached_property
 
@@ -45,25 +44,26 @@ class ConsolePolicy:
             return True
         if of_app:
             return name in self._app_calls
-        return name not in self._other_calls[False] or name in self._other_calls[True]
+        return name not in self._forbidden_widget_calls
 
     @cached_property
     def _app_calls(self) -> frozenset[str]:
-        return _TEXTUAL_CALLS | {name for id_ in ACTIONS if self.allows(id_) for of_app, name in [_call(id_)] if of_app}
+        return _TEXTUAL_CALLS | {_get_method_name(id_) for id_ in ACTIONS if _is_app_action(id_) and self.allows(id_)}
 
     @cached_property
-    def _other_calls(self) -> Mapping[bool, frozenset[str]]:
-        """The names of the actions of screens and widgets, by whether they are allowed."""
-        calls = [(self.allows(id_), name) for id_ in ACTIONS for of_app, name in [_call(id_)] if not of_app]
-        return {
-            allowed: frozenset(name for is_allowed, name in calls if is_allowed == allowed) for allowed in (False, True)
-        }
+    def _forbidden_widget_calls(self) -> set[str]:
+        """The methods of screens and widgets that only forbidden actions run."""
+        ids = [id_ for id_ in ACTIONS if not _is_app_action(id_)]
+        allowed = {_get_method_name(id_) for id_ in ids if self.allows(id_)}
+        return {_get_method_name(id_) for id_ in ids} - allowed
 
 
-def _call(id_: str) -> tuple[bool, str]:
-    """Return whether an action belongs to the app, and the name of its method."""
-    call = ACTIONS[id_].action.partition("(")[0]
-    return id_.startswith("app.") or call.startswith("app."), call.removeprefix("app.")
+def _is_app_action(id_: str) -> bool:
+    return id_.startswith("app.") or ACTIONS[id_].action.startswith("app.")
+
+
+def _get_method_name(id_: str) -> str:
+    return ACTIONS[id_].action.partition("(")[0].removeprefix("app.")
 
 
 _TEXTUAL_CALLS = frozenset(("command_palette", "focus_next", "focus_previous", "help_quit"))

@@ -114,13 +114,13 @@ class Secrets:
     def spans(self, text: str) -> list[tuple[int, int]]:
         """Return the start and end of each secret in a text, in order; a private key has one pair for each line."""
         spans: list[tuple[int, int]] = []
-        inside = False
+        inside_key = False
         start = 0
         if not (self.may_contain_secret(text) or _has_escape_sequences(text)):
             return spans
         for line in _split_lines(text):
-            seen, inside = self._find_in_line(line, inside)
-            spans += [(start + begin, start + end) for _, begin, end in seen]
+            secret_matches, inside_key = self._find_in_line(line, inside_key)
+            spans += [(start + begin, start + end) for _, begin, end in secret_matches]
             start += len(line)
         return spans
 
@@ -134,25 +134,25 @@ class Secrets:
 
     def may_contain_secret(self, text: str) -> bool:
         """Whether a text may contain a secret; a fast check before the exact search."""
-        small = text.lower()
+        lowered = text.lower()
         return (
-            any(word in small for word in _TRIGGERS)
+            any(word in lowered for word in _TRIGGERS)
             or any(value in text for value in self._quoted_forms)
             or "-----BEGIN" in text
             or (_PORT.search(text) is not None and _PGPASS.search(text) is not None)
             or _KEY_PIECE.search(text) is not None
         )
 
-    def _find_in_line(self, line: str, inside: bool) -> tuple[list[tuple[int, int, int]], bool]:
+    def _find_in_line(self, line: str, inside_key: bool) -> tuple[list[tuple[int, int, int]], bool]:
         """Return (start of context, start, end) of each secret, and whether a private key continues after the line."""
         if _has_escape_sequences(line):
             plain, place = _strip_escape_sequences(line)
-            matches, inside = self._find_in_plain_line(plain, inside)
-            return [(place(begin), place(start), place(end - 1) + 1) for begin, start, end in matches], inside
-        return self._find_in_plain_line(line, inside)
+            matches, inside_key = self._find_in_plain_line(plain, inside_key)
+            return [(place(begin), place(start), place(end - 1) + 1) for begin, start, end in matches], inside_key
+        return self._find_in_plain_line(line, inside_key)
 
-    def _find_in_plain_line(self, line: str, inside: bool) -> tuple[list[tuple[int, int, int]], bool]:
-        if inside:
+    def _find_in_plain_line(self, line: str, inside_key: bool) -> tuple[list[tuple[int, int, int]], bool]:
+        if inside_key:
             if end := _KEY_ENDS.search(line):
                 return ([(0, 0, end.start())] if line[: end.start()].strip() else []), False
             if _KEY_LINE.fullmatch(line):
@@ -172,8 +172,8 @@ class Secrets:
         return _merge_overlapping(matches), continues
 
     def _match_patterns(self, line: str) -> Iterator[tuple[int, int, int]]:
-        small = line.lower()
-        patterns = [_pattern(text) for words, text in _PATTERNS if any(word in small for word in words)]
+        lowered = line.lower()
+        patterns = [_pattern(text) for words, text in _PATTERNS if any(word in lowered for word in words)]
         for pattern in (*patterns, _PGPASS, _KEY_PIECE):
             at = 0
             while match := pattern.search(line, at):
@@ -185,7 +185,7 @@ class Secrets:
                     continue
                 value = value.rstrip(_TRAILING)
                 if value[:1] in "'\"" and value[-1:] == value[:1] and len(value) > 1:
-                    start = start + 1
+                    start += 1
                     value = value[1:-1]
                 if value:
                     at = start + len(value)
@@ -216,7 +216,9 @@ class StreamRedactor:
         whole = text[:cut]
         self._rest = text[cut:]
         ready = self._redact_lines(whole) if whole else ""
-        return ready + self._flush_long_line() if len(self._rest) > MAX_LINE else ready
+        if len(self._rest) > MAX_LINE:
+            ready += self._flush_long_line()
+        return ready
 
     def close(self) -> str:
         """Return the remaining text at the end of the stream."""
@@ -228,25 +230,25 @@ class StreamRedactor:
         secrets = self._secrets
         if not self._inside_key and not _has_escape_sequences(text) and not secrets.may_contain_secret(text):
             return text
-        done = []
+        redacted = []
         for line in _split_lines(text):
-            seen, self._inside_key = secrets._find_in_line(line, self._inside_key)
-            done.append(_replace_spans(line, [(start, end) for _, start, end in seen]))
-        return "".join(done)
+            secret_matches, self._inside_key = secrets._find_in_line(line, self._inside_key)
+            redacted.append(_replace_spans(line, [(start, end) for _, start, end in secret_matches]))
+        return "".join(redacted)
 
     def _flush_long_line(self) -> str:
         """Return the start of a long incomplete line, up to where a secret may begin."""
         text = self._rest
-        seen, _ = self._secrets._find_in_line(text, self._inside_key)
+        secret_matches, _ = self._secrets._find_in_line(text, self._inside_key)
         cut = len(text) - OVERLAP
-        for begin, _, end in seen:
+        for begin, _, end in secret_matches:
             if begin < cut < end:
                 cut = begin
         if len(text) - cut > LONGEST:
             cut = len(text)
             self._inside_word = True
         self._rest = text[cut:]
-        return _replace_spans(text[:cut], [(start, end) for _, start, end in seen if end <= cut])
+        return _replace_spans(text[:cut], [(start, end) for _, start, end in secret_matches if end <= cut])
 
     def _skip_long_secret(self, text: str) -> str:
         """Return the text after a long secret, which ends at the next blank."""
@@ -259,17 +261,25 @@ def _quoted_forms(values: Iterable[str]) -> tuple[str, ...]:
     """Return the values in every quoting and escaping, the longest first."""
     from urllib.parse import quote
 
-    written: set[str] = set()
+    forms: set[str] = set()
     for value in values:
         if len(value) < _SHORTEST or value.lower() in _COMMON_WORDS:
             continue
         slashed = value.replace("\\", "\\\\")
-        written |= {
-            value, value.replace("'", "''"), slashed, slashed.replace("'", "''"), slashed.replace("'", "\\'"),
-            slashed.replace('"', '\\"'), slashed.replace(":", "\\:"), quote(value, safe=""), quote(value),
-            value.replace("'", "'\\''"), re.sub(r"([^A-Za-z0-9_%+,./:=@^-])", r"\\\1", value),
-        }  # fmt: skip
-    return tuple(sorted(written, key=lambda form: (-len(form), form)))
+        forms |= {
+            value,
+            value.replace("'", "''"),
+            slashed,
+            slashed.replace("'", "''"),
+            slashed.replace("'", "\\'"),
+            slashed.replace('"', '\\"'),
+            slashed.replace(":", "\\:"),
+            quote(value, safe=""),
+            quote(value),
+            value.replace("'", "'\\''"),
+            re.sub(r"([^A-Za-z0-9_%+,./:=@^-])", r"\\\1", value),
+        }
+    return tuple(sorted(forms, key=lambda form: (-len(form), form)))
 
 
 def _value_pattern(value: str) -> str:
@@ -287,20 +297,23 @@ def _strip_escape_sequences(line: str) -> tuple[str, Any]:
     """Return the line without escape sequences, and a function that maps its positions to the original ones."""
     parts: list[str] = []
     starts: list[int] = []
-    raws: list[int] = []
-    at = length = 0
-    for match in (*SEQUENCE.finditer(line), None):
-        stop = len(line) if match is None else match.start()
-        if stop > at or match is None:
-            parts.append(line[at:stop])
+    original_starts: list[int] = []
+    at = 0
+    length = 0
+    for match in SEQUENCE.finditer(line):
+        if match.start() > at:
+            parts.append(line[at : match.start()])
             starts.append(length)
-            raws.append(at)
-            length += stop - at
-        at = stop if match is None else match.end()
+            original_starts.append(at)
+            length += match.start() - at
+        at = match.end()
+    parts.append(line[at:])
+    starts.append(length)
+    original_starts.append(at)
 
     def place(index: int) -> int:
         part = max(0, bisect_right(starts, index) - 1)
-        return raws[part] + index - starts[part]
+        return original_starts[part] + index - starts[part]
 
     return "".join(parts), place
 
@@ -317,14 +330,14 @@ def _split_lines(text: str) -> Iterator[str]:
 
 def _merge_overlapping(matches: list[tuple[int, int, int]]) -> list[tuple[int, int, int]]:
     """Sort the matches and merge those that overlap."""
-    whole: list[tuple[int, int, int]] = []
+    merged: list[tuple[int, int, int]] = []
     for begin, start, end in sorted(matches, key=lambda match: (match[1], match[2])):
-        if whole and start < whole[-1][2]:
-            last = whole[-1]
-            whole[-1] = (min(last[0], begin), last[1], max(last[2], end))
+        if merged and start < merged[-1][2]:
+            last = merged[-1]
+            merged[-1] = (min(last[0], begin), last[1], max(last[2], end))
         else:
-            whole.append((begin, start, end))
-    return whole
+            merged.append((begin, start, end))
+    return merged
 
 
 def _replace_spans(text: str, spans: list[tuple[int, int]]) -> str:

@@ -127,7 +127,9 @@ def format_count(count: int, noun: str) -> str:
 
 def join_words(items: Sequence[str], conjunction: str = "and") -> str:
     """Join items for a sentence: `a`, `a and b`, `a, b and c`."""
-    return f" {conjunction} ".join([", ".join(items[:-1]), items[-1]] if len(items) > 1 else items)
+    if len(items) < 2:
+        return "".join(items)
+    return f"{', '.join(items[:-1])} {conjunction} {items[-1]}"
 
 
 class HeadTailBuffer:
@@ -167,4 +169,6 @@ def map_texts(value: Any, change: Callable[[str], str], change_key: Callable[[An
         return change(value)
     if isinstance(value, Mapping):
         return {change_key(key): map_texts(item, change, change_key) for key, item in value.items()}
-    return [map_texts(item, change, change_key) for item in value] if isinstance(value, (list, tuple)) else value
+    if isinstance(value, (list, tuple)):
+        return [map_texts(item, change, change_key) for item in value]
+    return value

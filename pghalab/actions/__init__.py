@@ -18,9 +18,9 @@ ACTIONS: dict[str, Action] = {
 
 def overlap(place: str, other: str) -> bool:
     """Return whether the keys of two places work at the same time."""
-    return place == other or place in _around(other) or other in _around(place)
+    return place == other or place in _find_outer_places(other) or other in _find_outer_places(place)
 
 
-def _around(place: str) -> set[str]:
+def _find_outer_places(place: str) -> set[str]:
     within = PLACES[place].within
-    return {*within, *(outer for inner in within for outer in _around(inner))}
+    return {*within, *(outer for inner in within for outer in _find_outer_places(inner))}
