@@ -7,9 +7,12 @@ import sys
 
 # The terminal at stdin becomes the controlling terminal of the new session.
 ON_ITS_TERMINAL = [
-    sys.executable, "-I", "-S", "-c",
+    sys.executable,
+    "-I",
+    "-S",
+    "-c",
     "import fcntl, os, sys, termios; fcntl.ioctl(0, termios.TIOCSCTTY, 0); os.execvp(sys.argv[1], sys.argv[1:])",
-]  # fmt: skip
+]
 
 
 def limited(limit):

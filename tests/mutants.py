@@ -25,9 +25,12 @@ REACHED = FOLDER / "mutmut-stats.json"
 LOG = Path("mutants.log")
 LAST = 20
 """Lines of the log that are shown if mutmut fails."""
-SURVIVED, NO_TESTS, UNTRIED, TIMED_OUT = (0,), (5, 33), (None, 2, 34), (36, 24, -24, 152, 255)
-"""Exit statuses that mutmut stores: not detected, not reached by a test, not tested, timed out
-(mutmut/stats.py)."""
+# Exit statuses that mutmut stores (mutmut/stats.py).
+SURVIVED = (0,)
+NO_TESTS = (5, 33)
+UNTRIED = (None, 2, 34)
+TIMED_OUT = (36, 24, -24, 152, 255)
+
 _NONE = "no.such.mutant"
 
 

@@ -30,7 +30,8 @@ class RecordedClass:
         self.server = ClassServer(self, self.consoles)
         listening = open_socket("127.0.0.1", port)
         await self.server.start(listening, context)
-        return f"http{'s' * (context is not None)}://127.0.0.1:{listening.getsockname()[1]}"
+        scheme = "http" if context is None else "https"
+        return f"{scheme}://127.0.0.1:{listening.getsockname()[1]}"
 
     title = "The runbook of Acme"
 

@@ -21,7 +21,11 @@ from tests.paths import ROOT
 
 RELEASES = ("6865ad4", "0898047", "1a2d8377", "ca722ed4", "cb596354", "fead2b0d")
 LIST = ROOT / "tests/recordings/released-commands.txt"
-RUN_BY, COVERED_BY, NOT_RUN, MENTION = KINDS = ("run by ", "covered by ", "not run: ", "only the name of a command")
+RUN_BY = "run by "
+COVERED_BY = "covered by "
+NOT_RUN = "not run: "
+MENTION = "only the name of a command"
+KINDS = (RUN_BY, COVERED_BY, NOT_RUN, MENTION)
 """How the headings of the list begin."""
 SECONDS = 900
 """The limit for a command that hangs."""
@@ -127,12 +131,18 @@ class User:
         """Start the program. A lab that the line names is replaced by the test's."""
         arguments = [self.names.get(word, word) for word in words]
         if self.lab:
-            arguments = ["--lab", self.lab, *(arguments[2:] if arguments[:1] == ["--lab"] else arguments)]
+            if arguments[:1] == ["--lab"]:
+                arguments = arguments[2:]
+            arguments = ["--lab", self.lab, *arguments]
         with subprocess.Popen(
-            [sys.executable, "-u", "-m", "pghalab", *arguments], cwd=self.folder / cwd, text=True,
+            [sys.executable, "-u", "-m", "pghalab", *arguments],
+            cwd=self.folder / cwd,
+            text=True,
             env={**os.environ, "PYTHONPATH": str(ROOT)},
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-        ) as program:  # fmt: skip
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+        ) as program:
             try:
                 yield program
             finally:

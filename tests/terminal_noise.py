@@ -80,7 +80,10 @@ class Noise:
         chance = self._random
         data = bytearray()
         for _ in range(chance.randint(1, 20)):
-            data += chance.choice(self._bytes) if chance.random() < 0.8 else chance.randbytes(chance.randint(1, 300))
+            if chance.random() < 0.8:
+                data += chance.choice(self._bytes)
+            else:
+                data += chance.randbytes(chance.randint(1, 300))
         if chance.random() < 0.3:
             for _ in range(5):
                 data[chance.randrange(len(data))] = chance.randrange(256)

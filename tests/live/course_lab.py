@@ -64,9 +64,13 @@ class CourseLab:
         """Run a command, which has to succeed, and return its output."""
         began = time.monotonic()
         done = subprocess.run(
-            [*PGHALAB, "--lab", self.name, *words], cwd=ROOT, capture_output=True, text=True, stdin=subprocess.DEVNULL,
+            [*PGHALAB, "--lab", self.name, *words],
+            cwd=ROOT,
+            capture_output=True,
+            text=True,
+            stdin=subprocess.DEVNULL,
             timeout=timeout,
-        )  # fmt: skip
+        )
         print(f"{time.monotonic() - began:5.1f} s  pghalab {' '.join(words)}", flush=True)
         assert done.returncode == 0, f"{' '.join(words)}:\n{done.stdout}{done.stderr}\n{log_file().read_text()[-4000:]}"
         return done.stdout

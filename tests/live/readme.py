@@ -8,8 +8,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 
-COMPUTER, APPLICATION = "your computer", "the application's machine"
-"""Places of the README that are no machines of the cluster."""
+# Places in the README that are not machines of the cluster.
+COMPUTER = "your computer"
+APPLICATION = "the application's machine"
 TAKEOVER = "Take over an existing server"
 """The section that only machines with such a server follow."""
 

@@ -69,9 +69,13 @@ def test_lab_of_the_first_release_continues_to_the_end(course, tmp_path):
 
     def run(program, *words):
         done = subprocess.run(
-            [*program, "--lab", course.name, *words], cwd=tmp_path / "release", capture_output=True, text=True,
-            stdin=subprocess.DEVNULL, check=False,
-        )  # fmt: skip
+            [*program, "--lab", course.name, *words],
+            cwd=tmp_path / "release",
+            capture_output=True,
+            text=True,
+            stdin=subprocess.DEVNULL,
+            check=False,
+        )
         print(done.stdout, done.stderr)
         return done
 

@@ -33,9 +33,13 @@ async def run_in_image(engine, image, *commands):
     def run():
         words = [word for command in commands for word in command]
         container = engine.client.containers.create(
-            image, entrypoint=["/bin/bash", "-c", EACH, "bash", *words], user="root", hostname="pgha1",
-            network_mode="none", labels={"pghalab.lab": "imgtest"},
-        )  # fmt: skip
+            image,
+            entrypoint=["/bin/bash", "-c", EACH, "bash", *words],
+            user="root",
+            hostname="pgha1",
+            network_mode="none",
+            labels={"pghalab.lab": "imgtest"},
+        )
         try:
             container.start()
             container.wait(timeout=120)

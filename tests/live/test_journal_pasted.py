@@ -110,8 +110,8 @@ async def test_pasted_journal_builds_the_same_cluster(make_settings, engine, pla
     runbook = driven.pghalab("journal", "export")
     assert AS_POSTGRES in runbook
     require_asciicast(driven.pghalab("journal", "export", "--format", "cast"))
-    acts = [one for one in json.loads(driven.pghalab("journal", "export", "--format", "json"))["told"]
-            if one["what"] == "act" and one["node"]]  # fmt: skip
+    exported = json.loads(driven.pghalab("journal", "export", "--format", "json"))
+    acts = [entry for entry in exported["told"] if entry["what"] == "act" and entry["node"]]
     assert all(settings.password not in text for text in (runbook, json.dumps(acts)))
     blocks = [(user, node, command) for user, node, _, command in _BLOCK.findall(runbook)]
     assert [command for *_, command in blocks] == [act["command"] for act in acts]
@@ -130,7 +130,8 @@ async def test_pasted_journal_builds_the_same_cluster(make_settings, engine, pla
             if names_member(step.kind.target.node, step.kind.target.command):
                 # Another member may have won this election. The runbook tells the reader to replace the name.
                 now = await tester.backend.runner.fetch_target(step)
-                node, command = now.node, now.command.strip("\n")
+                node = now.node
+                command = now.command.strip("\n")
             session.progress_actions.open_step(step.id)
             for each in settings.node_names if node == "every node" else (node,):
                 await pasted(tester, each, user, command)

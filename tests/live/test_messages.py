@@ -57,10 +57,17 @@ class AnswerReader(Reader):
 async def test_messages_are_real_and_their_answers_work(runner):
     reader = AnswerReader(runner)
     await reader.wait("pgha1", STREAMING)
-    for cause in (
-        misconfigure_programs, choose_ttl, break_archive, restart_in_maintenance_mode, block_rest_api,
-        lack_tablespace, refuse_replicas, lose_leader,
-    ):  # fmt: skip
+    causes = (
+        misconfigure_programs,
+        choose_ttl,
+        break_archive,
+        restart_in_maintenance_mode,
+        block_rest_api,
+        lack_tablespace,
+        refuse_replicas,
+        lose_leader,
+    )
+    for cause in causes:
         print(cause.__name__)
         await cause(reader)
     await reader.take("faults-4")

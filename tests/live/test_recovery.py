@@ -116,8 +116,10 @@ class Cluster:
         variables = [word for name, value in environment.items() for word in ("-e", f"{name}={value}")]
         return subprocess.Popen(
             ["docker", "exec", *variables, "-u", user, node, "bash", "-lc", command],
-            stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-        )  # fmt: skip
+            stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE,
+            text=True,
+        )
 
     def ask_each(self, command):
         """Return a line for each data node, `$node` in the command; empty where it fails."""
@@ -146,9 +148,9 @@ class Cluster:
         """Whether both replicas stream on the leader's timeline."""
         members = sorted(self.members().values())
         timeline = members[0][2]
-        return timeline > 0 and members == [
-            ("primary", "running", timeline), *[("replica", "streaming", timeline)] * 2,
-        ]  # fmt: skip
+        primary = ("primary", "running", timeline)
+        replica = ("replica", "streaming", timeline)
+        return timeline > 0 and members == [primary, replica, replica]
 
     def etcd_ids(self):
         """Cluster and member ID of each etcd member."""

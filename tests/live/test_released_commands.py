@@ -23,8 +23,10 @@ from tests.live.course_lab import CourseLab, wait
 from tests.paths import ROOT
 from tests.released_commands import User
 
-HEALTHY, EMPTY = 0, 6
-"""Exit statuses of `pghalab status`."""
+# Exit statuses of `pghalab status`.
+HEALTHY = 0
+EMPTY = 6
+
 OWN_COURSE = "id: acme\ntitle: Acme\ncredit: Acme\nnodes: 1\n"
 OWN_LESSON = """---
 id: note

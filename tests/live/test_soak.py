@@ -75,9 +75,14 @@ def _kill_runs(course, chance, kills):
         seconds = 2 * chance.random()
         at = min(len(_done(course)) + steps, total - 1)
         with subprocess.Popen(
-            [*PGHALAB, "--lab", course.name, "run", "--all"], cwd=ROOT, stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace",
-        ) as run:  # fmt: skip
+            [*PGHALAB, "--lab", course.name, "run", "--all"],
+            cwd=ROOT,
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            errors="replace",
+        ) as run:
             while run.poll() is None and len(_done(course)) < at:
                 time.sleep(0.5)
             with contextlib.suppress(subprocess.TimeoutExpired):
@@ -269,9 +274,15 @@ class Interfered:
 
 
 FAULTS = (
-    Interfered.pause, Interfered.stop, Interfered.kill, Interfered.remove, Interfered.rename, Interfered.disconnect,
-    Interfered.host_keys, Interfered.key_file,
-)  # fmt: skip
+    Interfered.pause,
+    Interfered.stop,
+    Interfered.kill,
+    Interfered.remove,
+    Interfered.rename,
+    Interfered.disconnect,
+    Interfered.host_keys,
+    Interfered.key_file,
+)
 
 
 @pytest.fixture

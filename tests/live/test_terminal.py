@@ -18,8 +18,12 @@ from tests.drawn import Drawn
 from tests.live.course_lab import ROOT, CourseLab
 from tests.typist import Typist
 
-NEXT, BACK, BLACK, ESCAPE = "\x1b[6~", "\x1b[5~", "b", "\x1b"
-"""The keys of a presentation remote."""
+# The keys of a presentation remote.
+NEXT = "\x1b[6~"
+BACK = "\x1b[5~"
+BLACK = "b"
+ESCAPE = "\x1b"
+
 ETCD = ("etcd-config", "etcd-start")
 CLUSTER = ("patroni-config", "leader", "replicas")
 KEEPS_RUNNING = 15.0

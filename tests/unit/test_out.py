@@ -52,8 +52,10 @@ def test_progress_never_exceeds_its_total():
         parts.next(words, f"{words}!\n")
     assert said == ["a!\n", "b!\n", "c!\n"]
     assert [(one.number, one.of, one.words) for one in said if isinstance(one, ProgressText)] == [
-        (1, 2, "a"), (2, 2, "b"), (2, 2, "c"),
-    ]  # fmt: skip
+        (1, 2, "a"),
+        (2, 2, "b"),
+        (2, 2, "c"),
+    ]
 
 
 def test_running_step_shows_its_progress():

@@ -152,9 +152,11 @@ def test_endless_secret_is_removed():
 def test_json_values_are_redacted():
     value = {"command": f"echo {OWN}", "n": 1, "list": [None, True, f"PGPASSWORD={OWN}"], "in": {"a": "password=x"}}
     assert Secrets([OWN]).redact_json(value) == {
-        "command": "echo (removed)", "n": 1, "list": [None, True, "PGPASSWORD=(removed)"],
+        "command": "echo (removed)",
+        "n": 1,
+        "list": [None, True, "PGPASSWORD=(removed)"],
         "in": {"a": "password=(removed)"},
-    }  # fmt: skip
+    }
 
 
 def test_spans_of_secrets():
@@ -165,7 +167,7 @@ def test_spans_of_secrets():
 @pytest.mark.parametrize(
     "piece",
     ["password='", "://", "-----BEGIN ", "\x1b[31m", "a:5432:", "eyJaaaaaaaaaa.", "password=\\", "\n"],
-)  # fmt: skip
+)
 def test_time_is_linear(piece):
     text = piece * (400_000 // len(piece))
     secrets = Secrets([OWN, ODD])

@@ -52,9 +52,15 @@ def test_breaks_and_moves_do_not_count():
     needed = planned(8, 11) / 3
     steady = follow((0, at(8)), (needed, at(9)), (2 * needed, at(10)), (3 * needed, at(11)))
     moved = follow(
-        (0, at(8)), (needed, at(9)), (2 * needed, at(10)), (3 * needed, at(11)), (3 * needed + 5, at(11, target="x")),
-        (3 * needed + 10, at(15)), (3 * needed + 3600, at(16)), (3 * needed + 3605, at(11)),
-    )  # fmt: skip
+        (0, at(8)),
+        (needed, at(9)),
+        (2 * needed, at(10)),
+        (3 * needed, at(11)),
+        (3 * needed + 5, at(11, target="x")),
+        (3 * needed + 10, at(15)),
+        (3 * needed + 3600, at(16)),
+        (3 * needed + 3605, at(11)),
+    )
     assert steady.describe_lunch(TEN + 3605) == moved.describe_lunch(TEN + 3605) != ""
 
 

@@ -88,8 +88,11 @@ def test_page_and_table_have_everyone_without_markup_and_formulas(tmp_path):
     ):
         store.keep_result(result)
     questions = [step for step in COURSE.steps if isinstance(step.kind, QuestionStep)][:3]
-    votes = [tuple(count if choice == one.kind.right else 3 * (count < 9) for choice in range(len(one.kind.choices)))
-             for one, count in zip(questions, (5, 1, 9), strict=True)]  # fmt: skip
+    votes = []
+    for question, right, wrong in zip(questions, (5, 1, 9), (3, 3, 0), strict=True):
+        counts = [wrong] * len(question.kind.choices)
+        counts[question.kind.right] = right
+        votes.append(tuple(counts))
     answers = tuple(AudienceAnswers(one.id, votes=each) for one, each in zip(questions, votes, strict=True))
     store.save_answers(classroom, answers, 1_800_000_100.0)
     save_results(classroom, COURSE, tmp_path)
@@ -102,8 +105,10 @@ def test_page_and_table_have_everyone_without_markup_and_formulas(tmp_path):
     with (tmp_path / "results.csv").open(encoding="utf-8-sig", newline="") as file:
         rows = list(csv.reader(file))
     assert rows[1:] == [
-        ["Ada <b>", "2", "42", "8 9", "", "3", "2", "1"], ["'=1+1", "0", "0", "", "", "0", "0", "0"],
-        ["Ben", "1", "9", "8", "14", "0", "0", "0"], ["'@sum", "0", "0", "", "", "0", "0", "0"],
-    ]  # fmt: skip
+        ["Ada <b>", "2", "42", "8 9", "", "3", "2", "1"],
+        ["'=1+1", "0", "0", "", "", "0", "0", "0"],
+        ["Ben", "1", "9", "8", "14", "0", "0", "0"],
+        ["'@sum", "0", "0", "", "", "0", "0", "0"],
+    ]
     store.delete_classroom()
     assert store.load_results() == ()

@@ -191,9 +191,11 @@ async def test_restarted_server_finishes_every_change():
         assert started.consoles.reasons == {"class-a3": REMOVED}
         await until(lambda: len(started.labs.done) == 4 and not started.consoles.reasons)
         assert set(started.labs.done) == {
-            ("move back", "class-a1"), ("prepare", "etcd-start"), ("move", "class-a2", "snapshot of etcd-start"),
+            ("move back", "class-a1"),
+            ("prepare", "etcd-start"),
+            ("move", "class-a2", "snapshot of etcd-start"),
             ("remove", "class-a3"),
-        }  # fmt: skip
+        }
     assert [(each.name, each.target) for each in store.load_classroom().participants] == [("A", ""), ("B", "")]
 
 

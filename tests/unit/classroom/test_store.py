@@ -44,8 +44,10 @@ def test_class_keeps_a_copy_of_its_course(tmp_path):
         copy = Path(copy_course(replace(CLASSROOM, course=str(folder))).course)
     shutil.rmtree(folder)
     assert sorted(path.relative_to(copy).as_posix() for path in copy.rglob("*") if path.is_file()) == [
-        "01-one.md", "course.yaml", "files/etc/motd",
-    ]  # fmt: skip
+        "01-one.md",
+        "course.yaml",
+        "files/etc/motd",
+    ]
     assert copy_course(replace(CLASSROOM, course="builtin")).course == "builtin"
 
 

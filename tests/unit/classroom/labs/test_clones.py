@@ -150,8 +150,9 @@ async def test_interrupted_creation_continues(docker, disk, snapshot, script):
     assert len(nodes(docker, NAMES[0])) == 5 and set(read_progress(NAMES[0])) == set(DONE)
     assert restore_volume(NAMES[0]) not in docker.vols
     assert {name for name in docker.vols if "snapshot" in name and NAMES[0] in name} == {
-        "pghalab.class-a1.snapshot.lesson-12", "pghalab.class-a1.snapshot.lesson-12.about",
-    }  # fmt: skip
+        "pghalab.class-a1.snapshot.lesson-12",
+        "pghalab.class-a1.snapshot.lesson-12.about",
+    }
 
 
 async def test_one_failed_lab_does_not_stop_the_others(docker, snapshot):

@@ -73,8 +73,9 @@ async def test_lesson_is_prepared_once_and_is_the_start_of_later_ones(docker, di
     shared = await prepare_lesson("backup", said.append)
     assert (shared.name, shared.made) == (later.name, later.made), "it begins with the same cluster"
     assert [(one.before, one.place.last) for one in (later, shared)] == [
-        ("failover", "failover-question"), ("backup", "backup-config"),
-    ]  # fmt: skip
+        ("failover", "failover-question"),
+        ("backup", "backup-config"),
+    ]
 
     labs = EngineLabs()
     await labs.create(["class-a1"], snapshot, said.append, said.append)
