@@ -16,9 +16,10 @@ from pghalab import __version__
 from pghalab.classroom.models import Classroom, ParticipantResult
 from pghalab.classroom.status.messages import ParticipantStatus
 from pghalab.codec import from_json, to_json
+from pghalab.course import node_files
 from pghalab.course.audience_answers import AudienceAnswers
 from pghalab.course.definition import BUILTIN
-from pghalab.course.node_files import FOLDER
+from pghalab.course.reading import answer_file
 from pghalab.lab.host.files import UnusableFile, read_json, rename_damaged, unusable_file, write_atomic
 from pghalab.lab.host.paths import state_root
 from pghalab.lab.types import LabError
@@ -107,10 +108,15 @@ def copy_course(classroom: Classroom) -> Classroom:
         return classroom
     source = Path(classroom.course)
     copy = class_folder() / "course"
-    ignored = {path.name for path in source.iterdir() if path.is_dir() and path.name != FOLDER}
+    used = (node_files.FOLDER, answer_file.FOLDER)
+    unused = [path.name for path in source.iterdir() if path.is_dir() and path.name not in used]
+
+    def list_ignored(folder: str, names: list[str]) -> list[str]:
+        return unused if Path(folder) == source else []
+
     try:
         shutil.rmtree(copy, ignore_errors=True)
-        shutil.copytree(source, copy, symlinks=True, ignore=lambda _, names: ignored.intersection(names))
+        shutil.copytree(source, copy, symlinks=True, ignore=list_ignored)
     except OSError as error:
         raise unusable_file(copy, error) from error
     return replace(classroom, course=str(copy.absolute()))

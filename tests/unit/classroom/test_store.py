@@ -34,6 +34,17 @@ def test_class_is_saved_and_loaded():
     assert load_classroom() is None
 
 
+@pytest.mark.parametrize("name", ["answers/failover.md", "files/scripts/check.sh"])
+def test_copy_has_the_answers_and_all_node_files(tmp_path, name):
+    folder = tmp_path / "acme"
+    (folder / "scripts").mkdir(parents=True)
+    (folder / name).parent.mkdir(parents=True)
+    (folder / name).write_text("text")
+    copy = Path(copy_course(replace(CLASSROOM, course=str(folder))).course)
+    assert (copy / name).read_text() == "text"
+    assert not (copy / "scripts").exists()
+
+
 def test_class_keeps_a_copy_of_its_course(tmp_path):
     folder = tmp_path / "acme"
     (folder / "files" / "etc").mkdir(parents=True)
