@@ -26,8 +26,7 @@ class Param:
     nodes: bool = False
     """The value contains names of nodes."""
     choices: tuple[str, ...] = ()
-    most: float | None = None
-    """The largest number."""
+    maximum: float | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,12 +62,12 @@ class CheckContext:
 
         async def run(node: Node) -> CheckResult:
             try:
-                ok, saw = await check_node(node)
+                ok, finding = await check_node(node)
             except LabError as error:
                 return CheckResult(
                     check, False, describe_error(error, node.name), expected, node.name, is_conclusive(error)
                 )
-            return CheckResult(check, ok, saw, expected, node.name)
+            return CheckResult(check, ok, finding, expected, node.name)
 
         return list(await asyncio.gather(*(run(node) for node in await self.targets(on))))
 
@@ -116,11 +115,12 @@ def find_param_errors(params: Mapping[str, Any], check: CheckType, node_names: S
             errors.append(f"unknown parameter `{name}`; known are {', '.join(check.params) or 'none'}")
             continue
         if not isinstance(value, param.types) or (isinstance(value, bool) and bool not in param.types):
-            errors.append(f"`{name}` must be {' or '.join(_TYPE_NAMES.get(cls, cls.__name__) for cls in param.types)}")
+            type_names = [_TYPE_NAMES.get(cls, cls.__name__) for cls in param.types]
+            errors.append(f"`{name}` must be {' or '.join(type_names)}")
         elif param.choices and value not in param.choices:
             errors.append(f"`{name}` must be one of {', '.join(param.choices)}, not `{value}`")
-        elif param.most and isinstance(value, (int, float)) and not 0 < value <= param.most:
-            errors.append(f"`{name}` must be more than 0 and at most {param.most:g}; found {value:g}")
+        elif param.maximum and isinstance(value, (int, float)) and not 0 < value <= param.maximum:
+            errors.append(f"`{name}` must be more than 0 and at most {param.maximum:g}; found {value:g}")
         elif param.nodes:
             nodes = value if isinstance(value, list) else [value]
             allowed = (*node_names, *GROUPS) if isinstance(value, str) else node_names

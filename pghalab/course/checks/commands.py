@@ -27,7 +27,12 @@ async def command(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     user = cast(User, params.get("user", "postgres"))
     timeout = float(params.get("timeout", TIMEOUT))
     words = str(params.get("words", ""))
-    expected = words or (f"prints `{one_line(prints)}`" if prints else "the command succeeds")
+    if words:
+        expected = words
+    elif prints:
+        expected = f"prints `{one_line(prints)}`"
+    else:
+        expected = "the command succeeds"
 
     async def check_node(node: Node) -> tuple[bool, str]:
         node_command = fill_placeholders(text, {"node": node.name, "address": node.address})
@@ -39,7 +44,8 @@ async def command(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
         if status:
             return False, f"the check fails with `{detail}`" if detail else "the check fails"
         if prints and prints not in out:
-            return False, f"the check printed {f'`{excerpt}`' if excerpt else 'nothing'}, not `{one_line(prints)}`"
+            printed = f"`{excerpt}`" if excerpt else "nothing"
+            return False, f"the check printed {printed}, not `{one_line(prints)}`"
         return True, f"printed `{excerpt}`" if excerpt else "the command succeeds"
 
     title = words or truncate(one_line(text.strip()), LONGEST_TEXT)
@@ -56,7 +62,7 @@ CHECKS = {
             "words": Param((str,)),
             "must_run": FLAG,
             "user": Param((str,), choices=("postgres", "root")),
-            "timeout": Param((int, float), most=LONGEST_TIMEOUT),
+            "timeout": Param((int, float), maximum=LONGEST_TIMEOUT),
         },
     )
 }

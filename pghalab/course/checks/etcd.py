@@ -37,15 +37,19 @@ async def etcd(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRe
     """
     nodes = list(ctx.probe.lab.nodes.values())
     answers = await asyncio.gather(*(or_error(ctx.probe.endpoint(node)) for node in nodes))
-    up, members = _select_members(answers)
-    missing = [describe_error(answer, node.name) for node, answer in zip(nodes, answers, strict=True)
-               if isinstance(answer, LabError)]  # fmt: skip
-    missing += [f"etcd on {answer.node} {answer.errors}" for answer in answers
-                if isinstance(answer, EtcdEndpoint) and answer.waits]  # fmt: skip
-    missing += [f"etcd on {endpoint.node} belongs to another cluster" for endpoint in up if endpoint not in members]
+    answering, members = _select_members(answers)
+    missing = []
+    for node, answer in zip(nodes, answers, strict=True):
+        if isinstance(answer, LabError):
+            missing.append(describe_error(answer, node.name))
+    waiting = [answer for answer in answers if isinstance(answer, EtcdEndpoint) and answer.waits]
+    missing += [f"etcd on {endpoint.node} {endpoint.errors}" for endpoint in waiting]
+    missing += [
+        f"etcd on {endpoint.node} belongs to another cluster" for endpoint in answering if endpoint not in members
+    ]
     if params.get("quorum") is False:
-        unseen = sum(not is_conclusive(answer) for answer in answers)
-        return [await _check_quorum_lost(ctx, members, unseen, missing)]
+        unanswered = sum(not is_conclusive(answer) for answer in answers)
+        return [await _check_quorum_lost(ctx, members, unanswered, missing)]
     results: list[CheckResult] = []
     if "members" in params:
         results.append(await _check_members(ctx, int(params["members"]), members, missing))
@@ -60,9 +64,9 @@ async def etcd(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRe
 
 def _select_members(answers: Iterable[EtcdEndpoint | LabError]) -> tuple[list[EtcdEndpoint], list[EtcdEndpoint]]:
     """Return the members that answer, and which of them belong to the lab's cluster."""
-    up = [answer for answer in answers if isinstance(answer, EtcdEndpoint) and answer.member_id]
-    largest_cluster = find_largest_cluster(up)
-    return up, [endpoint for endpoint in up if largest_cluster in (None, endpoint.cluster_id)]
+    answering = [answer for answer in answers if isinstance(answer, EtcdEndpoint) and answer.member_id]
+    largest_cluster = find_largest_cluster(answering)
+    return answering, [endpoint for endpoint in answering if largest_cluster in (None, endpoint.cluster_id)]
 
 
 def _is_contradicted(result: CheckResult, members: Sequence[EtcdEndpoint]) -> bool:
@@ -78,8 +82,8 @@ def _get_terms(members: Sequence[EtcdEndpoint]) -> list[int]:
 async def _describe_fault(ctx: CheckContext, endpoint: EtcdEndpoint) -> str:
     node = ctx.probe.lab.nodes[endpoint.node]
     try:
-        why = f": {endpoint.errors}" if endpoint.errors else ""
-        return "" if await ctx.probe.is_healthy(node) else f"etcd on {node.name} cannot commit{why}"
+        reason = f": {endpoint.errors}" if endpoint.errors else ""
+        return "" if await ctx.probe.is_healthy(node) else f"etcd on {node.name} cannot commit{reason}"
     except LabError as error:
         return describe_error(error, node.name)
 
@@ -88,10 +92,10 @@ async def _check_health(
     ctx: CheckContext, expected: int, members: Sequence[EtcdEndpoint], missing: list[str]
 ) -> CheckResult:
     faults = await asyncio.gather(*(_describe_fault(ctx, endpoint) for endpoint in members))
-    unhealthy = [why for why in faults if why]
+    unhealthy = [reason for reason in faults if reason]
     healthy = len(members) - len(unhealthy)
-    saw = "; ".join([format_count(healthy, "healthy member"), *unhealthy, *missing])
-    return CheckResult("etcd is healthy", healthy >= expected, saw, format_count(expected, "healthy member"))
+    finding = "; ".join([format_count(healthy, "healthy member"), *unhealthy, *missing])
+    return CheckResult("etcd is healthy", healthy >= expected, finding, format_count(expected, "healthy member"))
 
 
 async def _check_members(
@@ -104,21 +108,25 @@ async def _check_members(
         return CheckResult(check, False, _explain_no_answer(missing), expected_text)
     listed = await ctx.probe.etcd_members(ctx.probe.lab.nodes[members[0].node])
     started = [member for member in listed if member.started]
-    saw = "; ".join([format_count(len(started), "started member"), *(missing if len(started) != expected else [])])
-    return CheckResult(check, len(started) == expected, saw, expected_text)
+    findings = [format_count(len(started), "started member")]
+    if len(started) != expected:
+        findings += missing
+    return CheckResult(check, len(started) == expected, "; ".join(findings), expected_text)
 
 
 async def _check_quorum_lost(
-    ctx: CheckContext, members: Sequence[EtcdEndpoint], unseen: int, missing: list[str]
+    ctx: CheckContext, members: Sequence[EtcdEndpoint], unanswered: int, missing: list[str]
 ) -> CheckResult:
     check = "etcd has lost its quorum"
     expected = "fewer running members than a majority"
     if not members:
         return CheckResult(check, False, _explain_no_answer(missing), expected, known=False)
     total = len(await ctx.probe.etcd_members(ctx.probe.lab.nodes[members[0].node]))
-    lost = len(members) + unseen <= total // 2
-    saw = f"{len(members)} of {total} members are running" + (f", {unseen} did not answer" if unseen else "")
-    return CheckResult(check, lost, saw, expected, known=lost or len(members) > total // 2)
+    lost = len(members) + unanswered <= total // 2
+    finding = f"{len(members)} of {total} members are running"
+    if unanswered:
+        finding += f", {unanswered} did not answer"
+    return CheckResult(check, lost, finding, expected, known=lost or len(members) > total // 2)
 
 
 MemberState = Literal["stopped", "empty", "expected", "replaced", "outside", "encrypted"]
@@ -137,9 +145,8 @@ async def etcd_member(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[
     - `encrypted`: members and clients reach it with TLS.
     """
     state: MemberState = params["state"]
-    _, members = _select_members(
-        await asyncio.gather(*(or_error(ctx.probe.endpoint(node)) for node in ctx.probe.lab.nodes.values()))
-    )
+    answers = await asyncio.gather(*(or_error(ctx.probe.endpoint(node)) for node in ctx.probe.lab.nodes.values()))
+    _, members = _select_members(answers)
     if not members:
         raise LabError("no etcd member answers", kind="no-answer")
     listed = await ctx.probe.etcd_members(ctx.probe.lab.nodes[members[0].node])
@@ -160,14 +167,16 @@ async def etcd_member(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[
         if state == "encrypted":
             urls = sorted((*member.peer_urls, *member.client_urls))
             return all(url.startswith("https://") for url in urls), ", ".join(urls)
-        runs = any(process.name == "etcd" for process in await ctx.probe.processes(node))
-        if state in ("stopped", "empty") and member.client_urls and not runs:
+        is_running = any(process.name == "etcd" for process in await ctx.probe.processes(node))
+        if state in ("stopped", "empty") and member.client_urls and not is_running:
             has_data = bool(await ctx.probe.find_existing(node, [_WAL_DIR]))
-            what = "is stopped" if has_data else "is stopped and has no data"
-            return state == "stopped" or not has_data, f"the member on {node.name} {what}"
+            description = "is stopped" if has_data else "is stopped and has no data"
+            return state == "stopped" or not has_data, f"the member on {node.name} {description}"
         founder = member.member_id == compute_member_id(f"http://{node.address}:2380", TOKEN)
-        what = "is a founding member" if founder else "was added later"
-        return state == "replaced" and not founder, f"{node.name} {what}{' and is running' if runs else ''}"
+        description = "is a founding member" if founder else "was added later"
+        if is_running:
+            description += " and is running"
+        return state == "replaced" and not founder, f"{node.name} {description}"
 
     return await ctx.per_node(params.get("on"), f"etcd's member: {_STATES[state]}", _STATES[state], check_node)
 
@@ -193,11 +202,16 @@ def _check_leader(members: Sequence[EtcdEndpoint], missing: list[str]) -> CheckR
         return CheckResult(check, False, _explain_no_answer(missing), expected)
     leaders = [endpoint.node for endpoint in members if endpoint.is_leader]
     terms = _get_terms(members)
-    who = (
-        f"{' and '.join(leaders)} {'is the leader' if len(leaders) == 1 else 'are leaders'}" if leaders else "no leader"
-    )
-    saw = f"{who}, {'term' if len(terms) == 1 else 'terms'} {', '.join(map(str, terms))}" if terms else who
-    return CheckResult(check, len(leaders) == 1 and len(terms) == 1, saw, expected)
+    if not leaders:
+        finding = "no leader"
+    elif len(leaders) == 1:
+        finding = f"{leaders[0]} is the leader"
+    else:
+        finding = f"{' and '.join(leaders)} are leaders"
+    if terms:
+        noun = "term" if len(terms) == 1 else "terms"
+        finding += f", {noun} {', '.join(map(str, terms))}"
+    return CheckResult(check, len(leaders) == 1 and len(terms) == 1, finding, expected)
 
 
 async def dcs_key(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
@@ -205,13 +219,21 @@ async def dcs_key(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     key = str(params["key"])
     present = params.get("present", True)
     part = str(params.get("contains", ""))
-    expected = f"= {params['equals']}" if "equals" in params else "present" if present else "absent"
-    expected = f"contains {part}" if part else expected
+    if part:
+        expected = f"contains {part}"
+    elif "equals" in params:
+        expected = f"= {params['equals']}"
+    elif present:
+        expected = "present"
+    else:
+        expected = "absent"
     value = (await ctx.probe.dcs()).get(key)
-    ok = (value is not None) == present and ("equals" not in params or value == str(params["equals"]))
-    ok = ok and part in (value or "")
-    saw = f"etcd has no key `{key}`" if value is None else f"the key `{key}` is {truncate(value, 60) or 'empty'}"
-    return [CheckResult(f"Patroni's key `{key}` {'in etcd' if present else 'is gone from etcd'}", ok, saw, expected)]
+    exists = value is not None
+    is_equal = "equals" not in params or value == str(params["equals"])
+    ok = exists == present and is_equal and part in (value or "")
+    finding = f"etcd has no key `{key}`" if value is None else f"the key `{key}` is {truncate(value, 60) or 'empty'}"
+    check = f"Patroni's key `{key}` in etcd" if present else f"Patroni's key `{key}` is gone from etcd"
+    return [CheckResult(check, ok, finding, expected)]
 
 
 async def etcd_key(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
@@ -236,10 +258,10 @@ async def etcd_key(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Che
 
     answers = await asyncio.gather(*map(fetch_value, ctx.probe.lab.nodes.values()))
     values = sorted({value or "no such key" for value in answers if value is not None})
-    saw = " and ".join(values) or "no etcd member answers"
+    finding = " and ".join(values) or "no etcd member answers"
     ok = values == [expected] and not silent
-    known = not silent or bool(set(values) - {expected})
-    return [CheckResult(f"the etcd key {key}", ok, "; ".join([saw, *sorted(silent)]), expected, known=known)]
+    conclusive = not silent or bool(set(values) - {expected})
+    return [CheckResult(f"the etcd key {key}", ok, "; ".join([finding, *sorted(silent)]), expected, known=conclusive)]
 
 
 _SIZES = (
@@ -252,9 +274,14 @@ async def etcd_space(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[C
     """Check that etcd accepts writes and that each member uses at most half of its limit; or that it is full."""
     view = await ctx.probe.etcd_view()
     full = "NOSPACE" in view.alarms
-    saw = "alarm NOSPACE" if full else "no alarm" if view.alive else "no etcd member answers"
+    if full:
+        finding = "alarm NOSPACE"
+    elif view.alive:
+        finding = "no alarm"
+    else:
+        finding = "no etcd member answers"
     if params.get("full"):
-        return [CheckResult("etcd's database is full", full, saw, "full")]
+        return [CheckResult("etcd's database is full", full, finding, "full")]
 
     async def check_node(node: Node) -> tuple[bool, str]:
         _, out = await ctx.probe.command(node, _SIZES)
@@ -266,7 +293,7 @@ async def etcd_space(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[C
 
     expected = "at most half of the limit"
     return [
-        CheckResult("etcd accepts writes", saw == "no alarm", saw, "no alarm"),
+        CheckResult("etcd accepts writes", finding == "no alarm", finding, "no alarm"),
         *await ctx.per_node("all", "etcd's database has room", expected, check_node),
     ]
 

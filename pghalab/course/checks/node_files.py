@@ -31,7 +31,12 @@ def _parse(text: str, *, of_etcd: bool) -> Any:
         text = re.sub(r"(?<=\S)[ \t]+", lambda spaces: " " * len(spaces[0]), text)
     try:
         loader = yaml.SafeLoader(text)
-        root = (loader.get_node() if loader.check_node() else None) if of_etcd else loader.get_single_node()
+        if not of_etcd:
+            root = loader.get_single_node()
+        elif loader.check_node():
+            root = loader.get_node()
+        else:
+            root = None
         if root is None:
             return None
         _limit_values(root)
@@ -52,7 +57,12 @@ def _limit_values(root: Any) -> None:
         node = waiting.pop()
         if isinstance(node.value, list):
             count += len(node.value)
-            waiting += [part for entry in node.value for part in (entry if isinstance(entry, tuple) else [entry])]
+            for entry in node.value:
+                # The entry of a mapping is a pair of nodes.
+                if isinstance(entry, tuple):
+                    waiting.extend(entry)
+                else:
+                    waiting.append(entry)
         if count > MOST_VALUES:
             raise YamlError(f"more than {MOST_VALUES} values", node.start_mark.line + 1)
 

@@ -21,9 +21,13 @@ from pghalab.text import join_words
 async def image(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
     """Check that the lab's image is built and lists its versions."""
     versions = await ctx.probe.image()
-    named = ", ".join(f"{name} {at}" for name, at in (versions or {}).items())
-    saw = "not built" if versions is None else named or "built, but lists no versions"
-    return [CheckResult("the image is built", bool(versions), saw, "an image that lists its versions")]
+    if versions is None:
+        finding = "not built"
+    elif not versions:
+        finding = "built, but lists no versions"
+    else:
+        finding = ", ".join(f"{name} {version}" for name, version in versions.items())
+    return [CheckResult("the image is built", bool(versions), finding, "an image that lists its versions")]
 
 
 async def containers(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
@@ -39,8 +43,8 @@ async def containers(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[C
         if container.state != "running":
             return False, f"{node.name} is {container.state}"
         if container.address != node.address:
-            has = f"has the address {container.address}" if container.address else "is not on the lab's network"
-            return False, f"{node.name} {has}"
+            problem = f"has the address {container.address}" if container.address else "is not on the lab's network"
+            return False, f"{node.name} {problem}"
         await ctx.probe.processes(node)
         return True, f"running at {container.address}, reachable by ssh"
 
@@ -62,10 +66,10 @@ async def resolves(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Che
     async def check_node(node: Node) -> tuple[bool, str]:
         _, out = await ctx.probe.command(node, command)
         # getent prints several lines a name. The first one is: name, address, socket type, sometimes the name again.
-        resolved = {
-            name: rest.split(" STREAM")[0].strip()
-            for name, _, rest in (line.partition(" ") for line in out.splitlines())
-        }
+        resolved = {}
+        for line in out.splitlines():
+            name, _, rest = line.partition(" ")
+            resolved[name] = rest.split(" STREAM")[0].strip()
         wrong = [name for name in names if resolved.get(name, "") != addresses[name]]
         if not wrong:
             return True, "every name resolves"
@@ -91,8 +95,11 @@ async def path(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRe
         if params.get("absent"):
             return False, f"{file_path} exists"
         differences = _find_file_differences(file, params)
-        correct = f"{file_path} exists" if params.keys() <= {"on", "path", "type"} else "correct"
-        return not differences, f"{file_path} {join_words(differences)}" if differences else correct
+        if differences:
+            return False, f"{file_path} {join_words(differences)}"
+        if params.keys() <= {"on", "path", "type"}:
+            return True, f"{file_path} exists"
+        return True, "correct"
 
     check = f"{file_path} does not exist" if params.get("absent") else file_path
     return await ctx.per_node(params.get("on"), check, expected, check_node)
@@ -224,24 +231,31 @@ def describe_value_differences(data: Any, values: Mapping[str, Any], *, more: bo
         if value is _ABSENT:
             if not _equals(None, expected):
                 differences.append(f"{key} is not set")
-        elif not (_includes(value, expected) if more else _equals(value, expected)):
-            lists = isinstance(value, list) and isinstance(expected, list)
-            differences.append(
-                f"{key} {_describe_lists(value, expected, more) if lists else f'is {format_value(value)}'}"
-            )
+            continue
+        matches = _includes(value, expected) if more else _equals(value, expected)
+        if matches:
+            continue
+        if isinstance(value, list) and isinstance(expected, list):
+            differences.append(f"{key} {_describe_lists(value, expected, more)}")
+        else:
+            differences.append(f"{key} is {format_value(value)}")
     return ", ".join(differences)
 
 
 def _describe_lists(values: list[Any], expected: list[Any], more: bool) -> str:
     """Return how a list differs from the expected one."""
-    lacks = [item for item in expected if not any(_equals(other, item) for other in values)]
+    missing = [item for item in expected if not any(_equals(other, item) for other in values)]
     extra = [item for item in values if not more and not any(_equals(item, other) for other in expected)]
-    differences = [
-        f"{verb} {', '.join(f'`{format_value(item)}`' for item in items)}"
-        for verb, items in (("lacks", lacks), ("has the unexpected", extra))
-        if items
-    ]
+    differences = []
+    if missing:
+        differences.append(f"lacks {_quote_values(missing)}")
+    if extra:
+        differences.append(f"has the unexpected {_quote_values(extra)}")
     return " and ".join(differences) or "has another order or duplicates"
+
+
+def _quote_values(values: list[Any]) -> str:
+    return ", ".join(f"`{format_value(value)}`" for value in values)
 
 
 def _get_value(data: Any, key: str) -> Any:
@@ -285,7 +299,12 @@ async def process(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
             return False, f"{label} is running as {', '.join(sorted(owners))} on {node.name}"
         return bool(running), f"{label} is running on {node.name}"
 
-    expected = (f"running as {user}" if user else "running") if running else "not running"
+    if not running:
+        expected = "not running"
+    elif user:
+        expected = f"running as {user}"
+    else:
+        expected = "running"
     check = f"{label} {'is running' if running else 'is not running'}"
     return await ctx.per_node(params.get("on"), check, expected, check_node)
 

@@ -68,7 +68,10 @@ async def output(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Check
     contains = [str(text) for text in params.get("contains", [])]
     matches = str(params.get("matches", ""))
     description = str(params.get("words", "")) or "the expected output"
-    expected = ", ".join([f"`{text}`" for text in contains] + ([description] if matches else [])) or description
+    expectations = [f"`{text}`" for text in contains]
+    if matches or not contains:
+        expectations.append(description)
+    expected = ", ".join(expectations)
     if ctx.output is None:
         # The output of a typed command that failed is not stored.
         return [CheckResult(OUTPUT_CHECK, False, "the command has not printed the expected output yet", expected)]
@@ -79,8 +82,8 @@ async def output(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Check
             missing.append(description)
     except PatternError as error:
         return [CheckResult(OUTPUT_CHECK, False, f"the lesson's pattern is invalid: {error}", expected)]
-    saw = f"{NOT_SHOWN} {', '.join(missing)}" if missing else "printed"
-    return [CheckResult(OUTPUT_CHECK, not missing, saw, expected)]
+    finding = f"{NOT_SHOWN} {', '.join(missing)}" if missing else "printed"
+    return [CheckResult(OUTPUT_CHECK, not missing, finding, expected)]
 
 
 CHECKS = {"output": CheckType(output, {"contains": TEXTS, "matches": Param((str,)), "words": Param((str,))})}

@@ -37,10 +37,11 @@ async def patroni(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
         status = await ctx.probe.patroni(node)
         states = {str(status.get("state")), get_state(status)}
         if expected_role == "member":
-            fits = get_state(status) == ("running" if get_role(status) == "leader" else "streaming")
+            healthy_state = "running" if get_role(status) == "leader" else "streaming"
+            has_role = get_state(status) == healthy_state
         else:
-            fits = expected_role is None or get_role(status) == expected_role
-        return fits and (expected_state is None or expected_state in states), _describe_member(node.name, status)
+            has_role = expected_role is None or get_role(status) == expected_role
+        return has_role and (expected_state is None or expected_state in states), _describe_member(node.name, status)
 
     role_text = "leader or streaming replica" if expected_role == "member" else expected_role
     expected = ", ".join(word for word in (role_text, expected_state) if word) or "answers"
@@ -58,29 +59,28 @@ async def cluster(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     streaming = int(params.get("streaming", len(nodes) - 1))
     statuses = await asyncio.gather(*(or_error(ctx.probe.patroni(node)) for node in nodes))
     answers = dict(zip((node.name for node in nodes), statuses, strict=True))
-    up = {name: answer for name, answer in answers.items() if isinstance(answer, Mapping)}
-    saw = "; ".join(
+    answering = {name: answer for name, answer in answers.items() if isinstance(answer, Mapping)}
+    finding = "; ".join(
         describe_error(answer, name) if isinstance(answer, LabError) else _describe_member(name, answer)
         for name, answer in answers.items()
     )
-    leaders = [name for name, status in up.items() if get_role(status) == "leader"]
-    replicas = [name for name, status in up.items() if status.get("replication_state") == "streaming"]
-    timelines = {up[name].get("timeline") for name in (*leaders, *replicas)}
-    if is_conclusive(*answers.values()) and (fault := _name_fault(len(up), len(leaders), len(replicas), streaming)):
-        saw = f"{fault}; {saw}"
+    leaders = [name for name, status in answering.items() if get_role(status) == "leader"]
+    replicas = [name for name, status in answering.items() if status.get("replication_state") == "streaming"]
+    timelines = {answering[name].get("timeline") for name in (*leaders, *replicas)}
+    all_checked = is_conclusive(*answers.values())
+    fault = _name_fault(len(answering), len(leaders), len(replicas), streaming)
+    if all_checked and fault:
+        finding = f"{fault}; {finding}"
     if len(timelines) > 1:
-        saw += f"; {_describe_timelines({name: up[name] for name in (*leaders, *replicas)})}"
-    results = [
-        CheckResult(
-            "the cluster is replicating", len(leaders) == 1 and len(replicas) == streaming and len(timelines) == 1,
-            saw, f"one leader, {format_count(streaming, 'streaming replica')}, one timeline",
-            known=is_conclusive(*answers.values()) or len(leaders) > 1 or len(timelines) > 1,
-        )
-    ]  # fmt: skip
+        finding += f"; {_describe_timelines({name: answering[name] for name in (*leaders, *replicas)})}"
+    ok = len(leaders) == 1 and len(replicas) == streaming and len(timelines) == 1
+    expected = f"one leader, {format_count(streaming, 'streaming replica')}, one timeline"
+    conclusive = all_checked or len(leaders) > 1 or len(timelines) > 1
+    results = [CheckResult("the cluster is replicating", ok, finding, expected, known=conclusive)]
     if "max_lag" in params:
-        results.append(
-            _check_lag({name: up[name] for name in replicas}, [up[name] for name in leaders], params["max_lag"])
-        )
+        replica_statuses = {name: answering[name] for name in replicas}
+        leader_statuses = [answering[name] for name in leaders]
+        results.append(_check_lag(replica_statuses, leader_statuses, params["max_lag"]))
     return results
 
 
@@ -100,12 +100,15 @@ def _name_fault(members: int, leaders: int, streaming: int, expected: int) -> st
         return ""
     if members == 1:
         return "the replicas are missing"
-    few = {0: "no replica is streaming", 1: "1 replica is streaming"}
-    return few.get(streaming, f"{streaming} replicas are streaming")
+    if streaming == 0:
+        return "no replica is streaming"
+    if streaming == 1:
+        return "1 replica is streaming"
+    return f"{streaming} replicas are streaming"
 
 
 def _check_lag(
-    replicas: Mapping[str, Mapping[str, Any]], leaders: Sequence[Mapping[str, Any]], most: int
+    replicas: Mapping[str, Mapping[str, Any]], leaders: Sequence[Mapping[str, Any]], max_lag: int
 ) -> CheckResult:
     """Check the lag of the replicas; an unknown lag fails the check."""
     lags = {
@@ -115,12 +118,12 @@ def _check_lag(
         f"the lag of {name} is unknown" if lag is None else f"{name} is {lag} bytes behind"
         for name, lag in lags.items()
     ]
-    keep_up = bool(lags) and all(lag is not None and lag <= most for lag in lags.values())
+    keep_up = bool(lags) and all(lag is not None and lag <= max_lag for lag in lags.values())
     return CheckResult(
         "the replicas are keeping up",
         keep_up,
         ", ".join(lag_texts) or "no replica is streaming",
-        f"at most {most} bytes behind",
+        f"at most {max_lag} bytes behind",
     )
 
 
@@ -140,13 +143,16 @@ async def failover(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Che
         for member in situation.members
         if member.data == "primary" and not member.patroni_runs and member.name != situation.leader
     ]
-    saw = f"{situation.leader} is the leader" if situation.leader else "the cluster has no leader"
-    saw += f"; former leader down: {', '.join(down)}" if down else "; no former leader is down"
-    unseen = [member.reason for member in situation.members if member.data == "unknown"]
+    finding = f"{situation.leader} is the leader" if situation.leader else "the cluster has no leader"
+    if down:
+        finding += f"; former leader down: {', '.join(down)}"
+    else:
+        finding += "; no former leader is down"
+    errors = [member.reason for member in situation.members if member.data == "unknown"]
     ok = bool(down and situation.leader)
-    conclusive = bool(down) or not unseen
+    conclusive = bool(down) or not errors
     expected = "the former leader is down and another node is the leader"
-    return [CheckResult("another server has taken over", ok, "; ".join([saw, *unseen]), expected, known=conclusive)]
+    return [CheckResult("another server has taken over", ok, "; ".join([finding, *errors]), expected, known=conclusive)]
 
 
 CHECKS = {

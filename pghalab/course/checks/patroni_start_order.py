@@ -238,10 +238,10 @@ def _is_managed(text: str) -> bool:
 
 
 async def _query_server(probe: ClusterProbe, node: Node, *, patroni_runs: bool, managed: bool) -> _NodeData:
-    ((system, follows, timeline, position),) = await probe.query(node, _SERVER_QUERY)
-    data: Data = "replica" if follows else "primary"
+    ((system, in_recovery, timeline, position),) = await probe.query(node, _SERVER_QUERY)
+    data: Data = "replica" if in_recovery else "primary"
     member = MemberData(node.name, data, int(timeline or 0), int(position or 0), str(system), patroni_runs=patroni_runs)
-    return _NodeData(member, managed, not follows)
+    return _NodeData(member, managed, not in_recovery)
 
 
 def read_control_data(name: str, text: str, *, patroni_runs: bool = False) -> MemberData:
@@ -255,15 +255,15 @@ def read_control_data(name: str, text: str, *, patroni_runs: bool = False) -> Me
 
     state = values.get("Database cluster state", "")
     # A copy of a leader has the leader's state until its first start.
-    wrote = state in _WRITABLE_STATES and "follows" not in values
+    was_primary = state in _WRITABLE_STATES and "follows" not in values
+    checkpoint = parse_lsn(values.get("Latest checkpoint location", ""))
+    recovery_end = parse_lsn(values.get("Minimum recovery ending location", ""))
     return MemberData(
         name,
-        "primary" if wrote else "replica",
-        max(number("Latest checkpoint's TimeLineID"), number("Min recovery ending loc's timeline")),
-        max(
-            parse_lsn(values.get(key, "")) for key in ("Latest checkpoint location", "Minimum recovery ending location")
-        ),
-        values.get("Database system identifier", ""),
-        shut_down=wrote and state == "shut down",
+        data="primary" if was_primary else "replica",
+        timeline=max(number("Latest checkpoint's TimeLineID"), number("Min recovery ending loc's timeline")),
+        position=max(checkpoint, recovery_end),
+        system_id=values.get("Database system identifier", ""),
+        shut_down=was_primary and state == "shut down",
         patroni_runs=patroni_runs,
     )

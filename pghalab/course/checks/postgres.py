@@ -34,14 +34,19 @@ async def setting(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     """Check the value of a setting on each node."""
     name = str(params["name"])
     given = params["value"]
-    value = ("on" if given else "off") if isinstance(given, bool) else str(given)
+    if given is True:
+        value = "on"
+    elif given is False:
+        value = "off"
+    else:
+        value = str(given)
     if not _SETTING.fullmatch(name):
         raise LabError(f"`{name}` is not a valid setting name")
 
     async def check_node(node: Node) -> tuple[bool, str]:
         rows = await ctx.probe.query(node, f"show {name}")
-        saw = str(rows[0][0]) if rows else ""
-        return saw == value, f"{name} is {saw or 'empty'}"
+        actual = str(rows[0][0]) if rows else ""
+        return actual == value, f"{name} is {actual or 'empty'}"
 
     return await ctx.per_node(params.get("on", "data"), f"setting {name}", value or "empty", check_node)
 
@@ -76,7 +81,9 @@ def _format_netmask(netmask: Any) -> str | None:
     if not netmask:
         return None
     text = str(netmask)
-    return str(bin(int(ipaddress.IPv6Address(text))).count("1")) if ":" in text else text
+    if ":" not in text:
+        return text
+    return str(int(ipaddress.IPv6Address(text)).bit_count())
 
 
 async def hba(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
@@ -118,17 +125,21 @@ async def login(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckR
     accepted = bool(params.get("accepted", True))
     message = str(params.get("message", ""))
     wrong = params.get("password") == "wrong"
-    was_accepted, refusal = await ctx.probe.login(
-        via, to, user, database, _make_wrong_password(ctx.probe.lab) if wrong else None
-    )
-    saw = "accepted" if was_accepted else f"refused: {refusal}"
-    expected = "accepted" if accepted else f"refused: {message}" if message else "refused"
+    password = _make_wrong_password(ctx.probe.lab) if wrong else None
+    was_accepted, refusal = await ctx.probe.login(via, to, user, database, password)
+    finding = "accepted" if was_accepted else f"refused: {refusal}"
+    if accepted:
+        expected = "accepted"
+    elif message:
+        expected = f"refused: {message}"
+    else:
+        expected = "refused"
     ok = was_accepted == accepted and (was_accepted or message in refusal)
-    check = (
-        f"{to.name} {'accepts' if accepted else 'refuses'} {user} from {via.name}"
-        f"{' with a wrong password' if wrong else ''}"
-    )
-    return [CheckResult(check, ok, saw, expected, to.name)]
+    verb = "accepts" if accepted else "refuses"
+    check = f"{to.name} {verb} {user} from {via.name}"
+    if wrong:
+        check += " with a wrong password"
+    return [CheckResult(check, ok, finding, expected, to.name)]
 
 
 def _make_wrong_password(lab: Lab) -> str:
@@ -141,12 +152,12 @@ async def replication(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[
     leader = await ctx.probe.leader()
     rows = await ctx.probe.query(leader, "select application_name, state from pg_stat_replication")
     streaming = [str(row[0]) for row in rows if row[1] == "streaming"]
-    saw = ", ".join(f"{row[0]} {row[1] or 'in an unknown state'}" for row in rows) or "no replica is connected"
+    finding = ", ".join(f"{row[0]} {row[1] or 'in an unknown state'}" for row in rows) or "no replica is connected"
     return [
         CheckResult(
             "pg_stat_replication",
             len(streaming) == expected,
-            saw,
+            finding,
             format_count(expected, "streaming replica"),
             leader.name,
         )
@@ -161,10 +172,10 @@ async def marker(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Check
     idle = [node.name for node in replicas if node.name not in ready]
     check = "a new row reaches every replica"
     expected = f"the row just written on {leader.name}"
-    if idle or not replicas:
-        return [CheckResult(check, False, f"{name} is not streaming", expected, name) for name in idle] or [
-            CheckResult(check, False, "there is no replica", expected)
-        ]
+    if not replicas:
+        return [CheckResult(check, False, "there is no replica", expected)]
+    if idle:
+        return [CheckResult(check, False, f"{name} is not streaming", expected, name) for name in idle]
     if ctx.may_write:
         value = uuid.uuid4().hex
         await ctx.probe.query(leader, _WRITE_MARKER.format(value=value))
@@ -176,8 +187,8 @@ async def marker(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Check
     until = time.monotonic() + _ARRIVAL_TIMEOUT
     problems = await asyncio.gather(*(_wait_for_row(ctx, node, value, until) for node in replicas))
     return [
-        CheckResult(check, not why, why or "the row arrived", expected, node.name)
-        for node, why in zip(replicas, problems, strict=True)
+        CheckResult(check, not problem, problem or "the row arrived", expected, node.name)
+        for node, problem in zip(replicas, problems, strict=True)
     ]
 
 
@@ -190,11 +201,11 @@ async def _wait_for_row(ctx: CheckContext, node: Node, value: str, until: float)
             rows = await ctx.probe.query(node, f"select value from pghalab.marker /* {value} {attempt} */")
             if rows and rows[0][0] == value:
                 return ""
-            why = "only an older row has arrived"
+            problem = "only an older row has arrived"
         except LabError as error:
-            why = error.what
+            problem = error.what
         if time.monotonic() > until:
-            return why
+            return problem
         await asyncio.sleep(0.1)
 
 
@@ -218,9 +229,9 @@ async def role(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRe
         attributes = next((row for row in rows if row[0] == name), None)
         if attributes is None:
             return False, f"the role {name} is missing"
-        has = dict(zip(_ATTRIBUTES, map(bool, attributes[1:]), strict=True))
-        ok = all(has[key] == params[key] for key in has if key in params)
-        return ok, f"{name} has " + ", ".join(key if value else f"no {key}" for key, value in has.items())
+        granted = dict(zip(_ATTRIBUTES, map(bool, attributes[1:]), strict=True))
+        ok = all(granted[key] == params[key] for key in granted if key in params)
+        return ok, f"{name} has " + ", ".join(key if value else f"no {key}" for key, value in granted.items())
 
     expected = ", ".join(["exists", *(key if params[key] else f"no {key}" for key in _ATTRIBUTES if key in params)])
     return await ctx.per_node(params.get("on", "data"), f"role {name}", expected, check_node)
@@ -239,9 +250,9 @@ async def relation(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Che
 
     async def check_node(node: Node) -> tuple[bool, str]:
         rows = await ctx.probe.query(node, "select relname from pg_class where relkind in ('r', 'v')", database)
-        there = any(row[0] == name for row in rows)
-        if not there or expected_rows is None:
-            return there, f"{name} {'exists' if there else 'is missing'} in {database}"
+        exists = any(row[0] == name for row in rows)
+        if not exists or expected_rows is None:
+            return exists, f"{name} {'exists' if exists else 'is missing'} in {database}"
         number = (await ctx.probe.query(node, f"select count(*) from {name}", database))[0][0]
         return number == expected_rows, f"{name} has {format_count(number, 'row')}"
 
@@ -271,8 +282,13 @@ async def writes(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Check
         return accepts == is_writer, f"{node.name} {'accepts writes' if accepts else 'is read-only'}"
 
     # The node that leads now need not be the one that leads when the check passes.
-    who = "the leader" if params["on"] == "leader" else join_words(sorted(writers))
-    text = f"only {who} {'accept' if len(writers) > 1 else 'accepts'} writes" if writers else "no node accepts writes"
+    subject = "the leader" if params["on"] == "leader" else join_words(sorted(writers))
+    if not writers:
+        text = "no node accepts writes"
+    elif len(writers) == 1:
+        text = f"only {subject} accepts writes"
+    else:
+        text = f"only {subject} accept writes"
     return await ctx.per_node("all", text, text, check_node)
 
 
@@ -288,12 +304,12 @@ async def find_unused_slot(probe: ClusterProbe, node: Node) -> tuple[str, int]:
 
 async def wal_kept(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
     """Check how much WAL the leader keeps for an unused replication slot, in MB."""
-    least = params.get("least", 0)
-    most = params.get("most")
+    min_size = params.get("least", 0)
+    max_size = params.get("most")
     leader = await ctx.probe.leader()
     _, size = await find_unused_slot(ctx.probe, leader)
-    expected = f"at least {least} MB" if most is None else f"at most {most} MB"
-    ok = least <= size and (most is None or size <= most)
+    expected = f"at least {min_size} MB" if max_size is None else f"at most {max_size} MB"
+    ok = min_size <= size and (max_size is None or size <= max_size)
     return [
         CheckResult(
             "WAL that no client reads",

@@ -28,10 +28,21 @@ from pghalab.lab.types import Container, ErrorKind, Lab, LabError, Node, User
 
 INCONCLUSIVE: frozenset[ErrorKind] = frozenset(
     (
-        "no-engine", "no-permission", "engine-settings", "engine-refused", "engine-timeout", "paused", "no-network",
-        "connecting", "unreachable", "refused", "busy", "timeout", "no-answer",
+        "no-engine",
+        "no-permission",
+        "engine-settings",
+        "engine-refused",
+        "engine-timeout",
+        "paused",
+        "no-network",
+        "connecting",
+        "unreachable",
+        "refused",
+        "busy",
+        "timeout",
+        "no-answer",
     )
-)  # fmt: skip
+)
 """Errors that leave the state unknown, because the node or the engine could not be asked."""
 
 
@@ -96,7 +107,8 @@ def parse_file(output: str) -> File | None:
     """Parse the output of `build_file_command`; None if the file does not exist."""
     if not output:
         return None
-    head, count, text = [*output.split("\n", 2), "", ""][:3]
+    head, _, rest = output.partition("\n")
+    count, _, text = rest.partition("\n")
     kind, owner, mode = head.split("|")
     return File("file" if kind.startswith("regular") else kind, owner, mode, int(count), text)
 
@@ -329,13 +341,16 @@ class ClusterProbe:
     async def file(self, node: Node, path: str) -> File | None:
         """Return a file or directory, or None if it does not exist."""
         output = self._files.get((node.name, path))
-        return parse_file(output if output is not None else await self.read(node, build_file_command(path)))
+        if output is None:
+            output = await self.read(node, build_file_command(path))
+        return parse_file(output)
 
     async def find_existing(self, node: Node, paths: Sequence[str]) -> set[str]:
         """Return which of these paths exist."""
         cached = {path: self._path_exists.get((node.name, path)) for path in paths}
         if None in cached.values():
-            return set((await self.read(node, f"ls -d {' '.join(paths)} 2> /dev/null; true")).splitlines())
+            listing = await self.read(node, f"ls -d {' '.join(paths)} 2> /dev/null; true")
+            return set(listing.splitlines())
         return {path for path, exists in cached.items() if exists}
 
     async def _require_service(self, node: Node, service: str) -> None:
@@ -442,10 +457,11 @@ class ClusterProbe:
     async def leader(self) -> Node:
         """Return the node that has the leader key; raises LabError if the cluster has no leader."""
         name = (await self.dcs()).get("leader", "")
+        if not name:
+            raise LabError("the cluster has no leader")
         node = self.lab.nodes.get(name)
         if node is None:
-            raise LabError(f"the leader key is held by {name}, which is not a node of this lab" if name
-                           else "the cluster has no leader")  # fmt: skip
+            raise LabError(f"the leader key is held by {name}, which is not a node of this lab")
         return node
 
     async def patroni(self, node: Node) -> Mapping[str, Any]:
@@ -547,14 +563,17 @@ def parse_processes(listing: str) -> list[Process]:
     """Parse the output of `ps`, without kernel threads."""
     processes: list[Process] = []
     for line in listing.splitlines()[1:]:
-        pid, age, user, *words = [*line.split(), "", "", ""]
-        if not pid.isdigit() or not words[0] or words[0].startswith("["):
+        fields = line.split()
+        if len(fields) < 4:
+            continue
+        pid, age, user, *words = fields
+        if not pid.isdigit() or words[0].startswith("["):
             continue
         program = _base_name(words[0])
         if program.startswith("python"):
             script = next((word for word in words[1:] if not word.startswith("-")), "")
             program = _base_name(script) or program
-        command = " ".join(words[:-3])
+        command = " ".join(words)
         processes.append(Process(user, program, int(pid), int(age) if age.isdigit() else 0, command))
     return processes
 

@@ -32,8 +32,12 @@ _STARTING = STABLE_AFTER | {"patroni": _PATRONI_STABLE_AFTER}
 """Seconds after the start within which a service may still become ready by itself."""
 _FIRST_LOOP = 3
 """Seconds until Patroni's first loop, in which it compares the system identifiers and may exit."""
-_UNFINISHED = ("initializing new cluster", "running custom bootstrap script", "starting after custom bootstrap",
-               "initdb failed")  # fmt: skip
+_UNFINISHED = (
+    "initializing new cluster",
+    "running custom bootstrap script",
+    "starting after custom bootstrap",
+    "initdb failed",
+)
 """States in which Patroni is still creating its cluster and exits if that fails (patroni/ha.py: bootstrap)."""
 LOGS = {
     "etcd": ("/var/log/etcd/etcd-standalone.log",),
@@ -61,17 +65,23 @@ async def service(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     name = str(params["name"])
     user = params.get("user")
     label = LABELS[name]
-    logs = (*([str(params["log"])] if "log" in params else []), *LOGS[name])
+    logs = list(LOGS[name])
+    if "log" in params:
+        logs.insert(0, str(params["log"]))
     starting: set[str] = set()
 
     async def check_node(node: Node) -> tuple[bool, str]:
         processes = [process for process in await ctx.probe.processes(node) if process.name == name]
         if not processes:
-            kills, last = await asyncio.gather(
+            kills, last_errors = await asyncio.gather(
                 describe_oom_kills(ctx.probe, node), _read_last_errors(ctx.probe, node, logs)
             )
-            memory = f"the node ran out of memory: {kills}" if kills else ""
-            return False, "; ".join(filter(None, (f"{label} is not running on {node.name}", memory, last)))
+            findings = [f"{label} is not running on {node.name}"]
+            if kills:
+                findings.append(f"the node ran out of memory: {kills}")
+            if last_errors:
+                findings.append(last_errors)
+            return False, "; ".join(findings)
         oldest = max(processes, key=lambda process: process.age)
         if user and user not in {process.user for process in processes}:
             return False, f"{label} is running as {oldest.user} on {node.name}"
@@ -79,18 +89,20 @@ async def service(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
             starting.add(node.name)
         if name == "etcd":
             return await _check_etcd(ctx.probe, node, oldest)
-        return await (_check_patroni if name == "patroni" else _check_postgres)(ctx.probe, node, oldest)
+        if name == "patroni":
+            return await _check_patroni(ctx.probe, node, oldest)
+        return await _check_postgres(ctx.probe, node, oldest)
 
-    expected = f"running{f' as {user}' if user else ''} for several seconds"
+    expected = f"running as {user} for several seconds" if user else "running for several seconds"
     results = await ctx.per_node(params.get("on"), f"{label} is running", expected, check_node)
     return [replace(result, begins=not result.ok and result.node in starting) for result in results]
 
 
-def _check_age(name: str, node: Node, process: Process, but: str, seconds: int = 0) -> tuple[bool, str]:
+def _check_age(name: str, node: Node, process: Process, detail: str, seconds: int = 0) -> tuple[bool, str]:
     """Accept a process that is not ready yet once it has run for some seconds."""
     if process.age >= (seconds or STABLE_AFTER[name]):
-        return True, f"{LABELS[name]} is running on {node.name}; {but}"
-    return False, f"{LABELS[name]} was started {process.age} s ago on {node.name}; {but}"
+        return True, f"{LABELS[name]} is running on {node.name}; {detail}"
+    return False, f"{LABELS[name]} was started {process.age} s ago on {node.name}; {detail}"
 
 
 async def _check_etcd(probe: ClusterProbe, node: Node, process: Process) -> tuple[bool, str]:
@@ -100,12 +112,12 @@ async def _check_etcd(probe: ClusterProbe, node: Node, process: Process) -> tupl
         return _check_age("etcd", node, process, "it is not answering yet")
     if endpoint.waits:
         # It has read its files and serves the other members. Errors in either would have stopped it.
-        wrong = await _describe_separate_cluster(probe, node, endpoint)
-        return not wrong, wrong or f"etcd is running on {node.name} and {endpoint.errors}"
+        problem = await _describe_separate_cluster(probe, node, endpoint)
+        return not problem, problem or f"etcd is running on {node.name} and {endpoint.errors}"
     if endpoint.errors or not endpoint.member_id:
         return _check_age("etcd", node, process, endpoint.errors or "it is not answering yet")
-    wrong = await _describe_unexpected_cluster(probe, node, endpoint)
-    return not wrong, wrong or f"etcd is running on {node.name} and answering"
+    problem = await _describe_unexpected_cluster(probe, node, endpoint)
+    return not problem, problem or f"etcd is running on {node.name} and answering"
 
 
 async def _describe_unexpected_cluster(probe: ClusterProbe, node: Node, endpoint: EtcdEndpoint) -> str:
@@ -231,8 +243,8 @@ async def job(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRes
 
     async def check_node(node: Node) -> tuple[bool, str]:
         processes = await ctx.probe.processes(node)
-        runs = any(process.user == "postgres" and process.line.startswith(command) for process in processes)
-        return runs == running, f"{name} {'is running' if runs else 'is not running'} on {node.name}"
+        is_running = any(process.user == "postgres" and process.line.startswith(command) for process in processes)
+        return is_running == running, f"{name} {'is running' if is_running else 'is not running'} on {node.name}"
 
     expected = "running" if running else "not running"
     check = f"{name} {'is running' if running else 'is not running'}"

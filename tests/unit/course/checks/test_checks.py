@@ -140,8 +140,7 @@ async def test_resolves(lab, sources):
     ("answer", "params", "saw"),
     [
         ("regular file|postgres|644\n0\nname: pgha1\n", {"type": "file", "owner": "postgres", "mode": "644"}, ""),
-        ("regular file|root|600\n0\nx\n", {"owner": "postgres", "mode": "700"},
-         "/x is owned by root and has mode 600"),
+        ("regular file|root|600\n0\nx\n", {"owner": "postgres", "mode": "700"}, "/x is owned by root and has mode 600"),
         ("regular file|root|600\n0\nx\n", {"type": "directory"}, "/x is a file"),
         ("regular file|root|600\n0\nx\n", {"contains": ["x", "y"]}, "/x does not contain `y`"),
         ("regular empty file|root|600\n0\n", {"type": "file", "empty": True}, ""),
@@ -151,7 +150,7 @@ async def test_resolves(lab, sources):
         ("", {"absent": True}, ""),
         ("", {"type": "file"}, "/x does not exist"),
     ],
-)  # fmt: skip
+)
 async def test_path(lab, sources, answer, params, saw):
     lab.nodes["pgha1"].answers["stat -L"] = answer
     assert failed(await look(lab, sources, "path", params, on=["pgha1"], path="/x")) == saw
@@ -415,9 +414,13 @@ async def test_nodes_are_selected_by_name_or_group(lab, sources):
     cluster_of_three(lab, sources)
     sources.dcs["leader"] = "pgha2"
     for on, nodes in (
-        ("all", ALL), ("data", ALL[:3]), ("leader", ["pgha2"]), ("replicas", ["pgha1", "pgha3"]),
-        ("pgha4", ["pgha4"]), (["pgha5", "pgha1"], ["pgha5", "pgha1"]),
-    ):  # fmt: skip
+        ("all", ALL),
+        ("data", ALL[:3]),
+        ("leader", ["pgha2"]),
+        ("replicas", ["pgha1", "pgha3"]),
+        ("pgha4", ["pgha4"]),
+        (["pgha5", "pgha1"], ["pgha5", "pgha1"]),
+    ):
         assert [one.node for one in await look(lab, sources, "process", on=on, name="etcd")] == nodes
     sources.dcs["leader"] = "pgha9"
     seen = await look(lab, sources, "process", on="leader", name="etcd")
@@ -435,8 +438,11 @@ async def test_nodes_are_selected_by_name_or_group(lab, sources):
         ("etcd", {"members": True}, ["`members` must be a whole number"]),
         ("etcd", {"members": 5, "size": 1}, ["unknown parameter `size`; known are members, healthy, quorum"]),
         ("containers", {"on": "all"}, ["unknown parameter `on`; known are none"]),
-        ("setting", {"name": "a", "value": []},
-         ["`value` must be text or a whole number or a number or true or false"]),
+        (
+            "setting",
+            {"name": "a", "value": []},
+            ["`value` must be text or a whole number or a number or true or false"],
+        ),
         ("config", {"values": "a"}, ["`values` must be a mapping"]),
         ("process", {"name": "etcd", "on": ["pgha1", "pgha9"]}, ["`on`: unknown node `pgha9`"]),
         ("process", {"name": "etcd", "on": ["data"]}, ["`on`: unknown node `data`"]),
@@ -445,7 +451,7 @@ async def test_nodes_are_selected_by_name_or_group(lab, sources):
         ("service", {"name": "nginx"}, ["`name` must be one of etcd, patroni, postgres, not `nginx`"]),
         ("login", {"from": "leader", "to": "pgha2"}, []),
     ],
-)  # fmt: skip
+)
 def test_invalid_check_parameters(kind, params, message):
     assert find_param_errors(params, CHECKS[kind], ALL) == message
 

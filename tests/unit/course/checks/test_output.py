@@ -27,10 +27,11 @@ def urls(name, port):
 def listed(form, *, unstarted="", clientless=()):
     rows = []
     for name, (_, number) in IDS.items():
-        there = name != unstarted
+        is_started = name != unstarted
         client = name not in (unstarted, *clientless)
-        called, state = (name, "started") if there else ("", "unstarted")
-        rows.append((number, state, called, urls(name, 2380), urls(name, 2379) if client else "", "false"))
+        listed_name = name if is_started else ""
+        state = "started" if is_started else "unstarted"
+        rows.append((number, state, listed_name, urls(name, 2380), urls(name, 2379) if client else "", "false"))
     if form == "simple":
         return "".join(f"{', '.join(row)}\n" for row in rows)
     if form == "table":
@@ -38,17 +39,17 @@ def listed(form, *, unstarted="", clientless=()):
     if form == "fields":
         above = '"ClusterID" : 9420606944040194757\n"MemberID" : 14511004516423105128\n"Revision" : 0\n"RaftTerm" : 3\n'
         return above + "".join(
-            f'"ID" : {int(number, 16)}\n"Name" : "{called}"\n"PeerURL" : "{peer}"\n'
+            f'"ID" : {int(number, 16)}\n"Name" : "{listed_name}"\n"PeerURL" : "{peer}"\n'
             + (f'"ClientURL" : "{client}"\n' if client else "")
             + '"IsLearner" : false\n\n'
-            for number, _, called, peer, client, _ in rows
+            for number, _, listed_name, peer, client, _ in rows
         )
     members = [
         {"ID": int(number, 16)}
-        | ({"name": called} if called else {})
+        | ({"name": listed_name} if listed_name else {})
         | {"peerURLs": [peer]}
         | ({"clientURLs": [client]} if client else {})
-        for number, _, called, peer, client, _ in rows
+        for number, _, listed_name, peer, client, _ in rows
     ]
     header = {"cluster_id": 9420606944040194757, "member_id": 14511004516423105128, "raft_term": 3}
     return in_json({"header": header, "members": members}, form)
@@ -61,8 +62,18 @@ def status(form, port, names=tuple(IDS)):
     if form == "simple":
         return "".join(f"{', '.join(row)}\n" for row in rows)
     if form == "table":
-        head = ("ENDPOINT", "ID", "VERSION", "DB SIZE", "IS LEADER", "IS LEARNER", "RAFT TERM", "RAFT INDEX",
-                "RAFT APPLIED INDEX", "ERRORS")  # fmt: skip
+        head = (
+            "ENDPOINT",
+            "ID",
+            "VERSION",
+            "DB SIZE",
+            "IS LEADER",
+            "IS LEARNER",
+            "RAFT TERM",
+            "RAFT INDEX",
+            "RAFT APPLIED INDEX",
+            "ERRORS",
+        )
         return in_table(head, *rows)
     if form == "fields":
         return "".join(f'"MemberID" : {int(row[1], 16)}\n"RaftTerm" : 2\n"Endpoint" : "{row[0]}"\n\n' for row in rows)

@@ -109,8 +109,10 @@ async def test_checks_report_missing_leader(lab, sources):
     cluster_of_three(lab, sources)
     del sources.dcs["leader"]
     asked = (
-        ("replication", {}), ("marker", {}), ("patroni", {"on": "leader", "role": "leader"}),
-    )  # fmt: skip
+        ("replication", {}),
+        ("marker", {}),
+        ("patroni", {"on": "leader", "role": "leader"}),
+    )
     for name, params in asked:
         assert failed(await look(lab, sources, name, params)) == "the cluster has no leader"
 
@@ -194,9 +196,19 @@ async def test_every_check_explains_missing_lab(sources):
         node.link = "down"
         node.link_reason = "no container engine answers"
     given = {
-        "name": "etcd", "path": "/x", "values": {"a": 1}, "key": "leader", "value": "1", "from": "pgha1", "to": "pgha2",
-        "equals": "1", "command": "bash x", "database": "foobar", "state": "started", "on": [],
-    }  # fmt: skip
+        "name": "etcd",
+        "path": "/x",
+        "values": {"a": 1},
+        "key": "leader",
+        "value": "1",
+        "from": "pgha1",
+        "to": "pgha2",
+        "equals": "1",
+        "command": "bash x",
+        "database": "foobar",
+        "state": "started",
+        "on": [],
+    }
     for name, kind in CHECKS.items():
         params = {key: given[key] for key, param in kind.params.items() if param.required}
         results = await look(lab, sources, name, params)

@@ -68,8 +68,9 @@ async def test_etcd_member_of_another_cluster_fails(lab, sources):
     sources.clusters["pgha1"] = "c9"
     others = (await sources.endpoint(lab.nodes["pgha2"])).cluster_id
     assert await saw(lab, sources, "etcd") == (
-        False, f"etcd on pgha1 belongs to cluster c9, the other members to {others}",
-    )  # fmt: skip
+        False,
+        f"etcd on pgha1 belongs to cluster c9, the other members to {others}",
+    )
     assert failed(await look(lab, sources, "service", name="etcd", on=["pgha2"])) == ""
     # Of two clusters with one member each, neither is known to be the lab's.
     sources.silent = {"pgha3", "pgha4", "pgha5"}
@@ -91,18 +92,30 @@ async def test_replaced_etcd_member_passes(lab, sources):
     [
         ({"state": "running", "role": "primary"}, 3, True, "Patroni is running on pgha1 and answering"),
         ({"state": "running", "role": "primary"}, 2, False, "Patroni was started 2 s ago on pgha1"),
-        ({"state": "initializing new cluster", "role": "uninitialized", "cluster_unlocked": True}, 300, False,
-         "is not ready: initializing new cluster"),
-        ({"state": "stopped", "role": "primary", "cluster_unlocked": True}, 30, False,
-         "the cluster has no leader yet, and PostgreSQL is stopped"),
-        ({"state": "running", "role": "primary", "cluster_unlocked": True}, 59, False,
-         "the cluster has no leader yet, and PostgreSQL is running"),
+        (
+            {"state": "initializing new cluster", "role": "uninitialized", "cluster_unlocked": True},
+            300,
+            False,
+            "is not ready: initializing new cluster",
+        ),
+        (
+            {"state": "stopped", "role": "primary", "cluster_unlocked": True},
+            30,
+            False,
+            "the cluster has no leader yet, and PostgreSQL is stopped",
+        ),
+        (
+            {"state": "running", "role": "primary", "cluster_unlocked": True},
+            59,
+            False,
+            "the cluster has no leader yet, and PostgreSQL is running",
+        ),
         ({"state": "running", "role": "primary", "cluster_unlocked": True}, 60, True, "and answering"),
         ({"state": "running", "role": "replica", "cluster_unlocked": True}, 3, True, "and answering"),
         ({"state": "creating replica", "role": "uninitialized"}, 11, False, "its PostgreSQL is creating replica"),
         ({"state": "creating replica", "role": "uninitialized"}, 12, True, "its PostgreSQL is creating replica"),
     ],
-)  # fmt: skip
+)
 async def test_patroni_passes_after_first_loop(lab, sources, truth, age, holds, words):
     cluster_of_three(lab, sources)
     sources.patronis["pgha1"] = truth
@@ -166,18 +179,24 @@ async def test_etcd_members_with_alias_pass(lab, sources):
     [
         ("", ""),
         ("one\ntwo\n\n", "two"),
-        ('{"level":"fatal","msg":"discovery failed","error":"address already in use"}\n{"level":"info","msg":"x"}',
-         "discovery failed: address already in use"),
+        (
+            '{"level":"fatal","msg":"discovery failed","error":"address already in use"}\n{"level":"info","msg":"x"}',
+            "discovery failed: address already in use",
+        ),
         ('{"level":"info","msg":"first"}\n{"level":"warn","msg":"closing"}', "closing"),
         ('{"level":"dpanic","msg":"a"}\n{"level":"info","msg":"b"}', "a"),
         ('{"level":"error", half', '{"level":"error", half'),
-        ("[1] 17\nnohup: failed to run command 'etcd': No such file or directory\n\n",
-         "nohup: failed to run command 'etcd': No such file or directory"),
-        ("2026-11-25 ERROR: a\n  File x\nFileNotFoundError: [Errno 2] '/x'\n2026-11-25 INFO: removing\n",
-         "FileNotFoundError: [Errno 2] '/x'"),
+        (
+            "[1] 17\nnohup: failed to run command 'etcd': No such file or directory\n\n",
+            "nohup: failed to run command 'etcd': No such file or directory",
+        ),
+        (
+            "2026-11-25 ERROR: a\n  File x\nFileNotFoundError: [Errno 2] '/x'\n2026-11-25 INFO: removing\n",
+            "FileNotFoundError: [Errno 2] '/x'",
+        ),
         ("nohup: ignoring input\nopen /pgha/config/etcd.yml: no such file", "open /pgha/config/etcd.yml: no such file"),
         (f"{'x' * 300}", f"{'x' * 199}…"),
     ],
-)  # fmt: skip
+)
 def test_find_telling_line(text, line):
     assert find_last_error(text) == line
