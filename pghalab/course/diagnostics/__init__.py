@@ -76,10 +76,14 @@ def find_step_nodes(step: Step, probe: ClusterProbe, names: LabNames) -> list[No
     targets: set[str] = set()
     for spec in step.checks:
         on = spec.params.get("on")
-        targets |= set(on) if isinstance(on, (list, tuple)) else {on} if isinstance(on, str) else set()
+        if isinstance(on, str):
+            targets.add(on)
+        elif isinstance(on, (list, tuple)):
+            targets.update(on)
     if not targets:
         targets = {step.kind.target.node}
     if targets & {"data", "leader", "replicas"}:
         return probe.data_nodes()
-    step_nodes = [node for name in map(names.adapt_text, sorted(targets)) if (node := nodes.get(name)) is not None]
+    node_names = [names.adapt_text(target) for target in sorted(targets)]
+    step_nodes = [nodes[name] for name in node_names if name in nodes]
     return step_nodes or list(nodes.values())

@@ -265,12 +265,12 @@ class Detection:
         """Return the diagnosis. With `step`, a step is open and `nodes` are those that it is about."""
         mistake = self.mistake
         symptom = self.symptom
-        meant = join_words([node.name for node in nodes])
+        step_nodes = join_words([node.name for node in nodes])
         todo = mistake.todo_in_step if step and mistake.todo_in_step else mistake.todo
         return Diagnosis(
             self.name,
-            _fill(mistake.problem, symptom, meant, names),
-            _fill(todo, symptom, meant, names),
+            _fill(mistake.problem, symptom, step_nodes, names),
+            _fill(todo, symptom, step_nodes, names),
             symptom.nodes,
             mistake.severity,
             (self.name, *self.explains),
@@ -297,13 +297,13 @@ async def detect_mistake(
     return [Detection(name, mistake, symptom) for symptom in symptoms]
 
 
-def _fill(text: str, symptom: Symptom, meant: str, names: LabNames) -> str:
+def _fill(text: str, symptom: Symptom, step_nodes: str, names: LabNames) -> str:
     return names.adapt_command(complete_commands(text)).format(
         nodes=join_words(list(symptom.nodes)),
         members=" ".join(symptom.nodes),
         detail=symptom.detail,
         command=complete_commands(symptom.command),
-        meant=meant,
+        meant=step_nodes,
     )
 
 

@@ -62,10 +62,8 @@ def find_effects(cause: Detection, detections: Sequence[Detection]) -> list[Dete
     effects: list[Detection] = []
     causes = [cause]
     while causes:
-        new_effects = [
-            detection for detection in detections if detection not in effects and _follows(detection, causes[-1])
-        ]
-        causes.pop()
+        current = causes.pop()
+        new_effects = [other for other in detections if other not in effects and _follows(other, current)]
         effects += new_effects
         causes += new_effects
     return effects

@@ -10,11 +10,25 @@ from typing import Any
 from pghalab.course.diagnostics.base import DiagnosisContext, MistakeType, Symptom, cluster_config, nodes_with_patroni
 from pghalab.course.diagnostics.postgres import EDIT_CONFIG
 
-PATRONI_SETTINGS = frozenset({
-    "ttl", "loop_wait", "retry_timeout", "maximum_lag_on_failover", "maximum_lag_on_syncnode", "max_timelines_history",
-    "primary_start_timeout", "primary_stop_timeout", "synchronous_mode", "synchronous_mode_strict",
-    "synchronous_node_count", "failsafe_mode", "check_timeline", "member_slots_ttl", "pause",
-})  # fmt: skip
+PATRONI_SETTINGS = frozenset(
+    {
+        "ttl",
+        "loop_wait",
+        "retry_timeout",
+        "maximum_lag_on_failover",
+        "maximum_lag_on_syncnode",
+        "max_timelines_history",
+        "primary_start_timeout",
+        "primary_stop_timeout",
+        "synchronous_mode",
+        "synchronous_mode_strict",
+        "synchronous_node_count",
+        "failsafe_mode",
+        "check_timeline",
+        "member_slots_ttl",
+        "pause",
+    }
+)
 
 
 def get_parameters(config: Mapping[str, Any]) -> Mapping[str, Any]:

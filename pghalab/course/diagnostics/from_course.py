@@ -38,8 +38,10 @@ def _detector(spec: DiagnosisSpec) -> Detector:
         if not all(passing):
             return []
         on_nodes = [names for names in passing if names != {None}]
-        node_names = tuple(name for name in lab.nodes if on_nodes and all(name in names for names in on_nodes))
-        return [Symptom(node_names)] if node_names or not on_nodes else []
+        if not on_nodes:
+            return [Symptom(())]
+        node_names = tuple(name for name in lab.nodes if all(name in names for names in on_nodes))
+        return [Symptom(node_names)] if node_names else []
 
     return detect
 

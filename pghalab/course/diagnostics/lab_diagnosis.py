@@ -36,8 +36,21 @@ from pghalab.text import join_words
 TIMEOUT = 8.0
 """Seconds for all mistakes together, after each node has answered or failed."""
 
-_FILES = (*FOLDERS, ETCD_YAML, ETCD_CONF, PATRONI_VARS, PATRONI_YAML, CREATE_ROLES, PG_VERSION_FILE,
-         PATRONI_MARKER_PATH, ETCD_MEMBER_DIR, HBA_FILE, PID_FILE, HOSTS, PROFILE)  # fmt: skip
+_FILES = (
+    *FOLDERS,
+    ETCD_YAML,
+    ETCD_CONF,
+    PATRONI_VARS,
+    PATRONI_YAML,
+    CREATE_ROLES,
+    PG_VERSION_FILE,
+    PATRONI_MARKER_PATH,
+    ETCD_MEMBER_DIR,
+    HBA_FILE,
+    PID_FILE,
+    HOSTS,
+    PROFILE,
+)
 """The files that most detectors need, read with the first command on each node."""
 
 _OF_CLUSTER = ("writers",)
@@ -97,24 +110,22 @@ async def diagnose_lab(probe: ClusterProbe, names: LabNames, lessons: Collection
     """
     nodes = list(probe.lab.nodes.values())
     answers = await asyncio.gather(*(probe.inspect(node, _FILES, TRACES) for node in nodes), return_exceptions=True)
-    checked = [node for node, answer in zip(nodes, answers, strict=True) if not isinstance(answer, BaseException)]
-    errors = [answer for answer in answers if isinstance(answer, LabError)]
-    # A stopped or paused container is a mistake of its own (node-stopped).
-    only_stopped = all(error.kind in ("not-running", "paused") for error in errors)
-    unchecked = _describe_unreachable(
-        {
-            node.name: answer.what
-            for node, answer in zip(nodes, answers, strict=True)
-            if isinstance(answer, LabError) and answer.kind not in ("not-running", "paused")
-        }
-    )
-    if broken := [
-        node.name
-        for node, answer in zip(nodes, answers, strict=True)
-        if isinstance(answer, BaseException) and not isinstance(answer, LabError)
-    ]:
+    checked: list[Node] = []
+    errors_by_node: dict[str, str] = {}
+    broken: list[str] = []
+    for node, answer in zip(nodes, answers, strict=True):
+        if isinstance(answer, LabError):
+            # A stopped or paused container is a mistake of its own (node-stopped).
+            if answer.kind not in ("not-running", "paused"):
+                errors_by_node[node.name] = answer.what
+        elif isinstance(answer, BaseException):
+            broken.append(node.name)
+        else:
+            checked.append(node)
+    unchecked = _describe_unreachable(errors_by_node)
+    if broken:
         unchecked.append(f"{join_words(broken)}, because of an internal error")
-    if not checked and not only_stopped:
+    if errors_by_node and not checked:
         return LabDiagnosis((), tuple(unchecked))
     mistakes = [name for name, mistake in MISTAKES.items() if not set(lessons) & set(mistake.lessons)]
     faulty: list[str] = []

@@ -91,7 +91,10 @@ async def port_taken(probe: ClusterProbe, node: Node, service: str) -> str | Non
 async def filter_broken(probe: ClusterProbe, node: Node) -> str | None:
     """Detect that `iptables` does not work; the detail is its error."""
     status, out = await probe.command(node, "iptables -S OUTPUT 2>&1 > /dev/null")
-    return (out.strip().splitlines() or ["it fails without a message"])[-1] if status else None
+    if not status:
+        return None
+    lines = out.strip().splitlines()
+    return lines[-1] if lines else "it fails without a message"
 
 
 async def packets_blocked(probe: ClusterProbe, node: Node) -> str | None:

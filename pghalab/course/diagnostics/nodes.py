@@ -41,8 +41,11 @@ from pghalab.text import join_words
 
 HOSTS = "/etc/hosts"
 _DOWN: Mapping[ContainerState, str] = {
-    "absent": "no container", "created": "never started", "exited": "stopped", "paused": "paused",
-}  # fmt: skip
+    "absent": "no container",
+    "created": "never started",
+    "exited": "stopped",
+    "paused": "paused",
+}
 
 
 async def node_stopped(context: DiagnosisContext) -> Sequence[Symptom]:
@@ -80,9 +83,9 @@ async def aliases_only_on_some(context: DiagnosisContext) -> Sequence[Symptom]:
         return any(name.startswith("etcd") for name, _ in await _read_hosts(context.probe, node))
 
     aliases = await ask_nodes(context.all_nodes, has_aliases)
-    have = [node.name for node, there in aliases.items() if there is True]
-    lack = [node.name for node, there in aliases.items() if there is False]
-    return [Symptom(tuple(have), join_words(lack))] if have and lack else []
+    with_aliases = [node.name for node, exists in aliases.items() if exists is True]
+    without_aliases = [node.name for node, exists in aliases.items() if exists is False]
+    return [Symptom(tuple(with_aliases), join_words(without_aliases))] if with_aliases and without_aliases else []
 
 
 def _get_addresses(probe: ClusterProbe) -> dict[str, str]:
@@ -132,8 +135,8 @@ async def logs_readable_by_others(probe: ClusterProbe, node: Node) -> str | None
 
 async def only_etcd_conf_written(probe: ClusterProbe, node: Node) -> str | None:
     """Detect that only etcd.conf was written, the file for systemd."""
-    there = await probe.file(node, ETCD_CONF) is not None
-    return "" if there and await probe.file(node, ETCD_YAML) is None else None
+    exists = await probe.file(node, ETCD_CONF) is not None
+    return "" if exists and await probe.file(node, ETCD_YAML) is None else None
 
 
 async def etcd_yaml_missing(probe: ClusterProbe, node: Node) -> str | None:
@@ -186,11 +189,9 @@ async def patroni_vars_of_other_node(probe: ClusterProbe, node: Node) -> str | N
 
 async def patroni_yaml_missing(probe: ClusterProbe, node: Node) -> str | None:
     """Detect that patroni.yaml is missing although patroniVars exists."""
-    return (
-        ""
-        if await probe.file(node, PATRONI_YAML) is None and await probe.file(node, PATRONI_VARS) is not None
-        else None
-    )
+    if await probe.file(node, PATRONI_YAML) is not None:
+        return None
+    return "" if await probe.file(node, PATRONI_VARS) is not None else None
 
 
 async def create_roles_missing(probe: ClusterProbe, node: Node) -> str | None:
@@ -237,7 +238,7 @@ done"""
 async def shell_lacks_nodelist(probe: ClusterProbe, node: Node) -> str | None:
     """Detect a shell of postgres without NODELIST."""
     _, _, shells = await _read_shells(probe, node)
-    return "" if any(not given for _, given in shells) else None
+    return "" if any(not has_nodelist for _, has_nodelist in shells) else None
 
 
 async def shell_older_than_endpoints(probe: ClusterProbe, node: Node) -> str | None:
@@ -268,9 +269,12 @@ async def _read_shells(probe: ClusterProbe, node: Node) -> tuple[int, int, list[
     """Return the node's time, the time of ~/.profile, and for each shell its age and whether it has NODELIST."""
     _, out = await probe.command(node, _SHELLS)
     numbers = [[int(word) for word in line.split()] for line in out.splitlines() if line.replace(" ", "").isdigit()]
-    heads = [row[0] for row in numbers if len(row) == 1]
-    now, written = heads if len(heads) == 2 else (0, 0)
-    return now, written, [(row[0], row[1] > 0) for row in numbers if len(row) == 2]
+    times = [row[0] for row in numbers if len(row) == 1]
+    shells = [(row[0], row[1] > 0) for row in numbers if len(row) == 2]
+    if len(times) != 2:
+        return 0, 0, shells
+    now, written = times
+    return now, written, shells
 
 
 async def _first_node(probe: ClusterProbe) -> Sequence[Node]:

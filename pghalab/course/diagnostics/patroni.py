@@ -106,7 +106,8 @@ async def no_majority(context: DiagnosisContext) -> Sequence[Symptom]:
     if view.has_quorum or view.unsure or not (view.exists or all(row.refused for row in view.endpoints)):
         return []
     # Without a running member there is no member list. In the course every node is a member.
-    return [Symptom((), f"running members: {view.alive}, needed: {view.majority or len(context.all_nodes) // 2 + 1}")]
+    majority = view.majority or len(context.all_nodes) // 2 + 1
+    return [Symptom((), f"running members: {view.alive}, needed: {majority}")]
 
 
 async def no_writer(context: DiagnosisContext) -> Sequence[Symptom]:
@@ -157,11 +158,9 @@ async def last_leader_stopped(context: DiagnosisContext) -> Sequence[Symptom]:
     # A cluster that was never created completely has no data to lose.
     if situation.leader or not situation.etcd_answers or _is_unfinished(await context.probe.dcs()):
         return []
-    first = {
-        decision.first
-        for member in situation.members
-        if member.data != "unknown" and (decision := decide_start_order(situation, member.name)).verdict == "first"
-    }
+    readable = [member for member in situation.members if member.data != "unknown"]
+    decisions = [decide_start_order(situation, member.name) for member in readable]
+    first = {decision.first for decision in decisions if decision.verdict == "first"}
     return [
         Symptom((member.name,), f"timeline {member.timeline}") for member in situation.members if member.name in first
     ]
@@ -278,7 +277,8 @@ async def _is_replicating(probe: ClusterProbe, node: Node) -> bool:
         status = await probe.patroni(node)
     except LabError as error:
         # The server keeps streaming while Patroni is stopped or paused.
-        is_streaming = (await probe.command(node, _IS_STREAMING))[1].strip() == "t"
+        _, output = await probe.command(node, _IS_STREAMING)
+        is_streaming = output.strip() == "t"
         if is_streaming or is_conclusive(error):
             return is_streaming
         raise

@@ -50,9 +50,12 @@ async def describe_other_cluster(probe: ClusterProbe, node: Node) -> str | None:
         if value.strip("/") != expected:
             return f"{key} {value} instead of {expected}"
     hosts = get_value(config, "etcd3", "hosts")
-    listed = {str(host).strip() for host in (hosts.split(",") if isinstance(hosts, str) else hosts or ())}
-    lab_hosts = {f"{host}:2379" for number, lab_node in enumerate(probe.lab.nodes.values(), 1)
-                 for host in (lab_node.name, lab_node.address, f"etcd{number}")}  # fmt: skip
+    if isinstance(hosts, str):
+        hosts = hosts.split(",")
+    listed = {str(host).strip() for host in hosts or ()}
+    lab_hosts: set[str] = set()
+    for number, lab_node in enumerate(probe.lab.nodes.values(), 1):
+        lab_hosts |= {f"{lab_node.name}:2379", f"{lab_node.address}:2379", f"etcd{number}:2379"}
     foreign = sorted(listed - lab_hosts)
     return f"the etcd host {foreign[0]}, which is not a node of this lab" if foreign else None
 

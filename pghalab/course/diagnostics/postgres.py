@@ -62,20 +62,22 @@ async def writes_beside_leader(probe: ClusterProbe, node: Node) -> str | None:
     leader = (await probe.dcs()).get("leader", "")
     if leader == node.name or not await _accepts_writes(probe, node):
         return None
-    others = [
-        other.name
-        for other in probe.data_nodes()
-        if not leader and other is not node and await _accepts_writes(probe, other)
-    ]
-    first = next(iter([leader] if leader else others), None)
-    return None if first is None else f"{first}{await describe_changed_rows(probe, node)}"
+    if leader:
+        others = [leader]
+    else:
+        others = [
+            other.name for other in probe.data_nodes() if other is not node and await _accepts_writes(probe, other)
+        ]
+    if not others:
+        return None
+    return others[0] + await describe_changed_rows(probe, node)
 
 
 async def two_writers(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect servers that accept writes beside the leader, with the command that ends it."""
     symptoms = await on_nodes(writes_beside_leader, data_nodes)(context)
     paused = (await cluster_config(context.probe)).get("pause")
-    ended = []
+    with_commands = []
     for symptom in symptoms:
         nodes = [context.probe.lab.nodes[name] for name in symptom.nodes]
         if any([await describe_other_cluster(context.probe, node) for node in nodes]):
@@ -84,8 +86,8 @@ async def two_writers(context: DiagnosisContext) -> Sequence[Symptom]:
             command = f"Then end maintenance mode, and start Patroni there if it is stopped. {RESUME}"
         else:
             command = f"Then restart Patroni there: {RESTART_PATRONI}"
-        ended.append(replace(symptom, command=command))
-    return ended
+        with_commands.append(replace(symptom, command=command))
+    return with_commands
 
 
 async def _accepts_writes(probe: ClusterProbe, node: Node) -> bool:
@@ -154,7 +156,9 @@ async def _find_repair(probe: ClusterProbe, reason: str, log: str) -> str:
     config = await ask(cluster_config(probe))
     section = None if config is UNKNOWN else config.get("postgresql")
     parameters = section.get("parameters") if isinstance(section, Mapping) else None
-    for name, value in parameters.items() if isinstance(parameters, Mapping) else ():
+    if not isinstance(parameters, Mapping):
+        parameters = {}
+    for name, value in parameters.items():
         values = [part.strip() for part in str(value).split(",")]
         if name in quoted or quoted & set(values):
             kept = [] if name in quoted else [part for part in values if part not in quoted]
@@ -165,10 +169,11 @@ async def _find_repair(probe: ClusterProbe, reason: str, log: str) -> str:
 
 async def server_hangs(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect servers that run but do not answer. The repair depends on whether a signal has paused them."""
-    return [
-        replace(symptom, command=(_CONTINUE if symptom.detail else _FIND_WAIT).format(join_words(list(symptom.nodes))))
-        for symptom in await on_nodes(_hangs, data_nodes)(context)
-    ]
+    symptoms = []
+    for symptom in await on_nodes(_hangs, data_nodes)(context):
+        repair = _CONTINUE if symptom.detail else _FIND_WAIT
+        symptoms.append(replace(symptom, command=repair.format(join_words(symptom.nodes))))
+    return symptoms
 
 
 _CONTINUE = (
@@ -223,7 +228,12 @@ def find_archive_error(log: str) -> str:
         if _SEVERITY.search(line):
             break
         printed.append(line.strip())
-    return "; ".join(filter(None, (last[0], command[1] if command else "", printed[-1] if printed else "")))
+    parts = [last[0]]
+    if command:
+        parts.append(command[1])
+    if printed:
+        parts.append(printed[-1])
+    return "; ".join(part for part in parts if part)
 
 
 _ERRORS = "select rule_number, line_number, error from pg_hba_file_rules where error is not null order by line_number"
@@ -267,10 +277,10 @@ async def rules_outdated(probe: ClusterProbe, node: Node) -> str | None:
     file = await probe.file(node, HBA_FILE)
     if not rules or file is None:
         return None
-    have = {
+    file_rules = {
         normalise_rule(line) for line in file.text.splitlines() if line.strip() and not line.lstrip().startswith("#")
     }
-    missing = [line for line in rules if normalise_rule(line) not in have]
+    missing = [line for line in rules if normalise_rule(line) not in file_rules]
     return f"{len(missing)} of {len(rules)}" if missing else None
 
 

@@ -32,7 +32,10 @@ _DEFAULT_CONNECTIONS = "100"
 async def is_set(context: DiagnosisContext, name: str) -> Sequence[Symptom]:
     """Detect a setting of Patroni that is off by default."""
     value = (await cluster_config(context.probe)).get(name)
-    return [Symptom((), f"{name} is {'on' if value is True else value}")] if value else []
+    if not value:
+        return []
+    text = "on" if value is True else value
+    return [Symptom((), f"{name} is {text}")]
 
 
 async def other_connections(context: DiagnosisContext) -> Sequence[Symptom]:

@@ -43,8 +43,9 @@ def find_in_output(node: str, command: str, output: str) -> tuple[Diagnosis, ...
         return (Diagnosis("patronictl-without-configuration", problem, f"Run: {corrected}", (node,)),)
     if "edit-config" in command and _YAML_ERROR.search(output):
         # The last position marks the error; the earlier positions are its context.
-        line = ["", *_YAML_LINE.findall(output)][-1]
-        problem = f"The new configuration is not valid YAML{f', {line}' if line else ''}. Nothing was changed."
+        positions = _YAML_LINE.findall(output)
+        where = f", {positions[-1]}" if positions else ""
+        problem = f"The new configuration is not valid YAML{where}. Nothing was changed."
         todo = "Indent with spaces, and equally within a list or mapping. Then run the command again."
         return (Diagnosis("configuration-not-yaml", problem, todo, (node,)),)
     return _find_systemd_command(node, command, output)

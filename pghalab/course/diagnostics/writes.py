@@ -119,7 +119,10 @@ async def connections_used(probe: ClusterProbe, node: Node) -> str | None:
     # The titles of the processes need no connection.
     titles = [_CLIENT.match(process.line) for process in await probe.processes(node)]
     clients = Counter(f"{title[1]} from {title[2]}" for title in titles if title)
-    return "".join(f": {client} has {count}" for client, count in clients.most_common(1))
+    if not clients:
+        return ""
+    client, count = clients.most_common(1)[0]
+    return f": {client} has {count}"
 
 
 async def restore_hangs(probe: ClusterProbe, node: Node) -> str | None:
@@ -129,7 +132,8 @@ async def restore_hangs(probe: ClusterProbe, node: Node) -> str | None:
     shells = [process for process in processes if _SHELL.match(process.line) and process.age >= HANGS_AFTER]
     if startup is None or not shells:
         return None
-    children = (await probe.command(node, f"pgrep -P {startup.pid}"))[1].split()
+    _, output = await probe.command(node, f"pgrep -P {startup.pid}")
+    children = output.split()
     return next((_SHELL.sub("", shell.line) for shell in shells if str(shell.pid) in children), None)
 
 

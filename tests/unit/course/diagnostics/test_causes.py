@@ -60,5 +60,6 @@ def test_no_mistake_explains_itself(name):
     while effects - checked:
         effect = min(effects - checked)
         checked.add(effect)
-        effects |= set(MISTAKES[effect].explains) if effect in MISTAKES else set()
+        if effect in MISTAKES:
+            effects.update(MISTAKES[effect].explains)
     assert name not in effects

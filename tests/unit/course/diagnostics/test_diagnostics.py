@@ -143,8 +143,13 @@ async def test_refusals_by_the_server_itself_are_ignored(lab, sources):
     sources.patronis["pgha2"] |= {"replication_state": "in archive recovery"}
     own = f'connection to server at "127.0.0.1", port 5432 failed: FATAL:  {OF_REPLICATOR}'
     client = "user=replicator,db=[unknown],host=192.168.50.12"
-    lines = (own, own.replace("127.0.0.1", "localhost"), f"{client} FATAL:  {OF_REPLICATOR}", f"{client} {REMOVED}",
-             f"{client} FATAL:  {NO_RULE}")  # fmt: skip
+    lines = (
+        own,
+        own.replace("127.0.0.1", "localhost"),
+        f"{client} FATAL:  {OF_REPLICATOR}",
+        f"{client} {REMOVED}",
+        f"{client} FATAL:  {NO_RULE}",
+    )
     lab.nodes["pgha2"].answers["tail -q"] = "\n".join(lines)
     assert await problems(lab, sources, "replicator-password", "replicator-rule", "replica-behind") == []
 
