@@ -152,9 +152,9 @@ class AttemptFinder:
     def _list_commands(self, step: Step) -> Iterator[tuple[Run, ...]]:
         """Yield the commands since the step was last done, newest first. Lines typed in a row may be one command."""
         runs = self._runs[step.id]
-        most_lines = max(1, len(step.kind.target.command.splitlines()))
+        max_lines = max(1, len(step.kind.target.command.splitlines()))
         first = max(self._first_open.get(step.id, 0), len(runs) - MOST_CANDIDATES)
-        for count in range(1, most_lines + 1):
+        for count in range(1, max_lines + 1):
             for end in range(len(runs), max(first, count - 1), -1):
                 lines = tuple(runs[end - count : end])
                 if count == 1 or all(run.typed and run.who == lines[0].who for run in lines):

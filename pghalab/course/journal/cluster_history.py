@@ -40,9 +40,20 @@ COMPLETE_EVERY: Final = 50
 LONGEST: Final = 10_000
 """The longest text and list that are accepted when reading."""
 _VOLATILE_FIELDS = {
-    "db_size", "raft_index", "raft_applied_index", "receive_lsn", "receive_lag", "replay_lsn", "replay_lag",
-    "lease_left", "confirmed", "last", "silent", "gap", "per_second",
-}  # fmt: skip
+    "db_size",
+    "raft_index",
+    "raft_applied_index",
+    "receive_lsn",
+    "receive_lag",
+    "replay_lsn",
+    "replay_lag",
+    "lease_left",
+    "confirmed",
+    "last",
+    "silent",
+    "gap",
+    "per_second",
+}
 _VALUE_TYPES: dict[Source, Any] = {source: get_args(get_type_hints(ClusterState)[source])[0] for source in SOURCES}
 """The type of each source's value, such as `EtcdView`."""
 
@@ -64,10 +75,10 @@ class ClusterStateRecorder:
         if written is not None and is_recent and written.value == reading.value and written.error == reading.error:
             return None
         state = {"value": to_json(reading.value), "error": reading.error}
-        every = WRITES_EVERY if source == "writes" else FIGURES_EVERY
+        interval = WRITES_EVERY if source == "writes" else FIGURES_EVERY
         if (
             written is not None
-            and at - written.at < every
+            and at - written.at < interval
             and _remove_volatile_fields(state) == _remove_volatile_fields(written.state)
         ):
             return None
@@ -158,8 +169,8 @@ def apply_diff(old: Any, change: Any) -> Any:
         raise ValueError("not a change")
     if isinstance(old, list):
         new_list = list(old)
-        for place, below in change.items():
-            new_list[int(place)] = apply_diff(old[int(place)], below)
+        for index, below in change.items():
+            new_list[int(index)] = apply_diff(old[int(index)], below)
         return new_list
     return {**old, **{key: apply_diff(old[key], below) for key, below in change.items()}}
 
@@ -198,22 +209,25 @@ class _Track:
     """The lines of one source, and the indexes of the complete states."""
 
     def __init__(self) -> None:
-        self.ats: list[float] = []
+        self.times: list[float] = []
         self.lines: list[bytes] = []
-        self.whole: list[int] = []
+        self.complete_indexes: list[int] = []
 
-    def add(self, at: float, line: bytes, *, whole: bool) -> None:
-        if whole:
-            self.whole.append(len(self.lines))
-        self.ats.append(at)
+    def add(self, at: float, line: bytes, *, is_complete: bool) -> None:
+        if is_complete:
+            self.complete_indexes.append(len(self.lines))
+        self.times.append(at)
         self.lines.append(line)
 
     def apply_until(self, states: ClusterStateReader, at: float) -> None:
         """Apply the lines that lead to the state at a given time."""
-        end = bisect_right(self.ats, at)
-        begin = bisect_right(self.whole, end - 1)
-        for place in range(self.whole[begin - 1] if begin else end, end):
-            states.apply(json.loads(self.lines[place]), self.ats[place])
+        end = bisect_right(self.times, at)
+        complete_count = bisect_right(self.complete_indexes, end - 1)
+        if not complete_count:
+            return
+        begin = self.complete_indexes[complete_count - 1]
+        for index in range(begin, end):
+            states.apply(json.loads(self.lines[index]), self.times[index])
 
 
 class ClusterTimeline:
@@ -229,22 +243,22 @@ class ClusterTimeline:
         self.events.sort(key=lambda event: event.at)
         # The writers' figures change every few seconds, and would hide the other changes.
         tracks = [track for source, track in self._tracks.items() if source != "writes"]
-        self.moments: list[float] = sorted(
-            {at for track in tracks for at in track.ats} | {event.at for event in self.events}
-        )[-MAX_MOMENTS:]
+        times = {at for track in tracks for at in track.times} | {event.at for event in self.events}
+        self.moments: list[float] = sorted(times)[-MAX_MOMENTS:]
         """The times of all changes and events, oldest first."""
 
     def _add_line(self, line: bytes) -> None:
         try:
             entry = json.loads(line)
             at = get_time(entry)
-            kind, source = entry.get("event"), entry.get("source")
+            kind = entry.get("event")
+            source = entry.get("source")
             if at is None:
                 return
             if kind == "Happened":
                 self.events.append(from_json(ClusterEvent, entry, LONGEST))
             elif kind in ("ClusterStood", "ClusterMoved") and source in SOURCES:
-                self._tracks[source].add(at, line, whole=kind == "ClusterStood")
+                self._tracks[source].add(at, line, is_complete=kind == "ClusterStood")
         except (ValueError, AttributeError, TypeError, RecursionError):
             return
 

@@ -205,14 +205,10 @@ def select_entries(
     # The last verdict of a lesson comes after its last entry, so only a time ends the verdicts.
     verdicts_end = last if isinstance(last, float) else math.inf
     finder = AttemptFinder(course, names, export.output)
-    finder.read(
-        selected,
-        (
-            verdict
-            for verdict in content.verdicts
-            if begin <= verdict.at < verdicts_end and (rehearsals or not verdict.rehearsal)
-        ),
-    )
+    verdicts = [verdict for verdict in content.verdicts if begin <= verdict.at < verdicts_end]
+    if not rehearsals:
+        verdicts = [verdict for verdict in verdicts if not verdict.rehearsal]
+    finder.read(selected, verdicts)
     return replace(
         export,
         entries=tuple(sorted([*selected, *finder.checks], key=lambda entry: entry.at)),
@@ -237,7 +233,8 @@ def _describe_gaps(gaps: Sequence[Gap], begin: float, end: float) -> Iterable[st
         if gap.lines:
             damaged[gap.file] += gap.lines
         else:
-            yield f"{gap.file} {gap.reason}{f' (before {format_time(gap.until)})' if gap.until < math.inf else ''}."
+            when = f" (before {format_time(gap.until)})" if gap.until < math.inf else ""
+            yield f"{gap.file} {gap.reason}{when}."
     for file, lines in damaged.items():
         yield f"{file} has {format_count(lines, 'damaged line')}."
 
@@ -267,7 +264,8 @@ def _parse_place(course: Course, text: str, *, end: bool = False) -> Place:
                 kind="bad-value",
             ) from None
     if end:
-        moment += timedelta(minutes=1) if ":" in text else timedelta(days=1)
+        precision = timedelta(minutes=1) if ":" in text else timedelta(days=1)
+        moment += precision
     return moment.timestamp()
 
 
@@ -314,12 +312,12 @@ def format_time(at: float, form: str = "%Y-%m-%d %H:%M:%S") -> str:
     return time.strftime(form, time.localtime(at))
 
 
-def shorten_output(text: str, most: int) -> str:
-    """Return a text of at most about `most` lines, with a note in place of those in the middle."""
+def shorten_output(text: str, max_lines: int) -> str:
+    """Return a text of at most about `max_lines` lines, with a note in place of those in the middle."""
     lines = text.split("\n")
-    if len(lines) <= most:
+    if len(lines) <= max_lines:
         return text
-    half = most // 2
+    half = max_lines // 2
     return "\n".join([*lines[:half], f"[… {len(lines) - 2 * half} lines omitted …]", *lines[-half:]])
 
 
@@ -348,9 +346,24 @@ def to_json_export(export: JournalExport) -> Iterator[str]:
 
 
 _RUN_FIELDS = (
-    "step", "node", "user", "command", "typed", "prepares", "how", "status", "seconds", "ended", "outcome", "reason",
-    "results", "fits", "summary", "misfits", "rehearsal",
-)  # fmt: skip
+    "step",
+    "node",
+    "user",
+    "command",
+    "typed",
+    "prepares",
+    "how",
+    "status",
+    "seconds",
+    "ended",
+    "outcome",
+    "reason",
+    "results",
+    "fits",
+    "summary",
+    "misfits",
+    "rehearsal",
+)
 """The facts about a run in the JSON export."""
 
 

@@ -63,7 +63,7 @@ class _Handout:
     def __init__(self, export: JournalExport, answers: Iterable[AudienceAnswers], name: str) -> None:
         self._export = export
         self._name = name
-        self._class = {answer.step: answer for answer in answers}
+        self._class_answers_by_step = {answer.step: answer for answer in answers}
         self._attempts = choose_attempts(export.attempts)
         self._typed_in: set[str] = set()
         """The steps that were open while a command was typed."""
@@ -128,11 +128,10 @@ class _Handout:
             yield "<h2>What you measured</h2>\n<table>\n<tr><th></th><th>You said</th><th>It was</th></tr>\n"
             for prediction in measured:
                 unit = prediction.question.unit
-                said, was = (
-                    "" if value is None else format_value(value, unit)
-                    for value in (prediction.estimate, prediction.measured)
-                )
-                yield f"<tr><td>{self._line(prediction.question.text)}</td><td>{said}</td><td>{was}</td></tr>\n"
+                cells = [self._line(prediction.question.text)]
+                for value in (prediction.estimate, prediction.measured):
+                    cells.append("" if value is None else format_value(value, unit))
+                yield f"<tr><td>{'</td><td>'.join(cells)}</td></tr>\n"
             yield "</table>\n"
         if failures := [failure for failure in measure_failures(self._export) if failure.is_measured]:
             yield f"<h2>What each failure cost</h2>\n<table>\n<tr><th>{'</th><th>'.join(HEADINGS)}</th></tr>\n"
@@ -151,7 +150,10 @@ class _Handout:
         days = dict.fromkeys(format_time(entry.at, "%Y-%m-%d") for entry in (entries[0], entries[-1]))
         image = versions.image if versions is not None else {}
         programs = ", ".join(f"{self._export.text(name)} {self._export.text(image[name])}" for name in sorted(image))
-        return f"Lab {self._export.lab}, {' to '.join(days)}{f', with {programs}' if programs else ''}."
+        description = f"Lab {self._export.lab}, {' to '.join(days)}"
+        if programs:
+            description += f", with {programs}"
+        return f"{description}."
 
     def _render_kind(self, step: Step) -> Iterator[str]:
         if isinstance(step.kind, QuestionStep):
@@ -220,17 +222,19 @@ class _Handout:
     def _render_question(self, step: str, question: QuestionStep) -> Iterator[str]:
         yield f"<p>{self._line(question.text)}</p>\n<ul>\n"
         given = self._answers.get(step, [])
-        of_class = self._class.get(step)
-        first, answer = (given[0], given[-1]) if given else (None, None)
-        labels = [("right", question.right), ("your answer", answer)]
-        if first != answer:
+        class_answers = self._class_answers_by_step.get(step)
+        first = given[0] if given else None
+        answer = given[-1] if given else None
+        if first == answer:
+            labels = [("right", question.right), ("your answer", answer)]
+        else:
             # The votes of the class count the first answer.
-            labels[1:] = [("your first answer", first), ("your last answer", answer)]
+            labels = [("right", question.right), ("your first answer", first), ("your last answer", answer)]
         for index, choice in enumerate(question.choices):
             marks = [text for text, marked in labels if marked == index]
             text = f"<strong>{self._line(choice)}</strong>" if marks else self._line(choice)
-            if of_class is not None and index < len(of_class.votes):
-                marks.append(f"{of_class.votes[index]} in the class")
+            if class_answers is not None and index < len(class_answers.votes):
+                marks.append(f"{class_answers.votes[index]} in the class")
             notes = f" ({', '.join(marks)})" if marks else ""
             yield f"<li>{text}{notes}</li>\n"
         yield "</ul>\n"
@@ -240,19 +244,20 @@ class _Handout:
 
     def _render_estimates(self, step: str, question: EstimateStep) -> Iterator[str]:
         """Yield the estimates of the class, with the value between them that most labs measured."""
-        if (of_class := self._class.get(step)) is None or not of_class.estimates:
+        if (class_answers := self._class_answers_by_step.get(step)) is None or not class_answers.estimates:
             return
-        values = (
-            count_estimates(of_class.estimates, question.unit)
-            if of_class.measured is None
-            else compare_estimates(of_class.estimates, of_class.measured, question.unit)
-        )
-        parts = [
-            f"<strong>{escape(value.text)}, as measured</strong>"
-            if not value.count
-            else escape(f"{value.text} ×{value.count}" if value.count > 1 else value.text)
-            for value in values
-        ]
+        if class_answers.measured is None:
+            values = count_estimates(class_answers.estimates, question.unit)
+        else:
+            values = compare_estimates(class_answers.estimates, class_answers.measured, question.unit)
+        parts = []
+        for value in values:
+            if not value.count:
+                parts.append(f"<strong>{escape(value.text)}, as measured</strong>")
+            elif value.count > 1:
+                parts.append(escape(f"{value.text} ×{value.count}"))
+            else:
+                parts.append(escape(value.text))
         yield f"<p>The class estimated: {', '.join(parts)}.</p>\n"
 
     def _predict(self, step: str, question: EstimateStep) -> Prediction:

@@ -8,7 +8,6 @@ import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator, Mapping
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
-from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -107,9 +106,11 @@ class Journal:
     def secrets(self) -> Secrets:
         """The secrets that are removed from everything that is written."""
         values = self._hidden()
-        if values != self._secrets[0]:
-            self._secrets = values, Secrets(values)
-        return self._secrets[1]
+        cached_values, secrets = self._secrets
+        if values != cached_values:
+            secrets = Secrets(values)
+            self._secrets = values, secrets
+        return secrets
 
     def append(self, event: Entry) -> None:
         """Add an event. Output is not added, because it is in the log of the command."""
@@ -129,7 +130,10 @@ class Journal:
     def _record_state(self, source: Source, reading: Reading[Any]) -> None:
         now = time.time()
         entry = self._recorder.record(source, reading, now)
-        if entry is not None and self._write(self.cluster_file, entry, now) and entry["event"] == "ClusterMoved":
+        if entry is None:
+            return
+        is_first_line = self._write(self.cluster_file, entry, now)
+        if is_first_line and entry["event"] == "ClusterMoved":
             # A new file was started. The old one may be removed, so this one must start with a complete state.
             self._recorder.restart()
             if self._versions is not None:
@@ -162,8 +166,8 @@ class Journal:
         """Add a line, and return whether it is the first of its file."""
         if self.read_only:
             return False
-        whole = {"at": round(at, 3), **entry}
-        return lines.append(json.dumps(self.secrets.redact_json(whole)), at)
+        timed_entry = {"at": round(at, 3), **entry}
+        return lines.append(json.dumps(self.secrets.redact_json(timed_entry)), at)
 
 
 async def record_versions(journal: Journal, lab: Lab, course: Course) -> bool:
@@ -200,11 +204,13 @@ def read_info(journal: Journal) -> JournalInfo:
     sizes: list[int] = []
     with suppress(OSError):
         sizes += [path.lstat().st_size for path in (journal.folder / "logs").glob("*.log")]
-    firsts = (
-        next((at for entry in lines.entries() if (at := get_time(entry))), 0.0)
-        for lines in (journal.commands_file, journal.cluster_file)
-    )
-    since = min(filter(None, chain(firsts)), default=0.0)
+    first_times = []
+    for file in (journal.commands_file, journal.cluster_file):
+        for entry in file.entries():
+            if at := get_time(entry):
+                first_times.append(at)
+                break
+    since = min(first_times, default=0.0)
     return JournalInfo(
         journal.folder, journal.commands_file.size(), journal.cluster_file.size(), sum(sizes), len(sizes), since
     )

@@ -124,11 +124,11 @@ class _NewestEntries(deque[JournalEntry]):
         super().append(entry)
 
 
-def read_journal(journal: Journal, most: int = MAX_ENTRIES) -> JournalContent:
-    """Read the newest commands and events of a journal, at most `most` of each. Unknown entries are skipped."""
+def read_journal(journal: Journal, max_entries: int = MAX_ENTRIES) -> JournalContent:
+    """Read the newest commands and events of a journal, at most `max_entries` of each, without unknown ones."""
     gaps: list[Gap] = []
-    commands = _NewestEntries(maxlen=most)
-    events = _NewestEntries(maxlen=most)
+    commands = _NewestEntries(maxlen=max_entries)
+    events = _NewestEntries(maxlen=max_entries)
     versions, created = _read_cluster_entries(journal.cluster_file.entries(gaps, without=_OTHER_STATES), events)
     verdicts = _read_entries(journal.commands_file.entries(gaps), commands, gaps)
     for lines, newest in ((journal.commands_file, commands), (journal.cluster_file, events)):
@@ -231,12 +231,9 @@ def _add_entry(
             typed = entry.get("typed") is True
             log = Path(text("log"))
             begun = Run(step, rehearsal=rehearsal, title="" if run is None else run.title)
-            begun.apply(
-                CommandStarted(
-                    step, text("node"), text("user"), text("command"), log, typed, entry.get("prepares") is True
-                ),
-                at,
-            )
+            prepares = entry.get("prepares") is True
+            started = CommandStarted(step, text("node"), text("user"), text("command"), log, typed, prepares)
+            begun.apply(started, at)
             if typed:
                 last[step] = begun
                 kept.append(begun)
@@ -342,11 +339,11 @@ class History:
         begun = [run.at for run in self.commands]
         ended = [run.ended for run in self.commands if isinstance(run, Run) and run.ended]
         self.moments = sorted(at for at in {*timeline.moments, *begun, *ended} if at >= since)
-        self._begun = begun
+        self._start_times = begun
 
     def count_commands(self, at: float) -> int:
         """Return how many commands had started by a given time."""
-        return bisect_right(self._begun, at)
+        return bisect_right(self._start_times, at)
 
     def find_moment(self, at: float) -> int:
         """Return the index of the last moment up to a given time, or 0 if there is none."""
@@ -358,8 +355,8 @@ class History:
         Return `place` if there is none.
         """
         at = self.moments[place]
-        index = bisect_right(self._begun, at) if by > 0 else bisect_left(self._begun, at) - 1
-        return self.find_moment(self._begun[index]) if 0 <= index < len(self._begun) else place
+        index = bisect_right(self._start_times, at) if by > 0 else bisect_left(self._start_times, at) - 1
+        return self.find_moment(self._start_times[index]) if 0 <= index < len(self._start_times) else place
 
 
 def read_history(journal: Journal, lines: int = RECENT_LINES) -> History:
@@ -370,7 +367,8 @@ def read_history(journal: Journal, lines: int = RECENT_LINES) -> History:
     recent_states = list(islice(states, lines))
     recent_done = list(islice(done, lines))
     since = max(_find_first_time(recent) if len(recent) == lines else 0.0 for recent in (recent_states, recent_done))
-    timeline = ClusterTimeline([*reversed(recent_states + _read_base_states(recent_states, states))])
+    base_states = _read_base_states(recent_states, states)
+    timeline = ClusterTimeline(reversed(recent_states + base_states))
     commands = read_commands(filter(None, map(parse_entry, reversed(recent_done))))
     return History(
         timeline,

@@ -93,9 +93,11 @@ def to_recording(export: JournalExport) -> bytes:
     require_width(export.names, export.course.definition.node_prefix)
     commands: dict[str, Run] = {}
     for entry in export.entries:
-        if isinstance(entry, Run) and _is_usable(export, entry):
-            # A step that was done already has printed nothing again.
-            commands[entry.step] = commands.get(entry.step, entry) if entry.outcome == "already" else entry
+        if not isinstance(entry, Run) or not _is_usable(export, entry):
+            continue
+        # A step that was done already has printed nothing again.
+        if entry.outcome != "already" or entry.step not in commands:
+            commands[entry.step] = entry
     ordered = sorted(commands.values(), key=lambda run: run.at)
     if not ordered:
         raise LabError(
@@ -104,9 +106,10 @@ def to_recording(export: JournalExport) -> bytes:
         )
     begin = ordered[0].at
     end = max(run.ended for run in ordered) + MARGIN
-    stood, nodes = _read_states(export, begin, end)
+    state_lines, nodes = _read_states(export, begin, end)
     head = RecordingHeader(round(begin, 3), nodes, export.versions or Versions("", "", {}))
-    return write_recording(head, [*(_to_line(export, _to_played(export, run)) for run in ordered), *stood])
+    run_lines = [_to_line(export, _to_played(export, run)) for run in ordered]
+    return write_recording(head, run_lines + state_lines)
 
 
 def _is_usable(export: JournalExport, run: Run) -> bool:
@@ -114,9 +117,9 @@ def _is_usable(export: JournalExport, run: Run) -> bool:
 
     Lab actions may be older than the nodes.
     """
-    whole = run.outcome in get_args(Outcome) and run.well and bool(run.ended)
+    is_complete = run.outcome in get_args(Outcome) and run.well and bool(run.ended)
     is_foreign = get_course_id(run.step) != BUILTIN and export.step(run.step) is None
-    return whole and not is_foreign and (run.at >= export.created or not run.node)
+    return is_complete and not is_foreign and (run.at >= export.created or not run.node)
 
 
 def _to_played(export: JournalExport, run: Run) -> dict[str, Any]:
@@ -138,7 +141,7 @@ def _read_states(export: JournalExport, begin: float, end: float) -> tuple[list[
     """Return the lines with the cluster states between two moments, and the number of nodes."""
     states = ClusterStateReader()
     recorder = ClusterStateRecorder()
-    lines = list[bytes]()
+    lines: list[bytes] = []
     nodes = 0
 
     def add_states(at: float) -> None:

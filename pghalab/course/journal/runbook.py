@@ -51,7 +51,10 @@ def to_markdown(export: JournalExport) -> Iterator[str]:
             again = " (again)" if step in shown_steps else ""
             shown_steps.add(step)
             yield f"### {escape_markdown(export.title(entry) if step else 'Commands')}{again}\n\n"
-        yield from _render_command(export, entry) if isinstance(entry, Run) else _render_answer(export, entry)
+        if isinstance(entry, Run):
+            yield from _render_command(export, entry)
+        else:
+            yield from _render_answer(export, entry)
         if isinstance(entry, Run) and unfinished.get(entry.step) is entry:
             yield "**None of these commands completed the step.**\n\n"
 
@@ -67,9 +70,9 @@ def _find_unfinished(export: JournalExport) -> dict[str, Run]:
     }
 
 
-def _describe_lab_command(title: str, well: bool) -> str:
+def _describe_lab_command(title: str, succeeded: bool) -> str:
     """Describe a lab command."""
-    failed = "" if well else " (failed)"
+    failed = "" if succeeded else " (failed)"
     if title.startswith(RESTORE):
         return f"Restored the snapshot “{escape_markdown(title.removeprefix(RESTORE))}”{failed}."
     return f"Ran “{escape_markdown(title)}”{failed}."
@@ -83,22 +86,17 @@ def _render_header(export: JournalExport) -> Iterator[str]:
         return
     first = export.entries[0].at
     last = export.entries[-1].at
-    until = format_time(
-        last, "%H:%M:%S" if format_time(first, "%Y-%m-%d") == format_time(last, "%Y-%m-%d") else "%Y-%m-%d %H:%M:%S"
-    )
+    is_same_day = format_time(first, "%Y-%m-%d") == format_time(last, "%Y-%m-%d")
+    until = format_time(last, "%H:%M:%S") if is_same_day else format_time(last)
     count = format_count(len(commands), "command")
     yield f"From {format_time(first)} to {until} ({format_time(last, '%Z')}): {count}.\n\n"
     versions = export.versions
     if versions is not None:
         rows = [("pghalab", versions.pghalab), ("course", versions.course), *sorted(versions.image.items())]
         yield "| Component | Version |\n|---|---|\n"
-        yield (
-            "".join(
-                f"| {escape_markdown(export.text(what))} | {escape_markdown(export.text(which))} |\n"
-                for what, which in rows
-            )
-            + "\n"
-        )
+        for component, version in rows:
+            yield f"| {escape_markdown(export.text(component))} | {escape_markdown(export.text(version))} |\n"
+        yield "\n"
     yield (
         "Run each command on the node and as the user shown above it, in a new login shell. "
         f"For postgres, open it from root's shell with {inline_code(AS_POSTGRES)}."
@@ -115,11 +113,10 @@ def _render_header(export: JournalExport) -> Iterator[str]:
     if export.rehearsed:
         yield f"Not included: {format_count(export.rehearsed, 'command')} from rehearsals.\n\n"
     if export.missing:
-        yield (
-            "**This runbook is incomplete:**\n\n"
-            + "".join(f"- {escape_markdown(entry)}\n" for entry in export.missing)
-            + "\n"
-        )
+        yield "**This runbook is incomplete:**\n\n"
+        for sentence in export.missing:
+            yield f"- {escape_markdown(sentence)}\n"
+        yield "\n"
 
 
 def _render_command(export: JournalExport, run: Run) -> Iterator[str]:
@@ -142,15 +139,15 @@ def _render_command(export: JournalExport, run: Run) -> Iterator[str]:
         sentences.append(f"Output: {escape_markdown(export.text(run.summary))}.")
     if run.outcome in _OUTCOMES:
         reason = escape_markdown(export.text(run.reason))
-        sentences.append(f"Step {_OUTCOMES[run.outcome]}{f': {reason}' if reason else ''}.")
+        outcome = _OUTCOMES[run.outcome]
+        sentences.append(f"Step {outcome}: {reason}." if reason else f"Step {outcome}.")
     if sentences:
         yield " ".join(sentences) + "\n\n"
     if run.results:
-        yield (
-            "Checks:\n\n"
-            + "".join(f"- {escape_markdown(export.describe_check(result))}\n" for result in run.results)
-            + "\n"
-        )
+        yield "Checks:\n\n"
+        for result in run.results:
+            yield f"- {escape_markdown(export.describe_check(result))}\n"
+        yield "\n"
 
 
 def _describe_end(run: Run) -> str:

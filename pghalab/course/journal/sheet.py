@@ -66,7 +66,8 @@ def _format_entries(course: Course, heading: str, lessons: Collection[Lesson]) -
         # `pghalab lint` reports it.
         with suppress(UnknownCommand):
             step, command = find_command(course, reference)
-            if (lesson := course.lesson_of(step.id)).id in ids:
+            lesson = course.lesson_of(step.id)
+            if lesson.id in ids:
                 command = replace_lab_values(command, course.definition.answer_names)
                 yield f"<dt>{_to_html(purpose)} <small>lesson {lesson.number}</small></dt>"
                 yield from map(_format_command, split_commands(command))

@@ -52,12 +52,12 @@ def read_lines(path: Path, gaps: list[Gap] | None = None) -> Iterator[bytes]:
     """Yield the lines of a regular file, oldest first. An unreadable file is added to `gaps`."""
     try:
         with open_regular(path) as file:
-            whole = True
+            at_line_start = True
             while line := file.readline(LONGEST + 1):
                 ends = line.endswith(b"\n")
-                if whole:
+                if at_line_start:
                     yield line if ends or len(line) <= LONGEST else _TOO_LONG
-                whole = ends
+                at_line_start = ends
             if not file.tell():
                 raise UnusableFile("it is empty")
     except FileNotFoundError:
@@ -77,7 +77,8 @@ def read_newest(path: Path, gaps: list[Gap] | None = None) -> Iterator[bytes]:
                 file.seek(begin)
                 first, *lines = (file.read(end - begin) + rest).split(b"\n")
                 yield from filter(None, reversed(lines))
-                end, rest = begin, first if len(first) <= LONGEST else _TOO_LONG
+                end = begin
+                rest = first if len(first) <= LONGEST else _TOO_LONG
             if rest:
                 yield rest
     except FileNotFoundError:
@@ -267,7 +268,7 @@ class LogFile:
     def __init__(self, path: Path, limit: int = LOG_LIMIT, secrets: Secrets | None = None) -> None:
         self.path = path
         self._limit = limit
-        self._removal = StreamRedactor(secrets or Secrets())
+        self._redactor = StreamRedactor(secrets or Secrets())
         self._size = 0
         self._file: FileIO | None = None
         try:
@@ -280,7 +281,7 @@ class LogFile:
     def write(self, text: str) -> None:
         """Append text, unless the file has reached its limit."""
         if self._file is not None:
-            self._write_clean(self._removal.feed(text))
+            self._write_clean(self._redactor.feed(text))
 
     def _write_clean(self, text: str) -> None:
         if self._file is None or not text:
@@ -300,7 +301,7 @@ class LogFile:
 
     def close(self) -> None:
         """Close the file."""
-        self._write_clean(self._removal.close())
+        self._write_clean(self._redactor.close())
         self._close_file()
 
     def _close_file(self) -> None:
@@ -337,13 +338,13 @@ def create_log(folder: Path, step: str, limit: int, secrets: Secrets) -> LogFile
 
 def _prune(folder: Path) -> None:
     """Remove the oldest logs, but never the newest. Their names start with the time, so they sort by age."""
-    kept = 0
+    total_size = 0
     oldest = time.time() - MAX_AGE
     try:
         for number, log in enumerate(sorted(folder.glob("*.log"), reverse=True)):
             info = log.lstat()
-            kept += info.st_size
-            if number >= LOGS_KEPT or (number and (kept > LOGS_SIZE or info.st_mtime < oldest)):
+            total_size += info.st_size
+            if number >= LOGS_KEPT or (number and (total_size > LOGS_SIZE or info.st_mtime < oldest)):
                 log.unlink(missing_ok=True)
     except OSError as error:
         _log.warning("cannot remove old logs in %s: %s", folder, error)

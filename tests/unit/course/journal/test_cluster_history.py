@@ -77,7 +77,8 @@ def test_figures_are_recorded_less_often():
     kept = []
     for second in range(200):
         entry = recorder.record("etcd", etcd(second), float(second))
-        kept += [second] if entry else []
+        if entry:
+            kept.append(second)
     assert kept == list(range(0, 200, int(FIGURES_EVERY)))
     entry = recorder.record("etcd", etcd(599, alive=4), 600.0)
     assert entry is not None and entry["event"] == "ClusterMoved"
@@ -155,7 +156,8 @@ def changing(count):
     kept = []
     for number in range(count):
         entry = recorder.record("etcd", etcd(alive=number % 6), 100.0 + number)
-        kept += [{"at": 100.0 + number, **entry}] if entry is not None else []
+        if entry is not None:
+            kept.append({"at": 100.0 + number, **entry})
     return lines(kept)
 
 
@@ -202,9 +204,7 @@ def test_navigation_by_moments_and_commands():
     def at(place):
         return history.moments[place]
 
-    assert [at(history.find_next_command(place, 1)) for place in (0, 2, 7)] == [
-        101.5, 104.5, 105.5,
-    ]  # fmt: skip
+    assert [at(history.find_next_command(place, 1)) for place in (0, 2, 7)] == [101.5, 104.5, 105.5]
     assert [at(history.find_next_command(9, -1)), at(history.find_next_command(6, -1))] == [104.5, 101.5]
     assert (history.find_next_command(9, 1), history.find_next_command(0, -1)) == (9, 0), (
         "at the first and the last command"

@@ -86,22 +86,33 @@ def test_parallel_and_interrupted_runs_are_kept_apart(journal):
         journal.append(event)
     found = {act.command: (act.step, act.status, act.outcome, act.how) for act in read_journal(journal).commands}
     assert found == {
-        "one": ("a", 0, "done", "exited"), "two": ("b", 1, None, "exited"), "three": ("c", None, None, None),
-    }  # fmt: skip
+        "one": ("a", 0, "done", "exited"),
+        "two": ("b", 1, None, "exited"),
+        "three": ("c", None, None, None),
+    }
 
 
 @pytest.mark.parametrize(
     "line",
     [
-        "{}", "[]", "null", '{"at": 1}', '{"at": "x", "event": "StepStarted", "step": "a"}', '{"at": true}',
-        '{"at": 1, "event": "CommandStarted", "step": 1}', '{"at": 1, "event": "CommandStarted", "step": {}}',
+        "{}",
+        "[]",
+        "null",
+        '{"at": 1}',
+        '{"at": "x", "event": "StepStarted", "step": "a"}',
+        '{"at": true}',
+        '{"at": 1, "event": "CommandStarted", "step": 1}',
+        '{"at": 1, "event": "CommandStarted", "step": {}}',
         '{"at": 1, "event": "CommandStarted", "step": "a", "command": ["x"]}',
-        '{"at": 1, "event": "StepEnded", "step": []}', '{"at": 1, "event": "CommandEnded", "step": "", "ended": 3}',
+        '{"at": 1, "event": "StepEnded", "step": []}',
+        '{"at": 1, "event": "CommandEnded", "step": "", "ended": 3}',
         '{"at": 1, "event": "ChecksSeen", "step": "a", "results": [{"check": 3}]}',
-        '{"at": 1, "event": "Answered", "step": "a", "choice": "b"}', '{"at": 1, "event": "FromTheFuture", "x": []}',
-        '{"at": 1, "event": "CommandSta', "\x00\x01",
+        '{"at": 1, "event": "Answered", "step": "a", "choice": "b"}',
+        '{"at": 1, "event": "FromTheFuture", "x": []}',
+        '{"at": 1, "event": "CommandSta',
+        "\x00\x01",
     ],
-)  # fmt: skip
+)
 def test_invalid_entries_are_ignored(line, journal):
     journal.append(StepStarted("a", ""))
     for path in (journal.commands_file.path, journal.cluster_file.path):
@@ -240,9 +251,15 @@ def require_asciicast(text):
     head, *lines = text.splitlines()
     header = json.loads(head)
     kinds: dict[str, Any] = {
-        "version": int, "term": dict, "timestamp": int, "idle_time_limit": float, "command": str, "title": str,
-        "env": dict, "tags": list,
-    }  # fmt: skip
+        "version": int,
+        "term": dict,
+        "timestamp": int,
+        "idle_time_limit": float,
+        "command": str,
+        "title": str,
+        "env": dict,
+        "tags": list,
+    }
     assert header["version"] == 3 and set(header) <= set(kinds)
     assert all(isinstance(value, kinds[key]) for key, value in header.items())
     term = header["term"]
@@ -306,15 +323,30 @@ def test_export_has_no_secret_and_no_control_character(writer, journal):
     log.write_text(f"{HOSTILE}\n{secret}\n-----BEGIN PRIVATE KEY-----\nMIIEvQabc\n-----END PRIVATE KEY-----\n")
     lines: list[dict[str, Any]] = [
         {"event": "StepStarted", "step": "a\x1b[2J", "title": HOSTILE},
-        {"event": "CommandStarted", "step": "a\x1b[2J", "node": "pgha1\n# x", "user": "ro`ot",
-         "command": f"{HOSTILE}\n{secret}", "log": str(log)},
-        {"event": "ChecksSeen", "step": "a\x1b[2J", "results": [
-            {"check": HOSTILE, "ok": True, "saw": secret, "wanted": HOSTILE, "node": HOSTILE}], "final": True},
+        {
+            "event": "CommandStarted",
+            "step": "a\x1b[2J",
+            "node": "pgha1\n# x",
+            "user": "ro`ot",
+            "command": f"{HOSTILE}\n{secret}",
+            "log": str(log),
+        },
+        {
+            "event": "ChecksSeen",
+            "step": "a\x1b[2J",
+            "results": [{"check": HOSTILE, "ok": True, "saw": secret, "wanted": HOSTILE, "node": HOSTILE}],
+            "final": True,
+        },
         {"event": "Compared", "step": "a\x1b[2J", "fits": True, "summary": f"{HOSTILE} {secret}", "misfits": [secret]},
-        {"event": "StepEnded", "step": "a\x1b[2J", "outcome": "failed", "seconds": 1.0,
-         "reason": f"{HOSTILE} {secret}"},
+        {
+            "event": "StepEnded",
+            "step": "a\x1b[2J",
+            "outcome": "failed",
+            "seconds": 1.0,
+            "reason": f"{HOSTILE} {secret}",
+        },
         {"event": "VerbRan", "title": f"{HOSTILE} {secret}", "well": True, "seconds": 1.0},
-    ]  # fmt: skip
+    ]
     journal.path.write_text("".join(json.dumps({"at": 1.0, **line}) + "\n" for line in lines))
     happened = {"at": 1.0, "event": "Happened", "kind": "etcd", "text": f"{HOSTILE} {secret}", "good": True}
     versions = {"at": 1.0, "event": "Versions", "pghalab": HOSTILE, "course": secret, "image": {HOSTILE: secret}}

@@ -55,7 +55,7 @@ def test_removed_entries_are_missing(journal, capsys):
 
 def test_entries_beyond_the_limit_of_reading_are_missing(journal):
     count = fill(journal)
-    story = read_journal(journal, most=10)
+    story = read_journal(journal, max_entries=10)
     assert len(story.commands) == 10
     assert [gap.reason for gap in story.gaps] == [f"has {count - 10} older entries that were not read"]
 
