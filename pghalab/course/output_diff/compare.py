@@ -67,8 +67,12 @@ class Line:
     @property
     def name(self) -> str:
         """The cell that identifies the row."""
-        # The ids of etcd's members are different in each lab.
-        return self.cells[_MEMBER_COLUMNS.index("PEER ADDRS") if self.table == "members" else 0] if self.cells else ""
+        if not self.cells:
+            return ""
+        if self.table == "members":
+            # The ids of etcd's members are different in each lab.
+            return self.cells[_MEMBER_COLUMNS.index("PEER ADDRS")]
+        return self.cells[0]
 
 
 def parse_lines(texts: Sequence[str]) -> Iterator[Line]:
@@ -76,7 +80,8 @@ def parse_lines(texts: Sequence[str]) -> Iterator[Line]:
     section = ""
     columns: tuple[str, ...] = ()
     for text, following in zip(texts, [*texts[1:], ""], strict=False):
-        section = text if text.startswith("--- ") else section
+        if text.startswith("--- "):
+            section = text
         headings = tuple(cell.strip() for cell in _strip_border(text).split("|"))
         separators = following.strip().strip("+").count("+") if _DASHES.fullmatch(following.strip()) else None
         if MEMBER_LINE.match(text):
@@ -85,13 +90,15 @@ def parse_lines(texts: Sequence[str]) -> Iterator[Line]:
             columns = headings
             yield Line(text, section, headings=headings)
         elif _DASHES.fullmatch(text.strip()) and (columns or text.startswith("+")):
-            columns = columns if text.startswith("-") or following.startswith("|") else ()
+            if not text.startswith("-") and not following.startswith("|"):
+                columns = ()
             yield Line(text, section, is_border=True)
         elif len(headings) >= len(columns) > 0 and text[:1] in ("", " ", "|"):
             yield Line(text, section, columns, _split_cells(_strip_border(text), len(columns), "|"))
         else:
             # A title, or the number of rows.
-            columns = () if text.startswith(("+", "(")) else columns
+            if text.startswith(("+", "(")):
+                columns = ()
             if text:
                 yield Line(text, section)
 
@@ -184,8 +191,12 @@ class _Comparer:
             autojunk=False,
         )
         for tag, start, end, printed_start, printed_end in matcher.get_opcodes():
-            align = zip if tag == "equal" else self._align_similar
-            yield from align(expected[start:end], printed[printed_start:printed_end])
+            expected_block = expected[start:end]
+            printed_block = printed[printed_start:printed_end]
+            if tag == "equal":
+                yield from zip(expected_block, printed_block, strict=True)
+            else:
+                yield from self._align_similar(expected_block, printed_block)
 
     def _align_similar(
         self, expected: Sequence[Line], printed: Sequence[Line]
@@ -220,7 +231,8 @@ class _Comparer:
 
     def _compare_pair(self, expected: Line, printed: Line) -> Row:
         row = Row(expected.text, printed.text, "same", table=expected.table, about=expected.name or expected.section)
-        texts = expected_text, printed_text = normalize_spacing(expected.text), normalize_spacing(printed.text)
+        expected_text = normalize_spacing(expected.text)
+        printed_text = normalize_spacing(printed.text)
         if expected_text == printed_text:
             return row
         if len(expected.cells) == len(printed.cells) > 0:
@@ -230,24 +242,33 @@ class _Comparer:
         elif self._rules.find_free_rule(expected_text) and self._rules.find_free_rule(printed_text):
             differences = [Difference("free", expected.text, printed.text)]
         else:
-            differences = self._compare_values(*texts, texts) or self._find_difference(expected.text, printed.text)
+            differences = self._compare_values(expected_text, printed_text, lines=(expected_text, printed_text))
+            if not differences:
+                differences = self._find_difference(expected.text, printed.text)
+        if not differences:
+            return row
         allowed = all(difference.type for difference in differences)
-        verdict: RowVerdict = "same" if not differences else "allowed" if allowed else "differs"
+        verdict: RowVerdict = "allowed" if allowed else "differs"
         return replace(row, verdict=verdict, differences=tuple(differences))
 
     def _to_lone_row(self, line: Line, *, is_expected: bool) -> Row:
-        expected, printed = (line.text, None) if is_expected else (None, line.text)
-        row = Row(expected, printed, "missing" if is_expected else "extra", (), line.table, line.name or line.section)
+        about = line.name or line.section
+        if is_expected:
+            row = Row(expected=line.text, printed=None, verdict="missing", table=line.table, about=about)
+        else:
+            row = Row(expected=None, printed=line.text, verdict="extra", table=line.table, about=about)
         if self._rules.find_free_rule(line.text) or (self._rules.more_lines and not is_expected):
-            return replace(row, verdict="allowed", differences=(Difference("free", expected or "", printed or ""),))
+            difference = Difference("free", row.expected or "", row.printed or "")
+            return replace(row, verdict="allowed", differences=(difference,))
         return row
 
     def _compare_values(
         self, expected: str, printed: str, lines: tuple[str, str], column: str = ""
     ) -> list[Difference]:
         """Return the values that differ, or an empty list if two texts from these lines differ in more than values."""
-        texts = zip((expected, printed), lines, strict=True)
-        expected_mask, printed_mask = (self._mask(text, self._rules.types(line, column)) for text, line in texts)
+        expected_line, printed_line = lines
+        expected_mask = self._mask(expected, self._rules.types(expected_line, column))
+        printed_mask = self._mask(printed, self._rules.types(printed_line, column))
         if expected_mask.shape != printed_mask.shape:
             return []
         return [
@@ -258,9 +279,13 @@ class _Comparer:
 
     def _find_difference(self, expected: str, printed: str) -> list[Difference]:
         """Return the parts of two lines that must not differ, including allowed differences between them."""
-        masks = (self._mask(line, self._rules.types(line)).shape for line in (expected, printed))
-        parts = _find_different_parts(*masks)
-        return [Difference("", *(_find_different_parts(expected, printed) if "\0" in "".join(parts) else parts))]
+        expected_mask = self._mask(expected, self._rules.types(expected))
+        printed_mask = self._mask(printed, self._rules.types(printed))
+        expected_part, printed_part = _find_different_parts(expected_mask.shape, printed_mask.shape)
+        if "\0" in expected_part or "\0" in printed_part:
+            # The user must see the values instead of their placeholders.
+            expected_part, printed_part = _find_different_parts(expected, printed)
+        return [Difference("", expected_part, printed_part)]
 
     def _compare_cells(self, expected: Line, printed: Line) -> list[Difference]:
         differences: list[Difference] = []
@@ -315,17 +340,19 @@ def _rate_similarity(expected: tuple[str, frozenset[str]], printed: tuple[str, f
     return 2 * len(expected_words & printed_words) / (len(expected_words) + len(printed_words) or 1)
 
 
-def _count_common(first: Sequence[str], second: Sequence[str]) -> int:
+def _count_common(first: Iterable[str], second: Iterable[str]) -> int:
     """Return how many words at the beginning are the same."""
     return sum(1 for _ in takewhile(lambda pair: pair[0] == pair[1], zip(first, second, strict=False)))
 
 
 def _find_different_parts(expected: str, printed: str) -> tuple[str, str]:
     """Return the parts of two lines between their common beginning and end."""
-    words = _PART.findall(expected.strip()), _PART.findall(printed.strip())
-    head = _count_common(*words)
-    tail = _count_common(*(side[head:][::-1] for side in words))
-    expected_part, printed_part = ("".join(side[head : len(side) - tail]).strip() for side in words)
+    expected_words = _PART.findall(expected.strip())
+    printed_words = _PART.findall(printed.strip())
+    head = _count_common(expected_words, printed_words)
+    tail = _count_common(reversed(expected_words[head:]), reversed(printed_words[head:]))
+    expected_part = "".join(expected_words[head : len(expected_words) - tail]).strip()
+    printed_part = "".join(printed_words[head : len(printed_words) - tail]).strip()
     return expected_part, printed_part
 
 
@@ -354,7 +381,9 @@ def _clean_lines(text: str | Iterable[str]) -> tuple[list[str], int]:
     kept = [line[:LONGEST_LINE].rstrip() for line in kept]
     while kept and not kept[-1]:
         kept.pop()
-    return kept[:MOST_LINES], max(0, len(lines) - MOST_LINES) if len(kept) > MOST_LINES else 0
+    if len(kept) <= MOST_LINES:
+        return kept, 0
+    return kept[:MOST_LINES], max(0, len(lines) - MOST_LINES)
 
 
 _JOB_MESSAGE = re.compile(
@@ -386,16 +415,16 @@ def compare_step(
 
 def describe_differences(comparison: Comparison) -> list[str]:
     """Return a description of each line that is not as expected."""
-    words = {
-        "differs": "expected `{}`, printed `{}`",
-        "missing": "missing: `{}`",
-        "extra": "unexpected: `{1}`",
-    }
-    messages = [
-        words[row.verdict].format((row.expected or "").strip(), (row.printed or "").strip())
-        for row in comparison.rows
-        if row.verdict not in FITTING
-    ]
-    return messages + (
-        [f"{comparison.uncompared_lines} more lines were not compared"] if comparison.uncompared_lines else []
-    )
+    messages = []
+    for row in comparison.rows:
+        expected = (row.expected or "").strip()
+        printed = (row.printed or "").strip()
+        if row.verdict == "differs":
+            messages.append(f"expected `{expected}`, printed `{printed}`")
+        elif row.verdict == "missing":
+            messages.append(f"missing: `{expected}`")
+        elif row.verdict == "extra":
+            messages.append(f"unexpected: `{printed}`")
+    if comparison.uncompared_lines:
+        messages.append(f"{comparison.uncompared_lines} more lines were not compared")
+    return messages

@@ -66,10 +66,10 @@ def _explain_node(row: Row, name: str, nodes: Sequence[NodeHealth]) -> Iterator[
         return
     if health.container != "running":
         yield f"{name} is missing: its container is {health.container}"
-    if row.table in ("etcd", "patroni"):
-        title, service = ("etcd", health.etcd) if row.table == "etcd" else ("Patroni", health.patroni)
-        if service in _NOT_RUNNING:
-            yield f"{name} is missing: its {title} {_NOT_RUNNING[service]}"
+    if row.table == "etcd" and health.etcd in _NOT_RUNNING:
+        yield f"{name} is missing: its etcd {_NOT_RUNNING[health.etcd]}"
+    if row.table == "patroni" and health.patroni in _NOT_RUNNING:
+        yield f"{name} is missing: its Patroni {_NOT_RUNNING[health.patroni]}"
 
 
 def _explain_cells(row: Row, name: str) -> Iterator[str]:
@@ -91,7 +91,7 @@ def _explain_text(row: Row) -> Iterator[str]:
     if TRIED_AGAIN.search(row.printed or ""):
         yield "etcd elected a new leader and the client retried, which is fine"
     if row.verdict in ("differs", "extra"):
-        yield from (words for pattern, words in _ERRORS.items() if re.search(pattern, row.printed or ""))
+        yield from (note for pattern, note in _ERRORS.items() if re.search(pattern, row.printed or ""))
     differences = [difference for difference in row.differences if not difference.type]
     length = sum(len(difference.expected) + len(difference.printed) for difference in differences)
     # Two lines without a word in common are not versions of each other.

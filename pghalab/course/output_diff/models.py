@@ -66,18 +66,20 @@ class Comparison:
 def summarize(comparison: Comparison, where: str = "") -> str:
     """Return `as expected; 3 values differ, as allowed`, or how many lines differ; `where` names where to see them."""
     counts = comparison.counts
-    off = [
-        _many(counts["differs"], "line differs", "lines differ"),
-        _many(counts["missing"], "line is missing", "lines are missing"),
-        _many(counts["extra"], "extra line", "extra lines"),
-        _many(comparison.uncompared_lines, "line was not compared", "lines were not compared"),
+    parts = [
+        _describe_count(counts["differs"], "line differs", "lines differ"),
+        _describe_count(counts["missing"], "line is missing", "lines are missing"),
+        _describe_count(counts["extra"], "extra line", "extra lines"),
+        _describe_count(comparison.uncompared_lines, "line was not compared", "lines were not compared"),
     ]
-    words = ", ".join(word for word in off if word)
-    if words:
-        return f"{words}: {where}" if where else words
-    values = _many(comparison.allowed_differences, "value differs, as allowed", "values differ, as allowed")
+    summary = ", ".join(part for part in parts if part)
+    if summary:
+        return f"{summary}: {where}" if where else summary
+    values = _describe_count(comparison.allowed_differences, "value differs, as allowed", "values differ, as allowed")
     return f"as expected; {values}" if values else "as expected"
 
 
-def _many(number: int, singular: str, plural: str) -> str:
-    return f"{number} {singular if number == 1 else plural}" if number else ""
+def _describe_count(number: int, singular: str, plural: str) -> str:
+    if not number:
+        return ""
+    return f"{number} {singular if number == 1 else plural}"

@@ -47,9 +47,16 @@ AUTOMATIC = frozenset({"time", "duration", "pid", "pointer", "lsn", "system", "i
 """Types that may always differ, unless a lesson has an `equal` rule: their values are different in each lab."""
 
 VOLATILE_COLUMNS = {
-    "RAFT TERM": "number", "RAFT INDEX": "number", "RAFT APPLIED INDEX": "number", "DB SIZE": "size",
-    "TL": "number", "LSN": "number", "Receive LSN": "lsn", "Replay LSN": "lsn", "Lag": "number",
-}  # fmt: skip
+    "RAFT TERM": "number",
+    "RAFT INDEX": "number",
+    "RAFT APPLIED INDEX": "number",
+    "DB SIZE": "size",
+    "TL": "number",
+    "LSN": "number",
+    "Receive LSN": "lsn",
+    "Replay LSN": "lsn",
+    "Lag": "number",
+}
 """Columns of etcdctl and patronictl whose values may always differ, unless a lesson has an `equal` rule."""
 
 
@@ -91,9 +98,16 @@ TRIED_AGAIN = re.compile(r'"retrying of unary invoker failed".*etcdserver: leade
 """etcd's client logs this if there is an election during a request. The result follows in the next line."""
 _RULE = re.compile(r"(equal|typed) ([a-z]+(?:, ?[a-z]+)*)(?: in (lines with|column) (\S.*))?")
 _FORMS = (
-    "equal TYPE", "typed TYPE", "typed TYPE in lines with TEXT", "typed TYPE in column HEADING",
-    "free in column HEADING", "free in lines with TEXT", "free order", "free more lines", "free more columns",
-)  # fmt: skip
+    "equal TYPE",
+    "typed TYPE",
+    "typed TYPE in lines with TEXT",
+    "typed TYPE in column HEADING",
+    "free in column HEADING",
+    "free in lines with TEXT",
+    "free order",
+    "free more lines",
+    "free more columns",
+)
 _FREE = re.compile(r"free in (lines with|column) (\S.*)")
 
 
@@ -131,9 +145,12 @@ class Rules:
     def adapt_to(self, names: LabNames) -> Rules:
         """Return the rules with the names of a lab."""
         # `LabNames` only replaces complete addresses, but a rule may have the beginning of one.
-        begins = f"{LabNames().subnet}."
-        texts = (names.adapt_command(rule.text).replace(begins, f"{names.subnet}.") for rule in self.all)
-        return replace(self, all=tuple(replace(rule, text=text) for rule, text in zip(self.all, texts, strict=True)))
+        lesson_prefix = f"{LabNames().subnet}."
+        rules = []
+        for rule in self.all:
+            text = names.adapt_command(rule.text).replace(lesson_prefix, f"{names.subnet}.")
+            rules.append(replace(rule, text=text))
+        return replace(self, all=tuple(rules))
 
     def types(self, line: str, column: str = "") -> frozenset[str]:
         """Return the types whose values may differ in a line, or in a column of it."""
@@ -149,8 +166,10 @@ class Rules:
 
     def find_free_rule(self, line: str) -> str:
         """Return the text of the rule that makes a line optional, or an empty string."""
-        texts = (rule.text for rule in self.all if rule.kind == "free" and rule.text and rule.text in line)
-        return next(texts, "") or (TRIED_AGAIN.pattern if TRIED_AGAIN.search(line) else "")
+        for rule in self.all:
+            if rule.kind == "free" and rule.text and rule.text in line:
+                return rule.text
+        return TRIED_AGAIN.pattern if TRIED_AGAIN.search(line) else ""
 
 
 NONE = Rules()

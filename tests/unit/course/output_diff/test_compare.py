@@ -126,16 +126,31 @@ def test_missing_and_extra_lines_do_not_fit(step):
 @pytest.mark.parametrize(
     ("type", "text"),
     [
-        ("time", "2026-11-25T11:00:46.457171+00:00"), ("time", "2026-11-25 13:50:24.990204+00"),
-        ("time", "Dec  1 05:07:23 2027"), ("time", "Dec 22 05:07:23"),
-        ("time", "00:00:02.008735"), ("time", "2026-11-23 02:32:20,617"), ("time", "2026-11-25T10:56:56.599475Z"),
-        ("duration", "10.969066ms"), ("pointer", "0xc0003e6000"), ("lsn", "0/5428038"), ("lsn", "1A/FF"),
-        ("system", "7711189186669076972"), ("id", "c96171b99f7cfa68"), ("id", "a835c51231313c5"),
-        ("size", "20 kB"), ("size", "1.2 MB"), ("version", "3.5.16"), ("version", "17.12-0+deb13u1"),
-        ("bool", "true"), ("number", "17"), ("node", "pgha3"), ("address", "192.168.50.12"),
+        ("time", "2026-11-25T11:00:46.457171+00:00"),
+        ("time", "2026-11-25 13:50:24.990204+00"),
+        ("time", "Dec  1 05:07:23 2027"),
+        ("time", "Dec 22 05:07:23"),
+        ("time", "00:00:02.008735"),
+        ("time", "2026-11-23 02:32:20,617"),
+        ("time", "2026-11-25T10:56:56.599475Z"),
+        ("duration", "10.969066ms"),
+        ("pointer", "0xc0003e6000"),
+        ("lsn", "0/5428038"),
+        ("lsn", "1A/FF"),
+        ("system", "7711189186669076972"),
+        ("id", "c96171b99f7cfa68"),
+        ("id", "a835c51231313c5"),
+        ("size", "20 kB"),
+        ("size", "1.2 MB"),
+        ("version", "3.5.16"),
+        ("version", "17.12-0+deb13u1"),
+        ("bool", "true"),
+        ("number", "17"),
+        ("node", "pgha3"),
+        ("address", "192.168.50.12"),
         ("state", "creating replica"),
     ],
-)  # fmt: skip
+)
 def test_values_have_types(type, text):  # noqa: A002
     assert mask_values(text, TYPES, LabNames()).values == ((type, text),)
 
@@ -424,12 +439,22 @@ def test_summary(expected, printed, words):
 @pytest.mark.parametrize(
     "printed",
     [
-        "x\n" * 100_000, "a" * 5_000_000, "0" * 1_000_000, ("1" * 999 + "\n") * 1000, "|" * 100_000, "+--+\n" * 50_000,
-        " a | b\n---+---\n" * 20_000, ("f0" * 500 + "\n") * 1000, "\x1b]0;x\x07\x1b[2J" * 10_000, "\0id\0\n" * 5000,
-        "| a |\n" * 10_000, "12:00:0" * 100_000, ": \n" * 50_000,
+        "x\n" * 100_000,
+        "a" * 5_000_000,
+        "0" * 1_000_000,
+        ("1" * 999 + "\n") * 1000,
+        "|" * 100_000,
+        "+--+\n" * 50_000,
+        " a | b\n---+---\n" * 20_000,
+        ("f0" * 500 + "\n") * 1000,
+        "\x1b]0;x\x07\x1b[2J" * 10_000,
+        "\0id\0\n" * 5000,
+        "| a |\n" * 10_000,
+        "12:00:0" * 100_000,
+        ": \n" * 50_000,
     ],
     ids=range(13),
-)  # fmt: skip
+)
 def test_hostile_output_is_compared_quickly(printed):
     expected = "\n".join([STATUS, LIST, *(f"line {number} of it" for number in range(MOST_LINES))])
     started = time.process_time()
