@@ -23,7 +23,8 @@ def write_expected_output(path: Path, step_id: str, output: str) -> None:
     """
     block, end = _find_block(path, step_id)
     data = path.read_bytes()
-    mark, encoding = next(((mark, name) for mark, name in _ENCODINGS.items() if data.startswith(mark)), (b"", "utf-8"))
+    mark = next((mark for mark in _ENCODINGS if data.startswith(mark)), b"")
+    encoding = _ENCODINGS.get(mark, "utf-8")
     lines = data[len(mark) :].decode(encoding).splitlines(keepends=True)
     first, last = _find_place(block, end)
     while last > first and not lines[last - 2].strip():
@@ -52,4 +53,5 @@ def _find_place(block: LocatedMapping, end: int) -> tuple[int, int]:
     if "expect" in block.data:
         return block.line("expect"), block.ends["expect"]
     following = [block.line(key) for key in _KEYS_AFTER_EXPECT if key in block.data]
-    return (min(following, default=end),) * 2
+    line = min(following, default=end)
+    return line, line

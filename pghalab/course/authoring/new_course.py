@@ -27,8 +27,9 @@ def write_course(folder: Path) -> list[Path]:
         if source.suffix in (".md", ".yaml") and not is_litter(source):
             text = source.read_text(encoding="utf-8")
             text = text.replace("id: my-course\ntitle: My course", f"id: {course_id}\ntitle: {_to_title(name)}")
-            written.append(folder / source.name)
-            written[-1].write_text(text, encoding="utf-8")
+            target = folder / source.name
+            target.write_text(text, encoding="utf-8")
+            written.append(target)
     return written
 
 

@@ -87,7 +87,8 @@ def _sort_members(text: str) -> str:
     """Sort the list of members by their new ids, like etcdctl."""
     lines = text.splitlines()
     listed = [index for index, line in enumerate(lines) if MEMBER_LINE.match(line)]
-    for index, line in zip(listed, sorted((lines[index] for index in listed), key=_parse_member_id), strict=True):
+    members = sorted((lines[index] for index in listed), key=_parse_member_id)
+    for index, line in zip(listed, members, strict=True):
         lines[index] = line
     return "\n".join(lines)
 
@@ -109,10 +110,10 @@ def find_outdated_outputs(recordings: Iterable[RecordedOutput]) -> list[Problem]
         Problem(
             recording.path,
             recording.step.line,
-            f"the expected output of `{recording.step.id}` does not match the real one: {words}",
+            f"the expected output of `{recording.step.id}` does not match the real one: {message}",
         )
         for recording in recordings
-        for words in describe_differences(recording.comparison)
+        for message in describe_differences(recording.comparison)
     ]
 
 
@@ -147,7 +148,8 @@ def describe_changes(recording: RecordedOutput) -> list[str]:
     comparison = recording.comparison
     messages = describe_differences(comparison)
     values = comparison.allowed_differences
-    messages += [f"{values} values differ, as allowed"] if values and not messages else []
+    if values and not messages:
+        messages.append(f"{values} values differ, as allowed")
     return messages + [f"possible rule: - {rule}" for rule in suggest_rules(comparison)]
 
 
@@ -156,7 +158,8 @@ def suggest_rules(comparison: Comparison) -> list[str]:
     suggestions: dict[str, None] = {}
     differences = [difference for row in comparison.rows for difference in row.differences if not difference.type]
     for difference in differences:
-        expected, printed = (mask_values(text, TYPES, LabNames()) for text in (difference.expected, difference.printed))
+        expected = mask_values(difference.expected, TYPES, LabNames())
+        printed = mask_values(difference.printed, TYPES, LabNames())
         if expected.shape == printed.shape:
             pairs = zip(expected.values, printed.values, strict=True)
             changed = dict.fromkeys(kind for (kind, value), (_, other) in pairs if value != other)

@@ -37,8 +37,11 @@ class ProofPrinter:
         reached = len(self._proofs)
         failed = [proof for proof in self._proofs if not proof.ok]
         if reached < self._total:
-            say(f"Bail out! {f'{failed[-1].report.step.id} failed' if failed else 'Not every step was reached.'}")
+            reason = f"{failed[-1].report.step.id} failed" if failed else "Not every step was reached."
+            say(f"Bail out! {reason}")
         skipped = 0 if skipped_are_proven else sum(bool(proof.skipped) for proof in self._proofs)
-        proven = f"{reached - len(failed) - skipped} of {self._total} proven{f', {skipped} skipped' if skipped else ''}"
+        proven = f"{reached - len(failed) - skipped} of {self._total} proven"
+        if skipped:
+            proven += f", {skipped} skipped"
         say(f"# {proven} in {time.monotonic() - self._started:.0f} s")
         return 1 if failed or reached < self._total else 0

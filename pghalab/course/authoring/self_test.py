@@ -91,7 +91,11 @@ async def prove_course(runner: Runner, lessons: Sequence[Lesson]) -> AsyncGenera
         reports: list[StepReport] = []
         if not await prepare(runner, lesson.id, reporter, reports, lines.append):
             failed = [f"{report.step.id} failed: {report.run.reason}" for report in reports if not report.ok]
-            reason = f"the lab cannot be prepared: {(failed or lines[-1:] or [''])[0]}"
+            reason = "the lab cannot be prepared: "
+            if failed:
+                reason += failed[0]
+            elif lines:
+                reason += lines[-1]
             first = lesson.steps[0]
             yield Proof(StepReport(first, Run(first.id)), faults=(reason,))
             return
@@ -129,8 +133,10 @@ async def _test_step(runner: Runner, step: Step, reporter: Reporter, early: tupl
     before: tuple[CheckResult, ...] = ()
     if has_checks:
         before = await _check(runner, step.id) if early is None else early
-        passed = all(result.ok for result in before)
-        (faults if passed else confirmed).append("already passes before the run" if passed else "fails before")
+        if all(result.ok for result in before):
+            faults.append("already passes before the run")
+        else:
+            confirmed.append("fails before")
     report = await run_step(runner, step, reporter)
     remarks = _describe_goals(runner, step, before, report.run.results or runner.statuses[step.id].results)
     # A `wait` step may have nothing to do any more.
@@ -141,13 +147,21 @@ async def _test_step(runner: Runner, step: Step, reporter: Reporter, early: tupl
         return Proof(report, tuple(confirmed), (*faults, f"{report.outcome}{reason}{wrong}"), remarks=remarks)
     confirmed.append(report.outcome)
     if has_checks:
-        after = await _passes_soon(runner, step.id)
-        (confirmed if after else faults).append("passes after" if after else "does not pass after the run")
+        if await _passes_soon(runner, step.id):
+            confirmed.append("passes after")
+        else:
+            faults.append("does not pass after the run")
     if step.diagnoses:
         false_diagnoses = await _find_false_diagnoses(runner, step)
-        (faults if false_diagnoses else confirmed).append(false_diagnoses or "no mistake")
+        if false_diagnoses:
+            faults.append(false_diagnoses)
+        else:
+            confirmed.append("no mistake")
     change = await _run_again(runner, step)
-    (faults if change else confirmed).append(change or "no change on the second run")
+    if change:
+        faults.append(change)
+    else:
+        confirmed.append("no change on the second run")
     return Proof(report, tuple(confirmed), tuple(faults), remarks=remarks)
 
 
@@ -158,11 +172,13 @@ def _describe_goals(
     values = name_unknown_values(runner.course, runner.values)
     states = {True: "reached", False: "open"}
     pairs = zip(list_goals(step, StepStatus(results=before)), list_goals(step, StepStatus(results=after)), strict=True)
-    return tuple(
-        f"goal: {states[old.reached]} -> {states[new.reached]}: {runner.names.adapt_prose(new.text, values)}"
-        + (" (already reached before the step)" if old.reached else "")
-        for old, new in pairs
-    )
+    lines = []
+    for old, new in pairs:
+        line = f"goal: {states[old.reached]} -> {states[new.reached]}: {runner.names.adapt_prose(new.text, values)}"
+        if old.reached:
+            line += " (already reached before the step)"
+        lines.append(line)
+    return tuple(lines)
 
 
 async def _find_false_diagnoses(runner: Runner, step: Step) -> str:
@@ -179,25 +195,27 @@ async def _find_false_diagnoses(runner: Runner, step: Step) -> str:
 
 async def _run_again(runner: Runner, step: Step) -> str:
     """Run the step again and describe what it did; empty if it did nothing."""
-    did = ""
+    change = ""
     outcome = ""
     async for event in runner.run(step.id):
         if isinstance(event, CommandStarted):
-            did = f"the second run executed: {event.command}"
+            change = f"the second run executed: {event.command}"
         elif isinstance(event, StepEnded):
             outcome = event.outcome
-    return did or ("" if outcome == "already" else f"the second run was {outcome}")
+    if change:
+        return change
+    return "" if outcome == "already" else f"the second run was {outcome}"
 
 
 def to_tap(number: int, proof: Proof) -> str:
     """Return the result as TAP version 14, with remarks and faults as comments; see https://testanything.org."""
     if proof.skipped:
-        return f"ok {number} - {_escaped(proof.report.step.id)} # SKIP {_escaped(proof.skipped)}"
+        return f"ok {number} - {_escape(proof.report.step.id)} # SKIP {_escape(proof.skipped)}"
     title = proof.title or f"{proof.report.step.id}: {', '.join(proof.confirmed) or 'nothing was checked'}"
-    lines = [f"{'ok' if proof.ok else 'not ok'} {number} - {_escaped(title)}"]
+    lines = [f"{'ok' if proof.ok else 'not ok'} {number} - {_escape(title)}"]
     lines += [f"# {one_line(comment)}" for comment in (*proof.remarks, *proof.faults)]
     return "\n".join(lines)
 
 
-def _escaped(text: str) -> str:
+def _escape(text: str) -> str:
     return one_line(text).replace("\\", "\\\\").replace("#", "\\#")

@@ -21,7 +21,9 @@ def find_own_states(course: Course, states: States, prepared: Collection[str]) -
     pghalab always runs stage work and commands on the lab itself, so these count in a lesson that the user has begun.
     """
     own = dict(states)
-    for lesson in course.lessons if prepared else ():
+    if not prepared:
+        return own
+    for lesson in course.lessons:
         is_begun = any(states.get(step.id) == "done" and step.id not in prepared for step in lesson.steps)
         for step in lesson.steps:
             if step.id in prepared and not (is_begun and (step.kind.stage_work or isinstance(step.kind, ActionStep))):
@@ -96,25 +98,28 @@ def next_step(
         return not step.optional and step.id not in skipped and states.get(step.id) != "done"
 
     todo = next((place for place in places if (on_route or not place[0].optional) and is_open(place[1])), None)
-    at = next((index for index, (_, step) in enumerate(places) if step.id == last), None)
-    if at is None:
+    position = next((index for index, (_, step) in enumerate(places) if step.id == last), None)
+    if position is None:
         # A lesson beside the route is finished first.
         beside = next((lesson for lesson in course.lessons if last in [step.id for step in lesson.steps]), None)
-        steps = dropwhile(lambda step: step.id != last, beside.steps if beside is not None else ())
-        if beside is not None and (step := next(filter(is_open, steps), None)) is not None:
-            return beside, step
-    if at is not None and last not in skipped:
-        newest = todo is not None and all(states.get(step.id) != "done" for _, step in places[at + 1 :])
+        if beside is not None:
+            for step in dropwhile(lambda step: step.id != last, beside.steps):
+                if is_open(step):
+                    return beside, step
+    if position is not None and last not in skipped:
+        newest = todo is not None and all(states.get(step.id) != "done" for _, step in places[position + 1 :])
         if states.get(last) != "done" or newest:
-            return places[at]
+            return places[position]
         # An optional lesson is finished first; then the next one follows.
-        here = places[at][0]
-        following = (place for place in places[at + 1 :] if place[0] is here or (here.optional and not on_route))
+        current = places[position][0]
+        following = (
+            place for place in places[position + 1 :] if place[0] is current or (current.optional and not on_route)
+        )
         todo = next((place for place in following if is_open(place[1])), todo)
     if todo is not None:
         return todo
     # Only optional lessons are left. Those that the user has passed over come last.
-    start = 0 if at is None else at + 1
+    start = 0 if position is None else position + 1
     return next((place for place in [*places[start:], *places[:start]] if is_open(place[1])), None)
 
 
@@ -142,18 +147,18 @@ def summary(course: Course, states: States, events: Iterable[ClusterEvent], skip
         if not lesson.optional and not step.optional
     )
     all_events = list(events)
-    return Summary(
-        lessons, left, tuple(_gaps(all_events)), sum(event.kind == "leader" and event.good for event in all_events)
-    )
+    leader_changes = sum(event.kind == "leader" and event.good for event in all_events)
+    return Summary(lessons, left, gaps=tuple(_measure_outages(all_events)), leaders=leader_changes)
 
 
-def _gaps(events: Iterable[ClusterEvent]) -> Iterable[float]:
+def _measure_outages(events: Iterable[ClusterEvent]) -> Iterable[float]:
     since: float | None = None
     for event in events:
         if event.kind != "writes":
             continue
         if not event.good:
-            since = event.at if since is None else since
+            if since is None:
+                since = event.at
         elif since is not None:
             yield max(0.0, event.at - since)
             since = None

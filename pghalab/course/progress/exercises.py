@@ -66,4 +66,5 @@ def describe_effort(effort: Effort) -> str:
     if effort.seconds is None or effort.solved == "solution":
         return f"done {how}"
     minutes, rest = divmod(round(effort.seconds), 60)
-    return f"done {how} in {f'{minutes} min ' if minutes else ''}{rest} s"
+    duration = f"{minutes} min {rest} s" if minutes else f"{rest} s"
+    return f"done {how} in {duration}"

@@ -93,7 +93,7 @@ class Progress:
         """Messages for the user about problems with the file."""
         self.course = BUILTIN
         """The id of the open course, for `last`."""
-        self._last: dict[str, str] = {}
+        self._last_by_course: dict[str, str] = {}
         """The user's place in each course."""
         self.shown = ""
         """The step that was opened since the place was last set; empty if none was. Not saved."""
@@ -111,11 +111,11 @@ class Progress:
     @property
     def last(self) -> str:
         """The user's place in the open course: the step last opened in the lesson that they work on."""
-        return self._last.get(self.course, "")
+        return self._last_by_course.get(self.course, "")
 
     @last.setter
     def last(self, step: str) -> None:
-        self._last[self.course] = step
+        self._last_by_course[self.course] = step
         self.shown = ""
 
     @classmethod
@@ -149,7 +149,7 @@ class Progress:
                 raise ValueError("it has no steps")
             progress._records = {step: _parse_record(item) for step, item in data["steps"].items()}
             others = data.get("last_by_course", {})
-            progress._last = {str(course): str(step) for course, step in dict(others).items()}
+            progress._last_by_course = {str(course): str(step) for course, step in dict(others).items()}
             progress.last = str(data.get("last", ""))
             progress.nodes = str(data.get("nodes", ""))
             progress.cluster = str(data.get("cluster", ""))
@@ -162,7 +162,7 @@ class Progress:
         if self.read_only and self.path.exists():
             saved = Progress.load(self.path, read_only=True)
             self._records = saved._records
-            self._last = saved._last
+            self._last_by_course = saved._last_by_course
             self.notices = saved.notices
 
     def _set_aside(self, reason: str) -> None:
@@ -192,7 +192,8 @@ class Progress:
     def set_output(self, step: Step, output: str) -> None:
         """Save the output of a step, and the values that the step keeps from it."""
         record = self.record(step.id)
-        record.output, record.values = output, find_values(step, output)
+        record.values = find_values(step, output)
+        record.output = output
 
     def values(self) -> KeptValues:
         """Return the values that each step has kept."""
@@ -275,7 +276,8 @@ class Progress:
                 continue
             record.output = None if theirs.output is None else adapt(theirs.output)
             record.exit_status = theirs.exit_status
-            record.ran_by, record.ran = theirs.ran_by, adapt(theirs.ran)
+            record.ran = adapt(theirs.ran)
+            record.ran_by = theirs.ran_by
             self.mark_done(step, prepared=True)
 
     def reopen(self, steps: Iterable[str]) -> None:
@@ -327,11 +329,12 @@ class Progress:
             return
         blank = Record()
         steps = {step: asdict(record) for step, record in self._records.items() if record != blank}
-        last = {course: step for course, step in self._last.items() if step}
+        last = {course: step for course, step in self._last_by_course.items() if step}
         places: dict[str, Any] = {"last": last.pop(BUILTIN, "")}
         places |= {"nodes": self.nodes, "cluster": self.cluster}
         # The file of a lab without other courses looks as in earlier releases.
-        places |= {"last_by_course": last} if last else {}
+        if last:
+            places["last_by_course"] = last
         text = json.dumps({"version": VERSION, "pghalab": __version__, **places, "steps": steps}, indent=1) + "\n"
         if text == self._saved:
             return
@@ -364,13 +367,14 @@ def _has_run(record: Record) -> bool:
 def _parse_record(item: Any) -> Record:
     if not isinstance(item, dict):
         raise ValueError("a step's record is not a mapping")
-    record = Record()
+    values: dict[str, Any] = {}
     for member in fields(Record):
         if member.name in item:
             value = item[member.name]
             if not isinstance(value, _TYPES[str(member.type)]):
                 raise ValueError(f"`{member.name}` has the wrong type")
-            setattr(record, member.name, value)
+            values[member.name] = value
+    record = Record(**values)
     if not all(isinstance(value, str) for value in record.values.values()):
         raise ValueError("`values` has the wrong type")
     if not all(isinstance(command, str) for command in record.commands):

@@ -29,7 +29,10 @@ async def find_causes(runner: Runner, step_id: str) -> tuple[Diagnosis, ...]:
     lesson = runner.course.lesson_of(step_id)
     condition = find_condition(runner.course, lesson)
     # Once a lesson has begun, its own steps change the cluster.
-    if condition is None or has_begun(runner.progress, lesson) or not (missing := await runner.find_missing(condition)):
+    missing = ""
+    if condition is not None and not has_begun(runner.progress, lesson):
+        missing = await runner.find_missing(condition)
+    if not missing:
         return await _find_left_out_step(runner, runner.course.step(step_id))
     todo = complete_commands(f"Press `B` in the console, or run `pghalab goto {lesson.id}`, to prepare this lesson.")
     return (Diagnosis(UNPREPARED, f"The lesson cannot begin yet. {missing}.", todo, (), "warning"),)
@@ -42,7 +45,9 @@ async def find_causes_while_preparing(runner: Runner, run: Run) -> tuple[Diagnos
     if not (is_late and await runner.lab.speed.is_slow()):
         return mistakes
     # The other mistakes only describe the work that the step has not finished.
-    return tuple(filter(is_lasting, mistakes)) or (Diagnosis("slow-machine", SLOW_PROBLEM, SLOW_ADVICE, (), "warning"),)
+    if lasting := tuple(filter(is_lasting, mistakes)):
+        return lasting
+    return (Diagnosis("slow-machine", SLOW_PROBLEM, SLOW_ADVICE, (), "warning"),)
 
 
 async def _find_left_out_step(runner: Runner, step: Step) -> tuple[Diagnosis, ...]:

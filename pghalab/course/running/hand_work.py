@@ -21,7 +21,8 @@ class HandWork:
 
     def __init__(self) -> None:
         self._step = ""
-        self._typed = self._failed = False
+        self._typed = False
+        self._failed = False
 
     def open_step(self, step_id: str) -> None:
         """Follow the step that is on the screen now."""
@@ -32,7 +33,8 @@ class HandWork:
 
     def command_typed(self, step_id: str) -> None:
         """Note that a command began that is not the step's own."""
-        self._typed = self._typed or step_id == self._step
+        if step_id == self._step:
+            self._typed = True
 
     def is_possible(self, step: Step) -> bool:
         """Return whether the step may still be done without its output."""

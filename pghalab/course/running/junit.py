@@ -79,7 +79,8 @@ def to_junit(course: Course, steps: Sequence[Step], reports: Sequence[StepReport
                 failure = ElementTree.SubElement(case, "failure", message=clean(message))
                 lines = [explain(result) for result in report.failed_checks]
                 lines += [f"{diagnosis.problem} {diagnosis.todo}" for diagnosis in report.diagnoses]
-                lines += [f"log: {report.run.log}"] if report.run.log else []
+                if report.run.log:
+                    lines.append(f"log: {report.run.log}")
                 failure.text = clean("\n".join(lines))
             if report is not None and report.comparison is not None:
                 output = [f"output: {summarize(report.comparison)}", *describe_differences(report.comparison)]

@@ -169,16 +169,21 @@ class Preparation:
                     self._report(f"Nothing was started, because that could end this failure. {explain(unknown)}")
                 return await self._run_missing(earlier)
             await self._announce(is_intact)
-            started = needs_lab(self._lesson) and await runner.start_services(self._report, self._without)
+            started = False
+            if needs_lab(self._lesson):
+                started = await runner.start_services(self._report, self._without)
             if is_intact and unknown is not None:
                 is_intact = not any([await is_effect_gone(runner, step) for step in needed])
             if not is_intact and not await self._restart_lesson():
                 return False
             unfinished = runner.find_unfinished_lesson()
             # A lesson that has begun has changed the cluster on purpose.
-            continues = unfinished is not None and unfinished.id == self._lesson.id
-            ready = continues or (await self._end_lesson(unfinished) and await self._build(started))
-            return ready and await self._run_missing(earlier)
+            if unfinished is None or unfinished.id != self._lesson.id:
+                if not await self._end_lesson(unfinished):
+                    return False
+                if not await self._build(started):
+                    return False
+            return await self._run_missing(earlier)
         except ServiceError as error:
             lab = await runner.diagnose_lab()
             causes = [cause for cause in lab.diagnoses if explains_stop(cause) or cause == select_obstacle(lab)]
@@ -240,8 +245,8 @@ class Preparation:
         """Run the building steps that were never done, then those whose result is gone, until the cluster is there."""
         runner = self._runner
         condition = self._condition
-        is_there, lack = await self._wait_for_cluster(started)
-        if is_there:
+        is_ready, lack = await self._wait_for_cluster(started)
+        if is_ready:
             # A condition knows nothing of what the lessons of another course add to the cluster.
             return await self._run_missing([step for step in self._building if get_course_id(step.id) != BUILTIN])
         if await remove_incomplete_cluster(runner.evaluator, self._report):
@@ -256,7 +261,10 @@ class Preparation:
             return True
         if (lack := await self._wait(condition, RECOVERY_SECONDS)) is None:
             return True
-        for step in () if _needs_user(lack) else self._building:
+        if _needs_user(lack):
+            self._report_problem(lack.describe())
+            return False
+        for step in self._building:
             if await is_effect_gone(runner, step):
                 await self._run(step, True)
                 if (lack := await self._wait(condition, 0.0)) is None:
@@ -279,7 +287,10 @@ class Preparation:
         # What was never built does not appear by waiting.
         existing = find_built_condition(runner) if may_start else None
         lack = await self._wait(existing, RECOVERY_SECONDS) if existing else None
-        return built if condition is None else not await runner.find_missing(condition), lack
+        if condition is None:
+            return built, lack
+        missing = await runner.find_missing(condition)
+        return not missing, lack
 
     def _list_earlier_steps(self) -> list[Step]:
         """Return the steps of the lesson before the goal."""
@@ -315,7 +326,8 @@ class Preparation:
                 ended, _ = await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)
                 for task in ended:
                     missing.discard(running.pop(task))
-                    succeeded = task.result() and succeeded
+                    if not task.result():
+                        succeeded = False
         finally:
             for task in running:
                 task.cancel()
@@ -332,4 +344,6 @@ class Preparation:
         # A missing output does no harm, unless later steps show a value from it, or it can be printed only now.
         is_staged = any(other.needed_until for other in self._runner.course.lesson_of(step.id).steps)
         may_skip = step.reads_output and not step.keeps and not is_staged
-        return (may_skip and await has_effect(self._runner, step)) or await self._run(step, False)
+        if may_skip and await has_effect(self._runner, step):
+            return True
+        return await self._run(step, False)

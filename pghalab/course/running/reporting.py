@@ -35,9 +35,13 @@ from pghalab.out import say_error, say_json
 from pghalab.text import HeadTailBuffer, clean, one_line
 
 _OUTCOME_LABELS: Mapping[Outcome, str] = {
-    "done": "done", "already": "already", "past": "superseded", "failed": "FAILED", "stopped": "stopped",
+    "done": "done",
+    "already": "already",
+    "past": "superseded",
+    "failed": "FAILED",
+    "stopped": "stopped",
     "refused": "REFUSED",
-}  # fmt: skip
+}
 
 
 @dataclass(slots=True)
@@ -156,10 +160,13 @@ class TextReporter(ActivityBar, Reporter):
         again = report.step.id in self._numbers
         number = self._numbers.setdefault(report.step.id, len(self._numbers) + 1) if counts else 0
         total = max(number, self._total or 0)
-        place = f"{number:>{len(str(total))}}/{total}"
+        width = len(str(total))
+        place = f"{number:>{width}}/{total}"
+        if not counts:
+            place = " " * len(place)
         ended = f"{_OUTCOME_LABELS[report.outcome]:<10} {report.run.duration:7.1f} s"
         title = one_line(report.title or report.step.title)
-        self.print_line(f"{place if counts else ' ' * len(place)}  {ended}  {report.step.id}  {title}")
+        self.print_line(f"{place}  {ended}  {report.step.id}  {title}")
         if report.run.reason:
             self.print_line(f"    {report.run.reason}")
         if report.comparison is not None:
@@ -270,7 +277,7 @@ async def run_steps(
         lesson = runner.course.lesson_of(step.id).id
         if lesson != prepared and step.kind.acts and not runner.statuses[step.id].done:
             prepared = lesson
-            lines = list[str]()
+            lines: list[str] = []
             # A lesson that has to start again is run up to this step.
             place = step.id if list_needed_steps(runner.progress, runner.course.lesson_of(step.id)) else lesson
             if not await prepare(

@@ -30,7 +30,8 @@ async def restart_cluster(runner: Runner, report: Callable[[str], object], witho
                 text = f"Lesson {faulty.number} has changed the cluster on purpose, so nothing was started."
                 report(complete_commands(f"{text} To start what has stopped: pghalab goto {faulty.id}"))
             return ""
-        if not await runner.start_services(report, without) or condition is None or without:
+        started = await runner.start_services(report, without)
+        if not started or condition is None or without:
             return ""
         lack = await wait_for_condition(runner, condition, RECOVERY_SECONDS, report)
     except LabError as error:
@@ -49,7 +50,10 @@ def _find_lesson_with_fault(runner: Runner) -> Lesson | None:
         return unfinished
     done = [step for step in runner.course.steps if step.kind.acts and runner.statuses[step.id].done]
     latest = max(reversed(done), key=lambda step: runner.progress.record(step.id).at, default=None)
-    if latest is None or has_ended(runner.progress, lesson := runner.course.lesson_of(latest.id)):
+    if latest is None:
+        return None
+    lesson = runner.course.lesson_of(latest.id)
+    if has_ended(runner.progress, lesson):
         return None
     steps = [step for step in lesson.steps if step.kind.acts]
     is_midway = latest is not steps[-1] and any(step.disrupts and step in done for step in steps)
@@ -58,9 +62,8 @@ def _find_lesson_with_fault(runner: Runner) -> Lesson | None:
 
 async def _was_restarted(runner: Runner, lesson: Lesson) -> bool:
     """Return whether no service runs on any node, and the last disruption of the lesson is not the reason."""
-    if any(
-        result.verdict != "fails" for group in await runner.evaluator.wait_for_checks(_SERVICES) for result in group
-    ):
+    groups = await runner.evaluator.wait_for_checks(_SERVICES)
+    if any(result.verdict != "fails" for group in groups for result in group):
         return False
     disruptions = [step for step in lesson.steps if step.disrupts and runner.statuses[step.id].done]
     return not disruptions or not await has_effect(runner, disruptions[-1])

@@ -227,7 +227,8 @@ class Runner:
 
     async def save_versions(self) -> None:
         """Add the current versions to the journal, if it does not have them yet."""
-        self._versions_noted = self._versions_noted or await record_versions(self.journal, self.lab, self.course)
+        if not self._versions_noted:
+            self._versions_noted = await record_versions(self.journal, self.lab, self.course)
 
     async def save_typed_output(self, step_id: str, output: str, status: int | None) -> bool:
         """Save the output of a typed command as the output of a step, if it passes the step's `output` checks.
@@ -311,7 +312,8 @@ class Runner:
             self.tracker.preparing.discard(step.id)
             self._finished_runs += 1
             # An action may have built a new image.
-            self._versions_noted = self._versions_noted and not isinstance(step.kind, ActionStep)
+            if isinstance(step.kind, ActionStep):
+                self._versions_noted = False
             if execution.run.outcome is None:
                 self.journal.append(execution.end("stopped", "it was stopped", code="stopped"))
             self.progress.save()
@@ -389,4 +391,5 @@ class Runner:
             fails = any(result.verdict == "fails" and not result.begins for result in status.results)
             return () if status.done or fails else status.results
 
-        return (await self.evaluator.wait_for_results(lambda: self.evaluate(step.id), list_missing)).done
+        status = await self.evaluator.wait_for_results(lambda: self.evaluate(step.id), list_missing)
+        return status.done

@@ -134,9 +134,16 @@ async def _start_nodes(evaluator: StepEvaluator, report: Report) -> bool:
         return True
     if states == {"absent"} and not await lab.data_created():
         return False
-    start = lab.up if "absent" in states else lab.start
-    # A message without text only moves a progress bar.
-    await start(lambda line: line.strip() and report(line.rstrip("\n")))
+
+    def report_text(line: str) -> None:
+        # A message without text only moves a progress bar.
+        if line.strip():
+            report(line.rstrip("\n"))
+
+    if "absent" in states:
+        await lab.up(report_text)
+    else:
+        await lab.start(report_text)
     return True
 
 

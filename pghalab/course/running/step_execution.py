@@ -49,7 +49,7 @@ from pghalab.lab.speed import (
     Deadline,
     SpeedMeter,
 )
-from pghalab.lab.types import CommandResult, CommandStream, Lab, LabError, Node, Output, Report
+from pghalab.lab.types import CommandResult, CommandStream, Lab, LabAction, LabError, Node, Output, Report
 from pghalab.text import HeadTailBuffer
 
 _log = logging.getLogger(__name__)
@@ -217,17 +217,17 @@ class StepExecution:
             todo = complete_commands(f"Run `pghalab goto {lesson.id}` to run it and to prepare this lesson.")
             return self.end("refused", f"{reason}. {todo}", code="guard")
         if self.step.guard:
-            code, words = await self._check_guard()
+            code, message = await self._check_guard()
             if code:
-                return self.end("refused", words, code=code)
+                return self.end("refused", message, code=code)
         if not self.step.kind.starts_patroni_on:
             return None
         decision = await self._start_order.wait_for_decision(self.step, self._without)
         if decision.verdict == "start":
             return None
-        code, words, first = self._start_order.describe_refusal(self.step, decision)
+        code, message, first = self._start_order.describe_refusal(self.step, decision)
         ignorable = self._start_order.find_ignorable_nodes(self.step, decision)
-        return self.end("refused", words, code=code, first=first, without=ignorable)
+        return self.end("refused", message, code=code, first=first, without=ignorable)
 
     async def _check_guard(self) -> tuple[Code, str]:
         """Return the code and the reason if the step's guard refuses the run, else two empty strings."""
@@ -239,11 +239,10 @@ class StepExecution:
             if stopped := await self._describe_stopped_nodes(failed):
                 return "lab", complete_commands(f"{stopped}. Run `pghalab up` to create and start missing nodes.")
             if failed:
-                words = "; ".join(map(explain, failed))
-                reason, otherwise = (
-                    self._evaluator.names.adapt_text(text) for text in (self.step.guard_reason, spec.otherwise)
-                )
-                return "guard", " ".join(part for part in (reason, f"Found: {words}.", otherwise) if part)
+                message = "; ".join(map(explain, failed))
+                reason = self._evaluator.names.adapt_text(self.step.guard_reason)
+                otherwise = self._evaluator.names.adapt_text(spec.otherwise)
+                return "guard", " ".join(part for part in (reason, f"Found: {message}.", otherwise) if part)
         inconclusive = [result for result in chain.from_iterable(groups) if not result.ok]
         if inconclusive:
             return "unseen", f"{'; '.join(dict.fromkeys(map(explain, inconclusive)))}. {complete_commands(REPAIR_NODE)}"
@@ -263,19 +262,17 @@ class StepExecution:
         match self.step.kind:
             case ActionStep(action=action):
                 target = CommandTarget("", "postgres", f"pghalab {action}")
-                up = partial(self.lab.up, auto=self._free_subnet)
-                source = stream_lab_command(up if action == "up" else getattr(self.lab, action))
+                source = stream_lab_command(self._get_lab_command(action))
             case CommandStep(node=node, timeout=timeout):
                 target = await self._fetch_target()
                 if self._command is None:
                     target = await keep_needed_commands(self.step, target, self._evaluator)
                 if not target.command:
                     return
-                source = (
-                    run_on_all([*self.lab.nodes.values()], target.command, user=target.user, timeout=timeout)
-                    if node == EVERY_NODE
-                    else self._find_node(target).stream(target.command, user=target.user, timeout=timeout)
-                )
+                if node == EVERY_NODE:
+                    source = run_on_all([*self.lab.nodes.values()], target.command, user=target.user, timeout=timeout)
+                else:
+                    source = self._find_node(target).stream(target.command, user=target.user, timeout=timeout)
             case EditStep():
                 target = await self._fetch_target()
                 changes = await self._fetch_changes(target)
@@ -295,6 +292,15 @@ class StepExecution:
         async with aclosing(self._stream(target, source)) as events:
             async for event in events:
                 yield event
+
+    def _get_lab_command(self, action: LabAction) -> Callable[[Report], Awaitable[None]]:
+        match action:
+            case "build":
+                return self.lab.build
+            case "up":
+                return partial(self.lab.up, auto=self._free_subnet)
+            case "start":
+                return self.lab.start
 
     async def _fetch_target(self) -> CommandTarget:
         """Query the cluster and return the command and its node; raises LabError if that is unknown.
@@ -391,7 +397,10 @@ class StepExecution:
         is_slow = self.run.how == "timeout" and await self.lab.speed.is_slow()
         failure = _describe_failure(self.run, self.step, is_slow=is_slow)
         if not self.step.checks:
-            yield self.end("failed", failure, code="command") if failure else self.end("done")
+            if failure:
+                yield self.end("failed", failure, code="command")
+            else:
+                yield self.end("done")
             return
         results: tuple[CheckResult, ...] = ()
         output_decides = not self._evaluator.hand_work.is_possible(self.step)
@@ -407,7 +416,8 @@ class StepExecution:
             links = self._evaluator.links()
             (groups,) = await self._evaluator.check_steps([self.step])
             current = tuple(result for group in groups for result in group)
-            if (passed := sum(result.ok for result in current)) > most_passed:
+            passed = sum(result.ok for result in current)
+            if passed > most_passed:
                 most_passed = passed
                 for deadline in deadlines:
                     deadline.note_progress()

@@ -26,14 +26,27 @@ _OF_PATRONI: Final = ("patroni-ended", "patroni-yaml-cluster", "watchdog-missing
 _WITH_PATRONI: Final = ("leader", "replicas", "cluster", "free")
 _STOPPED_AGAIN: Final = "Starting it has not helped. The end of its log in /var/log/{} shows why."
 REBUILT: Final = (
-    "folders-missing", "etcd-plain-only", "etcd-yaml-missing", "patroni-yaml-missing", "patroni-given-up",
+    "folders-missing",
+    "etcd-plain-only",
+    "etcd-yaml-missing",
+    "patroni-yaml-missing",
+    "patroni-given-up",
     "data-unprepared",
-)  # fmt: skip
+)
 """The causes that the building steps remove when they run again."""
 _STAGES: Final = (
-    *REBUILT, "node-stopped", "folders-owner", "etcd-yaml-owner", "patroni-yaml-owner", "etcd-ended", "etcd-waits",
-    "patroni-ended", "patroni-no-majority", "nobody-writes", "server-error",
-)  # fmt: skip
+    *REBUILT,
+    "node-stopped",
+    "folders-owner",
+    "etcd-yaml-owner",
+    "patroni-yaml-owner",
+    "etcd-ended",
+    "etcd-waits",
+    "patroni-ended",
+    "patroni-no-majority",
+    "nobody-writes",
+    "server-error",
+)
 """The mistakes that a normal start or build passes through."""
 STOPS_LEADER: Final = frozenset(
     {"leader", "leader-read-only", "leader-silent", "patroni-ended", "quorum", "etcd-alarm"}

@@ -159,7 +159,8 @@ def test_lint_command_records_the_chosen_course(course, monkeypatch, capsys, own
     ran(Journal(state_dir("rcrd") / "journal"), "acme/look", "cat rcrd1 on rcrd1", "rcrd1 has 4\n")
     if not by_option:
         monkeypatch.setenv("PGHALAB_COURSE", str(folder))
-    lint = ["--lab", "rcrd", *(["--course", str(folder)] if by_option else []), "lint"]
+    options = ["--course", str(folder)] if by_option else []
+    lint = ["--lab", "rcrd", *options, "lint"]
     assert [cli.main([*lint, flag]) for flag in ("--against-lab", "--record", "--against-lab")] == [1, 0, 0]
     assert "pgha1 has 4" in course.lessons[0].path.read_text()
     capsys.readouterr()
