@@ -178,16 +178,17 @@ async def etcd_member(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[
             description += " and is running"
         return state == "replaced" and not founder, f"{node.name} {description}"
 
-    return await ctx.per_node(params.get("on"), f"etcd's member: {_STATES[state]}", _STATES[state], check_node)
+    expected = f"the etcd member {_STATES[state]}"
+    return await ctx.per_node(params.get("on"), expected, expected, check_node)
 
 
 _STATES: Mapping[MemberState, str] = {
-    "stopped": "stopped",
-    "empty": "stopped, without data",
-    "expected": "added but not started",
-    "replaced": "added to the existing cluster and started",
-    "outside": "not joined",
-    "encrypted": "only https URLs",
+    "stopped": "is stopped",
+    "empty": "is stopped, without data",
+    "expected": "was added but not started",
+    "replaced": "was added to the existing cluster and started",
+    "outside": "has not joined",
+    "encrypted": "has only https URLs",
 }
 
 

@@ -517,6 +517,25 @@ async def test_etcd_member_outside_of_the_cluster(lab, sources):
     assert failed(await look(lab, sources, "etcd_member", on=["pgha5"], state="outside")) == ""
 
 
+@pytest.mark.parametrize(
+    ("state", "description"),
+    [
+        ("stopped", "stopped"),
+        ("empty", "stopped, without data"),
+        ("expected", "added but not started"),
+        ("replaced", "added to the existing cluster and started"),
+        ("outside", "not joined"),
+        ("encrypted", "only https URLs"),
+    ],
+)
+async def test_etcd_member_failure_names_expected_state_once(lab, sources, state, description):
+    cluster_of_three(lab, sources)
+    (result,) = await look(lab, sources, "etcd_member", on=["pgha5"], state=state)
+    assert result.verdict == "fails"
+    assert explain(result).count(description) == 1
+    assert description in result.check, "the list of passed checks shows only their titles"
+
+
 async def test_etcd_space(lab, sources):
     cluster_of_three(lab, sources)
     for node in lab.nodes.values():
