@@ -1,15 +1,16 @@
 """Why it happened. All candidates are weighed against the same lines, and the earliest of the deepest is the cause."""
 
 import bisect
-import itertools
 from typing import Callable, Dict, Iterator, List, NamedTuple, Sequence
 
 from .logs import CYCLE, SILENCE, Event, Log
 from .messages import PATRONI, POSTGRES, REASON_KINDS, SYSTEM
 from .outages import ALARMS, STALE, STORE_TROUBLE, Outage
 
-BEFORE, AFTER = 120, 120
-"""The seconds around an outage in which its causes and effects are searched."""
+BEFORE = 120
+"""The seconds before an outage in which its causes are searched."""
+AFTER = 120
+"""The seconds after an outage in which its effects are searched."""
 SYMPTOM, FAULT, ROOT = range(3)
 """How much a finding explains. A full disk explains a crash, so it replaces that finding."""
 
@@ -35,17 +36,22 @@ class Evidence:
         self.start = outage.start.when
         healthy = outage.healthy
         reason = outage.reason
-        beats = events[bisect.bisect(times, healthy.when - 45) : bisect.bisect(times, healthy.when)] if healthy else []
-        self.is_steady = len({event.when for event in beats if event.kind == "leads" and event.node == outage.old}) >= 3
+        beats = []
+        if healthy:
+            beats = events[bisect.bisect(times, healthy.when - 45) : bisect.bisect(times, healthy.when)]
+        beat_times = {event.when for event in beats if event.kind == "leads" and event.node == outage.old}
+        self.is_steady = len(beat_times) >= 3
         """Whether the leader logged each cycle. In an extract, or with deduplicate_heartbeat_logs, a gap is normal."""
         begin = max(outage.after, min(outage.first.when, self.start) - BEFORE)
         if healthy:
             begin = healthy.when if self.is_steady else max(begin, healthy.when)
-        self.decided = min(outage.ended, max(self.start, reason.when if reason else 0) + STALE)
-        last = max(self.decided, outage.ended if outage.end else 0, reason.when if reason else 0) + AFTER
-        self.events = events[
-            bisect.bisect(times, begin) : bisect.bisect_left(times, min(last, max(until, self.decided + 1)))
-        ]
+        reason_at = reason.when if reason else 0
+        ended_at = outage.ended if outage.end else 0
+        self.decided = min(outage.ended, max(self.start, reason_at) + STALE)
+        last_effect = max(self.decided, ended_at, reason_at) + AFTER
+        next_outage = max(until, self.decided + 1)
+        end = min(last_effect, next_outage)
+        self.events = events[bisect.bisect(times, begin) : bisect.bisect_left(times, end)]
         self.pulse = [event for event in self.events if event.node == outage.old and event.program == PATRONI]
         nearby = (event for event in self.events if abs(event.when - self.start) <= STALE)
         self.elsewhere = [event for event in nearby if event.node != outage.old and event.program == PATRONI]
@@ -62,7 +68,8 @@ class Evidence:
     def find_trouble(self, *kinds: str) -> List[Event]:
         """Return the old leader's events until it gave its reason, which can be after another node took over."""
         reason = self.outage.reason
-        return self.find_own(*kinds, late=3 + max(0, reason.when - self.decided if reason else 0))
+        delay = max(0, reason.when - self.decided) if reason else 0
+        return self.find_own(*kinds, late=3 + delay)
 
     def find_requests(self, *kinds: str) -> List[Event]:
         """Return the failed requests of other nodes to the old leader."""
@@ -74,14 +81,14 @@ class Evidence:
         first = next((event for event in self.pulse if event.kind not in ("other", *ALARMS)), None)
         if first is None or first.kind != "started":
             return False
+        if first.when > self.start:
+            return True
         # A reload writes the same line, but within the leader's normal cycle.
         healthy = self.outage.healthy
-        is_late = first.when > self.start or (
-            healthy is not None and self.is_steady and first.when - healthy.when > CYCLE + 2
-        )
-        return is_late or any(
-            event.when < first.when for event in self.find_own("shutdown", "ordered", "killed", "booted")
-        )
+        if healthy is not None and self.is_steady and first.when - healthy.when > CYCLE + 2:
+            return True
+        stops = self.find_own("shutdown", "ordered", "killed", "booted")
+        return any(event.when < first.when for event in stops)
 
     @property
     def has_postgres_survived(self) -> bool:
@@ -155,7 +162,9 @@ def _weigh_postgres(evidence: Evidence) -> Iterator[Finding]:
         # After a start of Patroni, a stopped PostgreSQL is normal.
         yield from _weigh_absence(evidence)
         return
-    full, crashes, shutdown = (evidence.find_own(kind) for kind in ("full", "crash", "shutdown"))
+    full = evidence.find_own("full")
+    crashes = evidence.find_own("crash")
+    shutdown = evidence.find_own("shutdown")
     # A session can end with the same errors as a start, so they count only if a start failed.
     errors = evidence.find_own("fatal") if reason.kind in ("failed", "slow_start") or not evidence.outage.end else []
     todo = evidence.ask_for(POSTGRES, SYSTEM)
@@ -198,8 +207,11 @@ def _weigh_stall(evidence: Evidence) -> Iterator[Finding]:
     """Patroni queries PostgreSQL before it renews the key, so a query that hangs lets the key expire."""
     old = evidence.old
     began = evidence.outage.healthy if evidence.is_steady else None
-    for event in itertools.takewhile(lambda event: event.kind not in (*STORE_TROUBLE, *REASON_KINDS), evidence.pulse):
-        began = event if event.kind in ("owner", "started") else began
+    for event in evidence.pulse:
+        if event.kind in STORE_TROUBLE or event.kind in REASON_KINDS:
+            break
+        if event.kind in ("owner", "started"):
+            began = event
         if event.kind == "stalled" and began and event.when - began.when > 2 * CYCLE:
             cause = (
                 f"PostgreSQL on {old} was frozen or overloaded: Patroni waited {event.when - began.when:.0f} s for it."
@@ -242,7 +254,9 @@ def _weigh_store(evidence: Evidence) -> Iterator[Finding]:
         cause = f"No node could reach {{store}}: it failed for {', '.join(sorted({old, *others}))}."
         yield Finding(FAULT, cause, failures + cut_off, read_store)
     elif failures and others and not cut_off and len(servers) < 2:
-        proof = failures + evidence.find_requests("silent") + ([outage.end] if outage.end and has_successor else [])
+        proof = failures + evidence.find_requests("silent")
+        if outage.end and has_successor:
+            proof.append(outage.end)
         todo = f"Check the network and the firewall of {old}." if has_successor else read_store
         is_proven = has_successor and failures[0].when < evidence.decided
         yield Finding(FAULT, f"{old} alone could not reach {{store}}.", proof, todo, is_proven)
@@ -265,8 +279,10 @@ def _weigh_freeze(evidence: Evidence) -> Iterator[Finding]:
     reason = evidence.outage.reason
     if not healthy or not evidence.pulse or evidence.was_restarted:
         return
-    lines = [healthy, *(event for event in evidence.pulse if event.when <= (reason or evidence.pulse[0]).when)]
-    before, woken = max(zip(lines, [*lines[1:], lines[-1]]), key=lambda pair: pair[1].when - pair[0].when)
+    last = reason or evidence.pulse[0]
+    lines = [healthy, *(event for event in evidence.pulse if event.when <= last.when)]
+    neighbours = zip(lines, [*lines[1:], lines[-1]])
+    before, woken = max(neighbours, key=lambda pair: pair[1].when - pair[0].when)
     hanging = evidence.find_requests("hanging")
     trouble = evidence.find_trouble(*STORE_TROUBLE, "offline", "conflict")
     has_waited = any(event.kind != "tried" for event in trouble)
@@ -289,7 +305,9 @@ def _weigh_absence(evidence: Evidence) -> Iterator[Finding]:
     old = evidence.old
     outage = evidence.outage
     journal = _JOURNAL.format(old=old)
-    refused, hanging, silent = (evidence.find_requests(kind) for kind in ("refused", "hanging", "silent"))
+    refused = evidence.find_requests("refused")
+    hanging = evidence.find_requests("hanging")
+    silent = evidence.find_requests("silent")
     shutdown = [event for event in evidence.find_own("shutdown") if event.when <= evidence.start]
     booted = evidence.find_own("booted", late=AFTER)
     chosen = evidence.find("chosen")
@@ -306,7 +324,8 @@ def _weigh_absence(evidence: Evidence) -> Iterator[Finding]:
         # A manual failover can also be the repair of an outage.
         yield Finding(FAULT, _STATED["requested"], chosen, evidence.ask_for(PATRONI), is_proven=False)
     elif shutdown and is_quiet and not (silent or hanging):
-        yield Finding(FAULT, normal_stop, shutdown, journal if delay else evidence.ask_for(PATRONI), delay is not None)
+        todo = journal if delay else evidence.ask_for(PATRONI)
+        yield Finding(FAULT, normal_stop, shutdown, todo, is_proven=delay is not None)
     elif refused and is_quiet and delay is not None and delay > SILENCE:
         if evidence.has_postgres_survived:
             yield Finding(FAULT, f"Patroni on {old} died, but its machine kept running.", refused, journal)
@@ -345,7 +364,12 @@ _WEIGHERS: Dict[str, Callable[[Evidence], Iterator[Finding]]] = {
 def explain(evidence: Evidence) -> List[Finding]:
     """Return the proven cause, and then the deeper ones that are only possible. The list is never empty."""
     reason = evidence.outage.reason
-    kind = "" if reason is None else reason.detail if reason.kind == "demoted" else reason.kind
+    if reason is None:
+        kind = ""
+    elif reason.kind == "demoted":
+        kind = reason.detail
+    else:
+        kind = reason.kind
     weigh = _WEIGHERS.get(kind, _weigh_key)
     # A leader whose PostgreSQL has failed can lose its key as a result.
     if reason and weigh is _weigh_key and _WEIGHERS.get(evidence.outage.reasons[0].kind) is _weigh_postgres:
@@ -354,9 +378,11 @@ def explain(evidence: Evidence) -> List[Finding]:
     depth = max((finding.depth for finding in findings if finding.is_proven), default=-1)
     proven = [finding for finding in findings if finding.is_proven and finding.depth == depth]
     possible = [finding for finding in findings if not finding.is_proven and finding.depth > depth]
-    proven = sorted(proven, key=lambda finding: min(event.when for event in finding.proof))[:1]
-    if proven and evidence.outage.is_old_guessed:
-        return [finding._replace(is_proven=False) for finding in proven]
-    return proven + possible or [
-        Finding(SYMPTOM, "These logs do not show it.", [], evidence.ask_for(PATRONI, POSTGRES, SYSTEM))
-    ]
+    if proven:
+        earliest = min(proven, key=lambda finding: min(event.when for event in finding.proof))
+        if evidence.outage.is_old_guessed:
+            return [earliest._replace(is_proven=False)]
+        return [earliest, *possible]
+    if possible:
+        return possible
+    return [Finding(SYMPTOM, "These logs do not show it.", [], evidence.ask_for(PATRONI, POSTGRES, SYSTEM))]

@@ -17,33 +17,30 @@ Landmarks = Dict[str, List[float]]
 
 
 class Clocks:
-    """The offset of each node's local time. Only for the nodes in `known` is it more than an assumption."""
+    """The offset of each node's local time. Only for `nodes_with_zone` is it more than an assumption."""
 
     def __init__(self, events: List[Event], logs: List[Log], zones: Dict[str, int]) -> None:
         """`zones` are those of the command line; raises ValueError if one fits no log."""
-        dated = [block.last.wall for log in logs if log.programs for block in log.blocks[-1:]] + [
-            event.when for event in events
-        ]
+        dated = [log.blocks[-1].last.wall for log in logs if log.programs and log.blocks]
+        dated += [event.when for event in events]
         self.near = max(filter(has_year, dated), default=time.time() - 180 * 24 * HOUR)
         self.offsets = _resolve_zones(zones, logs)
-        self.known = set(self.offsets)
+        self.nodes_with_zone = set(self.offsets)
         self.notes: List[str] = []
         if any(map(has_time, dated)) and not any(map(has_year, dated)):
             self.notes.append("The logs do not name the year, so the report assumes the last twelve months.")
         local: Dict[str, List[Event]] = defaultdict(list)
         absolute: Dict[str, List[Event]] = defaultdict(list)
         for event in events:
-            if event.offset is None and event.node not in self.known:
+            if event.offset is None and event.node not in self.nodes_with_zone:
                 local[event.node].append(event._replace(when=add_year(event.when, self.near)))
             else:
                 absolute[event.node].append(self._move(event))
-        stated = {
-            node: block.last.offset
-            for log in logs
-            for node in log.nodes
-            for block in log.blocks[-1:]
-            if block.last.offset
-        }
+        stated: Dict[str, int] = {}
+        for log in logs:
+            offset = log.blocks[-1].last.offset if log.blocks else None
+            if offset:
+                stated.update(dict.fromkeys(log.nodes, offset))
         self._align(
             {node: _find_landmarks([group]) for node, group in local.items()},
             _find_landmarks(absolute.values()),
@@ -52,28 +49,30 @@ class Clocks:
 
     def _align(self, pending: Dict[str, Landmarks], placed: Landmarks, stated: Dict[str, int]) -> None:
         is_utc = True
-        found = list(stated.values())
+        utc_offsets = list(stated.values())
         while pending:
-            usual = Counter(found).most_common(1)[0][0] if found else 0
-            matches = ((node, _find_offset(pending[node], placed, stated.get(node, usual))) for node in sorted(pending))
-            node, offset = next(
-                ((node, offset) for node, offset in matches if offset is not None), (min(pending), None)
-            )
+            usual = Counter(utc_offsets).most_common(1)[0][0] if utc_offsets else 0
+            for node in sorted(pending):
+                offset = _find_offset(pending[node], placed, stated.get(node, usual))
+                if offset is not None:
+                    break
             if offset is None:
                 is_utc = False
+                node = min(pending)
                 offset = stated.get(node, usual)
             elif offset != stated.get(node, usual):
-                zone = (
-                    f"is in the zone {format_zone(offset)}" if is_utc else f"differs by {(offset - usual) / HOUR:+g} h"
-                )
+                if is_utc:
+                    zone = f"is in the zone {format_zone(offset)}"
+                else:
+                    zone = f"differs by {(offset - usual) / HOUR:+g} h"
                 self.notes.append(
                     f"The log of {node} {zone}, judging by events that it shares with another log. "
                     "If that is wrong, add --tz."
                 )
             self.offsets[node] = offset
             if is_utc:
-                self.known.add(node)
-                found.append(offset)
+                self.nodes_with_zone.add(node)
+                utc_offsets.append(offset)
             for name, times in pending.pop(node).items():
                 placed[name] = sorted(placed[name] + [when - offset for when in times])
 
@@ -81,7 +80,8 @@ class Clocks:
         """Return a time on the common clock."""
         if not has_time(stamp.wall):
             return stamp.wall
-        return add_year(stamp.wall, self.near) - (self.offsets.get(node, 0) if stamp.offset is None else stamp.offset)
+        offset = self.offsets.get(node, 0) if stamp.offset is None else stamp.offset
+        return add_year(stamp.wall, self.near) - offset
 
     def _move(self, event: Event) -> Event:
         return event._replace(when=self.place(Stamp(event.when, event.offset), event.node))
@@ -98,15 +98,16 @@ class Clocks:
         for event in moved:
             # pg_rewind copies the logs in the data directory from the new leader.
             is_copy = event.when < rewound.get(event.node, 0) and len(writers.get((event.when, event.text), ())) > 1
-            if not is_copy and not (merged and merged[-1][:7] == event[:7]):
+            is_repeated = bool(merged) and event.is_same_line(merged[-1])
+            if not is_copy and not is_repeated:
                 merged.append(event)
         return merged
 
     def get_display(self, event: Event) -> Tuple[int, str]:
         """Return the seconds to add for printing the times around an event, and the name of that zone."""
-        if event.offset is not None or event.node in self.known:
+        if event.offset is not None or event.node in self.nodes_with_zone:
             return 0, "UTC"
-        is_shared = not self.known and len(set(self.offsets.values())) == 1
+        is_shared = not self.nodes_with_zone and len(set(self.offsets.values())) == 1
         return self.offsets.get(event.node, 0), "local time" if is_shared else f"local time of {event.node}"
 
 
@@ -117,7 +118,12 @@ def _resolve_zones(zones: Dict[str, int], logs: List[Log]) -> Dict[str, int]:
         labelled = [
             log for log in logs if name in (log.source.node, PurePath(log.name).stem, *PurePath(log.name).parts)
         ]
-        targets = [name] if name in nodes else [node for log in labelled for node in log.nodes] if name else nodes
+        if name in nodes:
+            targets = [name]
+        elif name:
+            targets = [node for log in labelled for node in log.nodes]
+        else:
+            targets = nodes
         if name and not targets:
             raise ValueError(f"--tz {name} fits no log. The nodes are: {', '.join(nodes) or 'none'}")
         offsets.update(dict.fromkeys(targets, offset))
@@ -171,10 +177,16 @@ def _find_offset(own: Landmarks, placed: Landmarks, expected: int) -> Optional[i
         others = placed.get(name, [])
         for when in times[-200:]:
             nearby = others[bisect.bisect(others, when - 15 * HOUR) : bisect.bisect(others, when + 15 * HOUR)]
-            comparable += bool(nearby)
+            if nearby:
+                comparable += 1
             steps = ((when - other, round((when - other) / ZONE_STEP) * ZONE_STEP) for other in nearby)
             votes.update({offset for ahead, offset in steps if abs(ahead - offset) <= TOLERANCE})
-    ranking = [*votes.most_common(2), (0, 0), (0, 0)]
-    if votes[expected] and 2 * votes[expected] >= ranking[0][1]:
+    if not votes:
+        return None
+    best, best_votes = votes.most_common(1)[0]
+    if 2 * votes[expected] >= best_votes:
         return expected
-    return ranking[0][0] if ranking[0][1] > ranking[1][1] and 2 * ranking[0][1] >= comparable else None
+    is_tied = list(votes.values()).count(best_votes) > 1
+    if is_tied or 2 * best_votes < comparable:
+        return None
+    return best

@@ -58,7 +58,10 @@ def _is_since(event: Event, since: Optional[Stamp], clocks: Clocks) -> bool:
     """A time without a zone is compared with the times that the report prints."""
     if since is None or not has_time(event.when):
         return True
-    return event.when >= since.wall - (clocks.get_display(event)[0] if since.offset is None else since.offset)
+    offset = since.offset
+    if offset is None:
+        offset, _ = clocks.get_display(event)
+    return event.when >= since.wall - offset
 
 
 def _select_times(outages: List[Outage], clocks: Clocks) -> Callable[[Log, Stamp, Stamp], bool]:
@@ -93,16 +96,19 @@ def build_report(
             if (outage.is_certain and not outage.end) or _is_since(outage.end or outage.start, since, clocks)
         ]
 
-    read_around(logs, _select_times(select(find_outages(clocks.merge(events))), clocks))
+    candidates = select(find_outages(clocks.merge(events)))
+    read_around(logs, _select_times(candidates, clocks))
     events = clocks.merge(assign_nodes(logs))
     outages = select(find_outages(events))
     times = [event.when for event in events]
     printer = Printer(logs, clocks)
     lines = [f"Since {format_time(since.wall)}:"] if since else []
-    for outage, until in zip(outages, [*(later.first.when for later in outages[1:]), float("inf")]):
+    next_starts = [outage.first.when for outage in outages[1:]]
+    for outage, until in zip(outages, [*next_starts, float("inf")]):
         evidence = Evidence(outage, events, times, logs, until)
         if is_full or outage is outages[-1]:
-            lines += [""] if lines and lines[-1] else []
+            if lines and lines[-1]:
+                lines.append("")
             lines += printer.describe(evidence, explain(evidence))
         else:
             lines.append(printer.summarize(outage, explain(evidence)))

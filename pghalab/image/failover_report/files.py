@@ -54,9 +54,10 @@ def list_inputs(arguments: Iterable[str]) -> List[Input]:
     """Return the files of the command line, and those in its folders; raises OSError if one is missing."""
     inputs = []
     for argument in arguments:
-        node, _, name = (
-            ("", "", argument) if Path(argument).exists() or "=" not in argument else argument.partition("=")
-        )
+        node = ""
+        name = argument
+        if not Path(argument).exists() and "=" in argument:
+            node, _, name = argument.partition("=")
         path = Path(name)
         if name == "-":
             inputs.append(Input(node, "stdin", _spool(sys.stdin.buffer)))
@@ -145,8 +146,11 @@ def read_blocks(member: Member, offsets: Optional[List[int]] = None) -> Iterator
                 stream.seek(offset)
                 yield offset, _read_block(stream)
             return
-        offset, selected = 0, set(offsets or ())
-        for block in blocks or iter(lambda: _read_block(stream), b""):
+        if blocks is None:
+            blocks = iter(lambda: _read_block(stream), b"")
+        selected = set(offsets or ())
+        offset = 0
+        for block in blocks:
             if offsets is None or offset in selected:
                 yield offset, block
             offset += len(block)
@@ -163,9 +167,11 @@ def _read_block(stream: IO[bytes]) -> bytes:
 def _convert(stream: "io.BufferedReader") -> Optional[Iterator[bytes]]:
     """Return the blocks of a log that is not UTF-8 with a line for each message; None if it is."""
     head = stream.peek(512)[:512]
-    zeros = head[1:8:2] == bytes(4), head[0:8:2] == bytes(4)
-    if head.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) or sum(zeros) == 1:
-        encoding = "utf-16-le" if head.startswith(codecs.BOM_UTF16_LE) or zeros[0] else "utf-16-be"
+    # In UTF-16, every other byte of ASCII text is zero.
+    has_odd_zeros = head[1:8:2] == bytes(4)
+    has_even_zeros = head[0:8:2] == bytes(4)
+    if head.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) or has_odd_zeros != has_even_zeros:
+        encoding = "utf-16-le" if head.startswith(codecs.BOM_UTF16_LE) or has_odd_zeros else "utf-16-be"
         reader = io.TextIOWrapper(stream, encoding, "replace")
         return _join_lines(line.encode() for line in iter(lambda: reader.readline(BLOCK_SIZE), ""))
     if re.match(rb"(?:\xef\xbb\xbf)?\s*(?:\[\s*\{|\{\r?\n)", head):
@@ -192,11 +198,12 @@ def _flatten_json(stream: IO[bytes]) -> Iterator[bytes]:
     gap = re.compile(r"[\s,\[\]\ufeff]*")
     text = ""
     for chunk in codecs.iterdecode(iter(lambda: stream.read(BLOCK_SIZE), b""), "utf-8", "replace"):
-        text = text + chunk
+        text += chunk
         position = 0
         while True:
             spaces = gap.match(text, position)
-            position = spaces.end() if spaces else position
+            if spaces:
+                position = spaces.end()
             try:
                 record, position = decoder.raw_decode(text, position)
             except ValueError:

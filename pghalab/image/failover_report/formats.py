@@ -50,7 +50,8 @@ def parse_line(row: bytes) -> Line:
     host = ""
     for _ in range(8):
         text = text.lstrip(_QUOTE)
-        text = text[len("data: ") :] if text.startswith("data: {") else text
+        if text.startswith("data: {"):
+            text = text[len("data: ") :]
         record = _parse_json(text) if text.startswith("{") else None
         if record is not None:
             inner, machine, text = _split_record(record)
@@ -60,12 +61,14 @@ def parse_line(row: bytes) -> Line:
                 break
             text = rest
         host = host or machine
-        stamp = merge_stamps(stamp, inner) if inner else stamp
+        if inner:
+            stamp = merge_stamps(stamp, inner)
     return Line(stamp, host, _normalize(text[:MAX_LINE]))
 
 
 def _clean(text: str) -> str:
-    text = _BOLD.sub(r"\1", text) if "**" in text else text
+    if "**" in text:
+        text = _BOLD.sub(r"\1", text)
     return _ESCAPE.sub("", text).replace("\xa0", " ").replace("\u202f", " ")
 
 

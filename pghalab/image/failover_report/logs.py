@@ -23,8 +23,10 @@ from .messages import (
 )
 from .times import DAY, Stamp, has_year
 
-CYCLE, SILENCE = 10, 25
-"""By default, Patroni writes a line every 10 seconds, and its key lasts for 30."""
+CYCLE = 10
+"""By default, Patroni writes a line every 10 seconds."""
+SILENCE = 25
+"""Seconds without a line that put the leader key at risk. By default, it lasts for 30."""
 MAX_QUOTE = 200
 EDGE = 6
 """How many lines are kept at each end of a run of repeating lines."""
@@ -76,6 +78,10 @@ class Event(NamedTuple):
     host: str
     log: Log
 
+    def is_same_line(self, other: "Event") -> bool:
+        """Return whether two events differ only in where they were read."""
+        return self._replace(program=other.program, host=other.host, log=other.log) == other
+
 
 def scan_logs(inputs: Iterable[Input], since: Optional[float]) -> List[Log]:
     """Return all logs with their index, and with the events of the blocks that can show an outage."""
@@ -99,8 +105,8 @@ def _scan(log: Log, member: Member, since: Optional[float]) -> None:
     skipped: Optional[Tuple[Block, bytes]] = None
     for offset, data in _show_progress(member, read_blocks(member)):
         before = log.blocks[-1].last if log.blocks else Stamp(0, None)
-        first = _find_stamp(data[:4096].splitlines()) or _find_stamp(data.splitlines()) or before
-        last = _find_stamp(data[-4096:].splitlines()[:0:-1]) or _find_stamp(data.splitlines()[::-1]) or first
+        first = _find_first_stamp(data) or before
+        last = _find_last_stamp(data) or first
         block = Block(offset, first, last)
         log.blocks.append(block)
         # The zone of the log is not known yet, so a day is added.
@@ -130,9 +136,10 @@ def _index_heartbeats(log: Log, data: bytes) -> None:
     # With deduplicate_heartbeat_logs, Patroni writes a healthy line only after one that names the owner.
     if len(rows) > data.count(b"Lock owner") + 2:
         log.cycle = max(log.cycle, _measure_cycle(rows[:8]), _measure_cycle(rows[-8:]))
-    for run in (rows[start : start + 60] for start in range(0, len(rows), 60)):
+    for start in range(0, len(rows), 60):
+        run = rows[start : start + 60]
         first = _find_stamp(run)
-        last = _find_stamp(run[::-1])
+        last = _find_stamp(reversed(run))
         if first and last and abs(last.wall - first.wall) <= len(run) * (log.cycle or CYCLE):
             log.healthy_spans.append((first, last))
         else:
@@ -151,8 +158,24 @@ def _find_owners(data: bytes) -> FrozenSet[bytes]:
     return frozenset(owner for pattern in _OWNERS for owner in pattern.findall(data))
 
 
-def _find_stamp(rows: List[bytes]) -> Optional[Stamp]:
-    return next(filter(None, (parse_line(row).stamp for row in rows)), None)
+def _find_stamp(rows: Iterable[bytes]) -> Optional[Stamp]:
+    for row in rows:
+        stamp = parse_line(row).stamp
+        if stamp:
+            return stamp
+    return None
+
+
+def _find_first_stamp(data: bytes) -> Optional[Stamp]:
+    # Splitting the whole block is slow, and seldom needed.
+    head = data[:4096].splitlines()
+    return _find_stamp(head) or _find_stamp(data.splitlines())
+
+
+def _find_last_stamp(data: bytes) -> Optional[Stamp]:
+    # The first line of the tail can be incomplete.
+    tail = data[-4096:].splitlines()[1:]
+    return _find_stamp(reversed(tail)) or _find_stamp(reversed(data.splitlines()))
 
 
 def _show_progress(member: Member, blocks: Iterator[Tuple[int, bytes]]) -> Iterator[Tuple[int, bytes]]:
@@ -179,7 +202,9 @@ def read_around(logs: List[Log], is_near: Callable[[Log, Stamp, Stamp], bool]) -
             blocks = {block.offset: block for block in log.blocks if is_near(log, block.first, block.last)}
             if blocks and log.programs:
                 pending[log.number] = log, blocks
-        for number, member in enumerate(open_members(source) if pending else ()):
+        if not pending:
+            continue
+        for number, member in enumerate(open_members(source)):
             if number in pending and member.stream:
                 log, blocks = pending.pop(number)
                 try:
@@ -203,8 +228,12 @@ def _parse_block(
             continue
         line = parse_line(row)
         # A line without a time, as in a traceback, belongs to the line before.
-        stamp = line.stamp or (stamp if stamp.wall > DAY else Stamp(stamp.wall + 0.01, None))
-        host = line.host if line.stamp else line.host or host
+        if line.stamp:
+            stamp = line.stamp
+        elif stamp.wall <= DAY:
+            stamp = Stamp(stamp.wall + 0.01, None)
+        if line.stamp or line.host:
+            host = line.host
         message = classify(line.text)
         if message.program:
             log.programs.add(message.program)
@@ -223,23 +252,40 @@ def _parse_block(
     log.events[block.offset] = _thin(events, is_near)
 
 
+def _get_owner(event: Event) -> str:
+    """Return the owner of the key according to a line: "None" if the key is free, empty if the line names none."""
+    if event.kind in VACANT_KINDS:
+        return "None"
+    if event.kind == "leads":
+        return event.node
+    if event.kind in ROUTINE_KINDS:
+        return event.detail
+    return ""
+
+
 def _thin(events: List[Event], is_near: Optional[Callable[[Log, Stamp, Stamp], bool]]) -> List[Event]:
     """Return the events without the middle of each run that only repeats itself, unless it is near an outage."""
     keep: Set[int] = set()
     runs: Dict[Tuple[str, str], List[int]] = {}
     owners: Dict[str, str] = {}
+
+    def end_runs() -> None:
+        for run in runs.values():
+            keep.update(run[:EDGE], run[-EDGE:])
+        runs.clear()
+
     for number, event in enumerate(events):
-        owner = event.node if event.kind == "leads" else event.detail if event.kind in ROUTINE_KINDS else ""
-        owner = "None" if event.kind in VACANT_KINDS else owner
+        owner = _get_owner(event)
         is_new = bool(owner) and owners.get(event.host) != owner
-        owners[event.host] = owner or owners.get(event.host, "")
+        if is_new:
+            owners[event.host] = owner
         if is_new or event.kind not in REPEATING_KINDS:
-            keep.update(*(run[:EDGE] + run[-EDGE:] for run in runs.values()), [number])
-            runs.clear()
+            end_runs()
+            keep.add(number)
             continue
         runs.setdefault((event.host, event.kind), []).append(number)
         stamp = Stamp(event.when, event.offset)
         if is_near and is_near(event.log, stamp, stamp):
             keep.add(number)
-    keep.update(*(run[:EDGE] + run[-EDGE:] for run in runs.values()))
+    end_runs()
     return [events[number] for number in sorted(keep)]

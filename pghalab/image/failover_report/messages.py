@@ -54,7 +54,7 @@ REASONS = (
     Sign("demoted", r"demoting self \(([\w-]+)\)", "began to step down ({detail})"),
     Sign("demoted", r"starting after demotion", "started as a standby after a demotion"),
     Sign("demoted", r"leader key released", "gave the leader key back"),
-)  # fmt: skip
+)
 _PATRONI = (
     Sign("leads", r"i am .{0,99}the (?:standby )?leader with the lock", "was still the leader"),
     Sign("leads", r"as a leader because failsafe mode is enabled", "stayed the leader in failsafe mode"),
@@ -165,8 +165,9 @@ REPEATING_KINDS = ROUTINE_KINDS.union(
     ("slow", "lonely", "promoting", "unclean", "no_space", "stalled", "error"),
 )
 """These can fill a log for days."""
-OTHER, UNKNOWN_ERROR = Sign("other", ""), Sign("error", "")
+OTHER = Sign("other", "")
 """Any other line of Patroni. It shows that Patroni was running."""
+UNKNOWN_ERROR = Sign("error", "")
 
 TRIGGERS = (
     b"emot", b"romot", b"session lock", b"leader key", b"Leader key", b"leader lock", b"r: None", b"healthiest",
@@ -218,7 +219,8 @@ def classify(text: str) -> Message:
     name = _OWN_NAME.search(text) if program == PATRONI else None
     is_about_store = program in (PATRONI, "") and not (sign and sign.kind in ROUTINE_KINDS - {"other"})
     store = next((store for store, pattern in _STORES if pattern.search(text)), "") if is_about_store else ""
-    return Message(program, sign, detail, name[1] or name[2] if name else "", store)
+    own_name = (name[1] or name[2]) if name else ""
+    return Message(program, sign, detail, own_name, store)
 
 
 def _find_sign(text: str, writer: str) -> Tuple[str, Optional[Sign], str]:
@@ -228,6 +230,9 @@ def _find_sign(text: str, writer: str) -> Tuple[str, Optional[Sign], str]:
     for program, sign, pattern in _SIGNS:
         parts = pattern.search(lower) if program in programs else None
         if parts:
-            return program, sign, text[parts.start(1) : parts.end(1)] if pattern.groups else ""
+            detail = text[parts.start(1) : parts.end(1)] if pattern.groups else ""
+            return program, sign, detail
+    if writer != PATRONI:
+        return writer, None, ""
     fallback = UNKNOWN_ERROR if text.startswith(("ERROR", "CRITICAL")) else OTHER
-    return writer, fallback if writer == PATRONI else None, ""
+    return writer, fallback, ""

@@ -52,16 +52,21 @@ def assign_nodes(logs: List[Log]) -> List[Event]:
         nodes[log].update(event.node for event in named)
         assigned += named
     for log in logs:
-        log.nodes = sorted(nodes[log]) or ([find_node(log, "")] if log.programs else [])
+        log.nodes = sorted(nodes[log])
+        if not log.nodes and log.programs:
+            log.nodes = [find_node(log, "")]
     return assigned
 
 
 def _follow_names(events: List[Event], node: str) -> Iterator[Event]:
     """Yield the events with the name that Patroni used last. Where the time jumps back, another extract begins."""
-    starts = [0] + [
-        number for number in range(1, len(events)) if 2 < events[number - 1].when - events[number].when < 1e8
-    ]
-    node = node or next(event.node for event in events if event.node)
+    starts = [0]
+    for number in range(1, len(events)):
+        jump = events[number - 1].when - events[number].when
+        if 2 < jump < 1e8:
+            starts.append(number)
+    if not node:
+        node = next(event.node for event in events if event.node)
     for start, end in zip(starts, [*starts[1:], len(events)]):
         node = next((event.node for event in events[start:end] if event.node), node)
         for event in events[start:end]:

@@ -23,8 +23,12 @@ class Outage:
     def __init__(self, old: str, first: Event, healthy: Optional[Event], after: float) -> None:
         self.old = old
         self.new = ""
-        self.first, self.healthy, self.after = first, healthy, after
-        """The first sign of it, the old leader's last healthy line, and the end of the outage before."""
+        self.first = first
+        """The first sign of the outage."""
+        self.healthy = healthy
+        """The old leader's last healthy line."""
+        self.after = after
+        """The end of the outage before."""
         self.end: Optional[Event] = None
         self.reasons: List[Event] = []
         self.vacancy: Optional[Event] = None
@@ -40,9 +44,9 @@ class Outage:
         early = [event for event in self.reasons if event.when - self.reasons[0].when < START_TIMEOUT + STALE]
         # The start after a demotion is its consequence.
         if early and early[0].kind == "demoted":
-            early = [
-                event for event in early if event.when - early[0].when < STALE and event.kind not in vagueness
-            ] or early[:1]
+            demotion = early[0]
+            precise = (event for event in early if event.when - demotion.when < STALE and event.kind not in vagueness)
+            return next(precise, demotion)
         return min(early, key=lambda event: vagueness.get(event.kind, 0), default=None)
 
     @property
@@ -153,9 +157,9 @@ class _Tracker:
     def open(self, old: str, event: Event) -> Outage:
         if self.current is None:
             healthy = self.healthy.get(old)
-            self.current = Outage(
-                old, event, healthy if healthy and healthy.when >= self.ended_at else None, self.ended_at
-            )
+            if healthy and healthy.when < self.ended_at:
+                healthy = None
+            self.current = Outage(old, event, healthy, self.ended_at)
             self.outages.append(self.current)
         return self.current
 
@@ -179,12 +183,18 @@ class _Tracker:
         outage = self.deposed.get(node)
         if outage is None and self.leader not in ("", node):
             # Only a former leader writes such a line, so it is the old leader that an earlier outage lacks.
-            outage = self.deposed.pop("", None) or Outage(node, self.alarms.get(node, event), None, self.ended_at)
+            outage = self.deposed.pop("", None)
+            if outage is None:
+                outage = Outage(node, self.alarms.get(node, event), healthy=None, after=self.ended_at)
             if outage.end is None:
                 outage.end = event
                 outage.new = self.leader
                 outage.is_certain = True
-                self.outages.insert(len(self.outages) - bool(self.current), outage)
+                if self.current:
+                    # The current outage stays the last one.
+                    self.outages.insert(-1, outage)
+                else:
+                    self.outages.append(outage)
             self.deposed[node] = outage
         if outage is None:
             outage = self.open(node, event)
@@ -222,7 +232,8 @@ class _Tracker:
             has_kept_key = current.first.kind in STOPS and event.when - current.first.when > START_TIMEOUT
             if self.unreachable_at >= current.first.when and owner not in self.logged:
                 # A replica keeps naming the last leader that it knew, so only that leader's log can rule out an outage.
-                self.current = None if event.when - self.unreachable_at > STALE else current
+                if event.when - self.unreachable_at > STALE:
+                    self.current = None
             elif current.first.kind in STOPS and event.when - current.first.when < 1:
                 # Syslog drops the fraction of a second, so the last healthy line can seem to follow the stop.
                 return

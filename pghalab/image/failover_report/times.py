@@ -43,12 +43,21 @@ def parse_zone(text: str) -> Optional[int]:
     if text in ZONE_HOURS:
         return ZONE_HOURS[text] * HOUR
     parts = re.fullmatch(r"([+-])([01]\d)(?::?([0-5]\d))?", text)
-    return int(parts[1] + "1") * (int(parts[2]) * HOUR + int(parts[3] or 0) * MINUTE) if parts else None
+    if not parts:
+        return None
+    sign, hours, minutes = parts.groups(default="0")
+    offset = int(hours) * HOUR + int(minutes) * MINUTE
+    return -offset if sign == "-" else offset
 
 
 @lru_cache(maxsize=1024)
 def _parse_date(year: Optional[str], month: str, day: str) -> Optional[int]:
-    number = MONTHS.index(month) + 1 if month in MONTHS else int(month) if month.isdigit() else 0
+    if month in MONTHS:
+        number = MONTHS.index(month) + 1
+    elif month.isdigit():
+        number = int(month)
+    else:
+        return None
     if not (1 <= number <= 12 and 1 <= int(day) <= 31 and 1970 <= int(year or NO_YEAR) < 3000):
         return None
     return calendar.timegm((int(year or NO_YEAR), number, int(day), 0, 0, 0))
@@ -58,11 +67,14 @@ def split_stamp(text: str) -> Tuple[Optional[Stamp], str]:
     """Return the timestamp at the start of a text, if it has one, and the rest."""
     for pattern in _STAMPS:
         parts = pattern.match(text)
-        date = _parse_date(parts["year"], parts["month"], parts["day"]) if parts else None
-        if parts and date is not None:
+        if not parts:
+            continue
+        date = _parse_date(parts["year"], parts["month"], parts["day"])
+        if date is not None:
             wall = date + int(parts["hour"]) * HOUR + int(parts["minute"]) * MINUTE + int(parts["second"])
             offset = parse_zone(parts["zone"]) if parts["zone"] else None
-            return Stamp(wall + float("0." + (parts["fraction"] or "0")), offset), text[parts.end() :]
+            fraction = float("0." + (parts["fraction"] or "0"))
+            return Stamp(wall + fraction, offset), text[parts.end() :]
     return None, text
 
 
@@ -102,5 +114,8 @@ def format_time(wall: float, form: str = "%Y-%m-%d %H:%M:%S") -> str:
 
 def format_zone(offset: int) -> str:
     """Return `UTC`, or an offset such as `+02:00`."""
+    if not offset:
+        return "UTC"
+    sign = "-" if offset < 0 else "+"
     hours, minutes = divmod(abs(offset) // MINUTE, 60)
-    return f"{'-' if offset < 0 else '+'}{hours:02}:{minutes:02}" if offset else "UTC"
+    return f"{sign}{hours:02}:{minutes:02}"
