@@ -71,9 +71,13 @@ def wait_for(what: str, condition: Callable[[], object], seconds: float = 90) ->
 def connect(**options: Any) -> Connection:
     """Connect to the server that accepts writes."""
     return psycopg.connect(
-        host=",".join(DATA_NODES), dbname="postgres", target_session_attrs="read-write", connect_timeout=3,
-        autocommit=True, **options,
-    )  # fmt: skip
+        host=",".join(DATA_NODES),
+        dbname="postgres",
+        target_session_attrs="read-write",
+        connect_timeout=3,
+        autocommit=True,
+        **options,
+    )
 
 
 def query(sql: str) -> Any:
@@ -81,7 +85,8 @@ def query(sql: str) -> Any:
     try:
         with connect() as connection:
             cursor = connection.execute(sql)
-            return (cursor.fetchone() or [None])[0] if cursor.description else None
+            row = cursor.fetchone() if cursor.description else None
+            return row[0] if row else None
     except psycopg.OperationalError:
         return None
 
@@ -98,22 +103,24 @@ def add_rows(number: int, first: int, last: int) -> None:
 def call_patroni(method: str, path: str, data: object = None, node: str = "") -> Any:
     """Send a request to the REST API of Patroni."""
     body = None if data is None else json.dumps(data).encode()
-    why = ""
-    for name in [node] if node else DATA_NODES:
+    last_error = ""
+    servers = [node] if node else DATA_NODES
+    for name in servers:
         request = urllib.request.Request(f"http://{name}:8008{path}", body, method=method)
         try:
             with urllib.request.urlopen(request, timeout=15) as answer:
                 text = answer.read()
         except OSError as error:
-            why = f"{name}: {error}"
+            last_error = f"{name}: {error}"
         else:
             return json.loads(text) if text.startswith(b"{") else None
-    raise SystemExit(f"fault: Patroni does not answer ({why})")
+    raise SystemExit(f"fault: Patroni does not answer ({last_error})")
 
 
 def read_member(name: str) -> dict[str, Any]:
     """Return a member of the cluster as Patroni lists it."""
-    return next((one for one in call_patroni("GET", "/cluster")["members"] if one["name"] == name), {})
+    members = call_patroni("GET", "/cluster")["members"]
+    return next((member for member in members if member["name"] == name), {})
 
 
 def apply_patch(patch: str) -> None:
@@ -167,7 +174,10 @@ def is_member(node: str) -> bool:
     listed = run(HELPER, "etcdctl member list -w json")
     status = run(node, f"etcdctl --endpoints={node}:2379 endpoint status -w json 2> /dev/null", check=False)
     answers = json.loads(status or "[]")
-    return bool(answers) and answers[0]["Status"]["header"]["cluster_id"] == json.loads(listed)["header"]["cluster_id"]
+    if not answers:
+        return False
+    cluster_id = json.loads(listed)["header"]["cluster_id"]
+    return bool(answers[0]["Status"]["header"]["cluster_id"] == cluster_id)
 
 
 def read_member_config() -> dict[str, Any]:
@@ -212,10 +222,15 @@ def is_streaming(node: str) -> bool:
     return bool(read_member(node).get("state") == "streaming")
 
 
+def find_streaming_replica() -> str:
+    for node in reversed(DATA_NODES):
+        if is_streaming(node):
+            return node
+    raise SystemExit("fault: no replica streams; start Patroni on the replicas first")
+
+
 def read_password() -> dict[str, Any]:
-    node = next((name for name in reversed(DATA_NODES) if is_streaming(name)), "")
-    if not node:
-        raise SystemExit("fault: no replica streams; start Patroni on the replicas first")
+    node = find_streaming_replica()
     return {"node": node, "yaml": run(node, f"cat {PATRONI_YAML}")}
 
 
@@ -301,9 +316,7 @@ LIBRARY = "pg_stat_statement"
 
 
 def read_library() -> dict[str, Any]:
-    node = next((name for name in reversed(DATA_NODES) if is_streaming(name)), "")
-    if not node:
-        raise SystemExit("fault: no replica streams; start Patroni on the replicas first")
+    node = find_streaming_replica()
     parameters = call_patroni("GET", "/config")["postgresql"]["parameters"]
     return {"node": node, "library": parameters.get("shared_preload_libraries")}
 
@@ -347,7 +360,8 @@ SLOW = "log_min_duration_statement"
 
 
 def read_leader() -> dict[str, Any]:
-    return {"node": next(one["name"] for one in call_patroni("GET", "/cluster")["members"] if one["role"] == "leader")}
+    members = call_patroni("GET", "/cluster")["members"]
+    return {"node": next(member["name"] for member in members if member["role"] == "leader")}
 
 
 def override_setting(_: dict[str, Any]) -> None:
@@ -412,16 +426,16 @@ FAULTS = {
 }
 
 
-def saved(number: int) -> Path:
+def state_file(number: int) -> Path:
     return FOLDER / f"{number}.json"
 
 
 def repair(number: int) -> bool:
     """Repair a fault and restore what was there before; return False if it is not active."""
-    if not saved(number).exists():
+    if not state_file(number).exists():
         return False
-    FAULTS[number].repair(json.loads(saved(number).read_text()))
-    saved(number).unlink()
+    FAULTS[number].repair(json.loads(state_file(number).read_text()))
+    state_file(number).unlink()
     return True
 
 
@@ -442,7 +456,7 @@ def start(number: int) -> None:
     add_rows(number, 1, ROWS)
     FOLDER.mkdir(mode=0o700, exist_ok=True)
     # First save the file: after an interruption, the next call repairs the half-made fault.
-    saved(number).write_text(json.dumps(before))
+    state_file(number).write_text(json.dumps(before))
     fault.start(before)
     print(fault.complaint)
 

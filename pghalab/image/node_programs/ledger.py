@@ -59,7 +59,8 @@ def is_shop(name: str) -> bool:
 
 
 def find_file(name: str, suffix: str) -> Path:
-    return (SHOP if is_shop(name) else FOLDER) / f"{name}.{suffix}"
+    folder = SHOP if is_shop(name) else FOLDER
+    return folder / f"{name}.{suffix}"
 
 
 def read_rows(name: str, since: float = 0.0) -> list[Row]:
@@ -80,10 +81,11 @@ def read_resumes(name: str) -> list[float]:
 
 def find_gaps(rows: Sequence[Row], resumes: Sequence[float] = ()) -> list[Gap]:
     """Return the time from each row to the next. All programs measure an outage with this."""
-    return [
-        Gap(new.at - old.at, old.at, new.at, old.server, new.server, not any(old.at < at <= new.at for at in resumes))
-        for old, new in pairwise(rows)
-    ]
+    gaps = []
+    for old, new in pairwise(rows):
+        has_restore = any(old.at < at <= new.at for at in resumes)
+        gaps.append(Gap(new.at - old.at, old.at, new.at, old.server, new.server, is_measured=not has_restore))
+    return gaps
 
 
 def find_longest(gaps: Sequence[Gap]) -> Gap | None:

@@ -1,6 +1,6 @@
 """Gives a copied database cluster that is not running a system identifier of its own; pg_resetwal has to follow.
 
-What pg_createsubscriber of PostgreSQL 17 does too: the control file begins with the identifier, and its contents end
+pg_createsubscriber of PostgreSQL 17 does the same. The control file begins with the identifier, and its contents end
 with their CRC-32C.
 """
 
@@ -12,7 +12,7 @@ from pathlib import Path
 
 
 def checksum(data: bytes) -> int:
-    """CRC-32C."""
+    """Return the CRC-32C of the data."""
     crc = 0xFFFFFFFF
     for byte in data:
         crc ^= byte
@@ -22,7 +22,7 @@ def checksum(data: bytes) -> int:
 
 
 def renewed(control: bytes, identifier: int) -> bytes:
-    """A control file with another identifier; raises ValueError when it holds no checksum of what is before it."""
+    """Return the control file with another identifier; raises ValueError if it has no valid checksum."""
     for end in range(16, 512, 4):
         if struct.unpack_from("=I", control, end)[0] == checksum(control[:end]):
             changed = struct.pack("=Q", identifier) + control[8:end]
@@ -33,8 +33,9 @@ def renewed(control: bytes, identifier: int) -> bytes:
 def main() -> None:
     with Path(sys.argv[1], "global", "pg_control").open("r+b") as file:
         content = file.read()
-        # As initdb makes them: the time, and the process.
-        seconds, nanoseconds = divmod(time.time_ns(), 10**9)
-        changed = renewed(content, seconds << 32 | nanoseconds // 1000 << 12 | os.getpid() & 0xFFF)
+        # Like initdb, build the identifier from the time and the process ID.
+        seconds, microseconds = divmod(time.time_ns() // 1000, 10**6)
+        identifier = (seconds << 32) | (microseconds << 12) | (os.getpid() & 0xFFF)
+        changed = renewed(content, identifier)
         file.seek(0)
         file.write(changed)

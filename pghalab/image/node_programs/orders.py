@@ -21,7 +21,10 @@ from .power_off import find_leaders
 from .servers import conninfo, list_servers
 
 HOME = Path("/var/lib/postgresql")
-CLIENT, LOG, VERDICT, LOCK = (HOME / f"orders.{suffix}" for suffix in ("py", "log", "verdict", "lock"))
+CLIENT = HOME / "orders.py"
+LOG = HOME / "orders.log"
+VERDICT = HOME / "orders.verdict"
+LOCK = HOME / "orders.lock"
 COPIES = r"^\S*python\S* .*orders\.py"
 """Matches the command line of the client, but not that of an editor."""
 STARTS_WITHIN = 30
@@ -88,9 +91,15 @@ def start() -> int:
     # The end of an interrupted lesson step ends all processes that have this variable.
     environment.pop("PGHALAB_RUN", None)
     with LOG.open("w") as log:
-        streams: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log}
-        command = [sys.executable, str(CLIENT)]
-        client = subprocess.Popen(command, cwd=HOME, env=environment, start_new_session=True, **streams)
+        client = subprocess.Popen(
+            [sys.executable, str(CLIENT)],
+            cwd=HOME,
+            env=environment,
+            start_new_session=True,
+            stdin=subprocess.DEVNULL,
+            stdout=log,
+            stderr=log,
+        )
     if not wait_for_order(client.pid, STARTS_WITHIN):
         stop()
         raise NoVerdict(f"orders.py stores no orders on a healthy cluster. Its log ends with:\n{read_log()}")

@@ -29,8 +29,10 @@ from .ledger import (
 )
 from .servers import conninfo, list_servers, read_nodes
 
-NO_TAKEOVER, NOT_OFF = 1, 2
-"""Exit statuses."""
+# Exit statuses
+NO_TAKEOVER = 1
+NOT_OFF = 2
+
 LEADER_KEY = "/pgha/pgha_patroni_cluster/leader"
 CERTS = Path("/pgha/certs")
 ANSWERS_WITHIN = 15
@@ -85,9 +87,11 @@ class PowerCut:
             with (SHOP / "power-off").open("a") as notes:
                 notes.write(json.dumps(asdict(self)) + "\n")
 
-    def say(self, text: str, at: float) -> None:
+    def print_event(self, text: str, at: float) -> None:
         """Print an event. Its seconds are rounded from the stop, so that the outage is as long as in the count."""
-        print(f"{max(0, round(self.stopped - self.began)) + round(at - self.stopped):3} s  {text}", flush=True)
+        stopped_after = max(0, round(self.stopped - self.began))
+        seconds = stopped_after + round(at - self.stopped)
+        print(f"{seconds:3} s  {text}", flush=True)
 
 
 def accepts_writes(server: str) -> bool:
@@ -129,7 +133,8 @@ def expect(sessions: dict[str, subprocess.Popen[bytes]], word: str, problem: str
     """Wait until each node has printed a word, and let all continue."""
     for node, ssh in sessions.items():
         assert ssh.stdout is not None
-        if not select.select([ssh.stdout], [], [], ANSWERS_WITHIN)[0] or ssh.stdout.readline().decode().strip() != word:
+        readable, _, _ = select.select([ssh.stdout], [], [], ANSWERS_WITHIN)
+        if not readable or ssh.stdout.readline().decode().strip() != word:
             raise StillOn(problem.format(node=node))
     for ssh in sessions.values():
         assert ssh.stdin is not None
@@ -140,7 +145,11 @@ def cut_power(victims: Sequence[str], *, at_once: bool, keep_ssh: bool) -> None:
     """Disconnect the nodes, kill their programs, and check both; raises StillOn."""
     servers = list_servers()
     hold = DEAF if at_once else HOLD.format(servers=",".join(servers), after=len(servers) + 1)
-    script = CUT.format(hold=hold) + ("read -r" if keep_ssh else ISOLATE.format(nodes=",".join(read_nodes().values())))
+    script = CUT.format(hold=hold)
+    if keep_ssh:
+        script += "read -r"
+    else:
+        script += ISOLATE.format(nodes=",".join(read_nodes().values()))
     # Only postgres has a key for the other nodes.
     user: dict[str, Any] = {} if os.geteuid() else {"user": "postgres", "group": "postgres", "extra_groups": []}
     pipes: dict[str, Any] = {
@@ -186,8 +195,10 @@ def has_missed_vacancy(server: str) -> bool:
 def find_successor(survivors: Sequence[str], since: float) -> tuple[str, float] | None:
     """Return the server that accepts writes, and since when. With a shop, it must have stored an order."""
     if is_shop("shop"):
-        return next(((row.server, row.at) for row in read_rows("shop", since)), None)
-    return next(((server, time.time()) for server in find_leaders(survivors)), None)
+        rows = read_rows("shop", since)
+        return (rows[0].server, rows[0].at) if rows else None
+    leaders = find_leaders(survivors)
+    return (leaders[0], time.time()) if leaders else None
 
 
 def announce(cut: PowerCut, victims: Sequence[str]) -> None:
@@ -195,16 +206,19 @@ def announce(cut: PowerCut, victims: Sequence[str]) -> None:
     last = read_rows("shop")[-1] if is_shop("shop") else None
     stops_shop = last is not None and last.server in victims and last.at > cut.began - LONG_GAP
     cut.stopped = last.at if last and stops_shop else cut.ended
-    cut.say(f"{' and '.join(victims)} {'lose their' if victims[1:] else 'loses its'} power.", cut.stopped)
+    verb = "lose their" if len(victims) > 1 else "loses its"
+    cut.print_event(f"{' and '.join(victims)} {verb} power.", cut.stopped)
     if stops_shop:
-        cut.say("The orders stop.", cut.stopped)
+        cut.print_event("The orders stop.", cut.stopped)
 
 
 def follow_failover(cut: PowerCut, victims: Sequence[str], *, leader_died: bool) -> bool:
     """Print each stage of the failover, and return whether a server accepts writes at its end."""
     survivors = [server for server in list_servers() if server not in victims]
     etcd_nodes = [node for node in read_nodes() if node not in victims]
-    dead_since = changed = undecided = time.time()
+    dead_since = time.time()
+    changed = dead_since
+    undecided = dead_since
     owner = victims[0] if leader_died else None
     while not (successor := find_successor(survivors, dead_since)):
         # The time comes first: etcd can answer after the first order, whose line follows.
@@ -212,9 +226,9 @@ def follow_failover(cut: PowerCut, victims: Sequence[str], *, leader_died: bool)
         key = read_leader_key(etcd_nodes)
         if key is not None and key != owner:
             if owner in victims and key not in victims:
-                cut.say("The leader key in etcd runs out.", now)
+                cut.print_event("The leader key in etcd runs out.", now)
             if key and key not in victims and owner is not None:
-                cut.say(f"{key} takes the key.", now)
+                cut.print_event(f"{key} takes the key.", now)
             owner = key
             changed = now
         # The key of a dead node runs out in any case, however long its ttl is.
@@ -223,15 +237,19 @@ def follow_failover(cut: PowerCut, victims: Sequence[str], *, leader_died: bool)
         if key != "" or any(map(has_missed_vacancy, survivors)):
             undecided = now
         if now > undecided + RACE or now > changed + STALLED:
-            reason = "etcd does not answer. " if key is None else ""
-            text = f"{key} has the key, but no write gets through." if key else f"{reason}No server takes over."
+            if key:
+                text = f"{key} has the key, but no write gets through."
+            elif key is None:
+                text = "etcd does not answer. No server takes over."
+            else:
+                text = "No server takes over."
             cut.ended = time.time()
-            cut.say(text, cut.ended)
+            cut.print_event(text, cut.ended)
             return False
         time.sleep(0.5)
     server, cut.ended = successor
     result = "The shop sells." if is_shop("shop") else "It accepts writes."
-    cut.say(f"{server} {'takes over' if leader_died else 'still leads'}. {result}", cut.ended)
+    cut.print_event(f"{server} {'takes over' if leader_died else 'still leads'}. {result}", cut.ended)
     return True
 
 

@@ -19,7 +19,8 @@ def read_nodes() -> dict[str, str]:
     """Return the nodes' addresses by name."""
     for line in NODES.read_text().splitlines():
         if line.startswith("NODELIST="):
-            return dict(entry.split(":") for entry in shlex.split(line)[0].removeprefix("NODELIST=").split())
+            entries = shlex.split(line)[0].removeprefix("NODELIST=").split()
+            return dict(entry.split(":") for entry in entries)
     raise SystemExit(f"{NODES} has no NODELIST")
 
 

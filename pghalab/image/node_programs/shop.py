@@ -63,7 +63,7 @@ class Table(TypedDict):
 
     columns: list[str]
     rows: list[str]
-    """The fingerprint of each."""
+    """The fingerprint of each row."""
     has_orders: bool
 
 
@@ -80,11 +80,13 @@ def open_shop() -> str:
         (SHOP / name).unlink(missing_ok=True)
     (SHOP / "alert").write_text(f"{time.time()}\n")
     deadline = time.monotonic() + OPENS_WITHIN
-    while (start := subprocess.run([WRITER, "start", "--name", "shop"], capture_output=True, text=True)).returncode:
+    while True:
+        start = subprocess.run([WRITER, "start", "--name", "shop"], capture_output=True, text=True)
+        if start.returncode == 0:
+            return "The shop is open."
         if time.monotonic() > deadline:
             raise SystemExit(f"shop: cannot open: {start.stderr.strip()}")
         time.sleep(1)
-    return "The shop is open."
 
 
 def close_shop() -> str:
@@ -147,21 +149,27 @@ def compare_all(orders: Sequence[Row]) -> dict[str, Copy | None]:
     servers = list_servers()
     tables = read_tables()
     with ThreadPoolExecutor() as pool:
-        return dict(zip(servers, pool.map(lambda server: compare(server, orders, tables), servers), strict=True))
+        copies = pool.map(lambda server: compare(server, orders, tables), servers)
+        return dict(zip(servers, copies, strict=True))
 
 
 def describe_copies(copies: dict[str, Copy | None]) -> list[str]:
     def describe(copy: Copy | None) -> str:
         if copy is None:
             return "no answer"
-        return {0: "every order", 1: "lacks 1 order"}.get(copy.orders, f"lacks {copy.orders} orders")
+        if copy.orders == 0:
+            return "every order"
+        if copy.orders == 1:
+            return "lacks 1 order"
+        return f"lacks {copy.orders} orders"
 
     return [f"  {server}: {describe(copy)}" for server, copy in copies.items()]
 
 
 def raise_alert() -> str:
     """Save the state of the copies. The seconds without the shop are the player's from now on."""
-    (SHOP / "copies").write_text("\n".join(describe_copies(compare_all(read_rows("shop")))))
+    copies = compare_all(read_rows("shop"))
+    (SHOP / "copies").write_text("\n".join(describe_copies(copies)))
     # They would show the cause.
     (SHOP / "copies").chmod(0o600)
     (SHOP / "alert").write_text(f"{time.time()}\n")
@@ -180,7 +188,9 @@ def wait_for_order(seconds: float) -> str:
 def read_power_cuts() -> list[dict[str, Any]]:
     """Return the last note of each `power-off`."""
     path = SHOP / "power-off"
-    notes = map(json.loads, path.read_text().splitlines() if path.exists() else [])
+    if not path.exists():
+        return []
+    notes = map(json.loads, path.read_text().splitlines())
     return list({note["began"]: note for note in notes}.values())
 
 
@@ -188,7 +198,9 @@ def find_outages(orders: Sequence[Row], now: float) -> list[Gap]:
     """Return the outages of the shop. One that still lasts has no new server."""
     *ended, current = find_gaps([*orders, orders[-1]._replace(at=now)], read_resumes("shop"))
     outages = [gap for gap in ended if gap.is_outage]
-    return [*outages, replace(current, new_server="")] if current.is_outage else outages
+    if current.is_outage:
+        outages.append(replace(current, new_server=""))
+    return outages
 
 
 def split_outage(outage: Gap, alert: float, failovers: Sequence[Span]) -> Figures:
@@ -227,31 +239,37 @@ def count(*, with_copies: bool) -> str:
     alert = float((SHOP / "alert").read_text())
     failovers = [(cut["began"], cut["ended"]) for cut in cuts]
     outages = [split_outage(outage, alert, failovers) for outage in find_outages(orders, time.time())]
-    before, after, failover = (sum(outage[key] for outage in outages) for key in ("before", "seconds", "failover"))
+    before = sum(outage["before"] for outage in outages)
+    after = sum(outage["seconds"] for outage in outages)
+    failover = sum(outage["failover"] for outage in outages)
     seconds = f"{after - failover} s without the shop"
-    apart = describe_seconds(before, failover)
+    not_counted = describe_seconds(before, failover)
     if seller:
         best = compare(seller, orders, tables)
         if best is None:
             raise SystemExit(f"No result, because the orders on {seller} cannot be read.")
         lost = best.orders
-        lines = [f"{lost} orders lost, {seconds}", *apart]
+        lines = [f"{lost} orders lost, {seconds}", *not_counted]
     else:
         copies = compare_all(orders)
         best = min(filter(None, copies.values()), key=lambda copy: copy.orders, default=None)
         total = len(orders) + sum(len(table["rows"]) for table in tables.values() if table["has_orders"])
         lost = best.orders if best else total
-        lines = [f"The shop is closed: {lost} orders missing, {seconds}", *apart]
+        lines = [f"The shop is closed: {lost} orders missing, {seconds}", *not_counted]
         is_complete = best is not None and not best.orders
         title = "A complete copy is left:" if is_complete else "No server that answers has a complete copy:"
         lines += ["", title, *describe_copies(copies)]
-    for name, missing in best.tables.items() if best else ():
-        total = len(tables[name]["rows"])
-        lines += ["", f"Table {name}: {f'{missing} of {total} rows are missing' if missing else 'no row is missing'}."]
+    if best:
+        for name, missing in best.tables.items():
+            total = len(tables[name]["rows"])
+            state = f"{missing} of {total} rows are missing" if missing else "no row is missing"
+            lines += ["", f"Table {name}: {state}."]
     if with_copies and (SHOP / "copies").exists():
         at_alert = (SHOP / "copies").read_text()
-        is_listed = at_alert in "\n".join(lines)
-        lines += ["", *(["The copies were the same when the alert came."] if is_listed else [COPIES, at_alert])]
+        if at_alert in "\n".join(lines):
+            lines += ["", "The copies were the same when the alert came."]
+        else:
+            lines += ["", COPIES, at_alert]
     save_figures({lines[0]: {"lost": lost, "outage": after - failover, "outages": outages}})
     return "\n".join(lines)
 

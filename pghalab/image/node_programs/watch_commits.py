@@ -51,9 +51,10 @@ def parse_lsn(text: str) -> int:
     return int(high, 16) << 32 | int(low, 16)
 
 
-def say(kind: str, at: float, timeline: int, lsn: int, *changes: str) -> None:
+def print_event(kind: str, at: float, timeline: int, lsn: int, *changes: str) -> None:
+    line = " ".join([kind, f"{at:.3f}", str(timeline), str(lsn), *changes])
     # One call, so that the lines of both threads stay whole.
-    os.write(1, (" ".join(map(str, (kind, f"{at:.3f}", timeline, lsn, *changes))) + "\n").encode())
+    os.write(1, f"{line}\n".encode())
 
 
 class WalReader:
@@ -78,24 +79,30 @@ class WalReader:
         ) as dump:
             assert dump.stdout is not None
             for at, lsn, changes in self.find_commits(dump.stdout):
-                say("commit", at, self.timeline, lsn, *changes)
+                print_event("commit", at, self.timeline, lsn, *changes)
 
     def find_commits(self, lines: Iterable[str]) -> Iterator[tuple[float, int, list[str]]]:
         """Yield the time, position and changes of each commit in the output of pg_waldump."""
         for record in filter(None, map(RECORD.match, lines)):
             manager, transaction, position, action, details = record.groups()
-            if (lsn := parse_lsn(position)) <= self.last:
+            lsn = parse_lsn(position)
+            if lsn <= self.last:
                 continue
             self.last = lsn
             if manager in ("Heap", "Heap2") and action in OPERATIONS_BY_ACTION:
-                if (relation := self.relation.search(details)) and int(relation[1]) >= FIRST_USER_OID:
+                relation = self.relation.search(details)
+                if relation and int(relation[1]) >= FIRST_USER_OID:
                     self.writing.setdefault(transaction, set()).add(f"{relation[1]}:{OPERATIONS_BY_ACTION[action]}")
             elif manager == "Transaction" and action.startswith(("COMMIT", "ABORT")):
-                others = re.findall(r"^ (\d+): |; subxacts:([ \d]+)", details)
-                ended = {transaction, *" ".join(map("".join, others)).split()}
-                changes = sorted({change for number in ended for change in self.writing.pop(number, ())})
+                ended = {transaction}
+                for prepared, subtransactions in re.findall(r"^ (\d+): |; subxacts:([ \d]+)", details):
+                    ended.update(prepared.split(), subtransactions.split())
+                changes: set[str] = set()
+                for number in ended:
+                    changes.update(self.writing.pop(number, ()))
                 if changes and action.startswith("COMMIT") and (at := TIME.search(details)):
-                    yield calendar.timegm(time.strptime(at[1], "%Y-%m-%d %H:%M:%S")) + float(at[2]), lsn, changes
+                    seconds = calendar.timegm(time.strptime(at[1], "%Y-%m-%d %H:%M:%S"))
+                    yield seconds + float(at[2]), lsn, sorted(changes)
 
 
 class Watcher:
@@ -119,7 +126,8 @@ class Watcher:
         is_new = not self.was_seen
         self.was_seen = True
         if fetch_row(connection, "select pg_is_in_recovery()")[0]:
-            self.replica_since = self.replica_since or time.monotonic()
+            if self.replica_since is None:
+                self.replica_since = time.monotonic()
             return
         name, position = fetch_row(connection, POSITION)
         timeline = int(name, 16)
@@ -128,13 +136,13 @@ class Watcher:
             start = parse_lsn(position) if is_new else self.print_forks(name)
             self.reader = WalReader(self.database, timeline, start)
         (position,) = fetch_row(connection, BEAT)
-        say("beat", time.time(), timeline, parse_lsn(position))
+        print_event("beat", time.time(), timeline, parse_lsn(position))
 
     def print_forks(self, timeline: str) -> int:
         """Print where each earlier timeline has ended, and return where this one begins."""
         forks = re.findall(r"^(\d+)\s+(\w+/\w+)", (WAL / f"{timeline}.history").read_text(), re.MULTILINE)
         for earlier, position in forks:
-            say("fork", time.time(), int(earlier), parse_lsn(position))
+            print_event("fork", time.time(), int(earlier), parse_lsn(position))
         return parse_lsn(forks[-1][1])
 
     def run(self) -> None:

@@ -113,9 +113,13 @@ class Writer:
         self.counted = 0.0
         """When the lost rows were counted."""
 
+    def request_end(self, *_: object) -> None:
+        """Let `run` return after the current row."""
+        self.ended = True
+
     def run(self) -> None:
         """Write rows; a second thread saves the status, since a row may wait for long."""
-        signal.signal(signal.SIGTERM, lambda *_: setattr(self, "ended", True))
+        signal.signal(signal.SIGTERM, self.request_end)
         find_file(self.name, "rows").parent.mkdir(exist_ok=True)
         saver = Thread(target=self.save_status, daemon=True)
         saver.start()
@@ -142,8 +146,9 @@ class Writer:
                     notes.write(f"{number} {row.at:.3f} {server} {fingerprint}".rstrip() + "\n")
                     self.confirm(row)
                 except psycopg.Error as error:
+                    lines = str(error).strip().splitlines()
                     with self.lock:
-                        self.status.error = str(error).strip().splitlines()[0][:200] if str(error).strip() else ""
+                        self.status.error = lines[0][:200] if lines else ""
                     if connection is not None:
                         connection.close()
                     connection = None
@@ -266,7 +271,7 @@ def start(arguments: argparse.Namespace) -> str:
     return f"writing {arguments.rate} rows a second"
 
 
-def clock(at: float) -> str:
+def format_clock(at: float) -> str:
     return f"{time.strftime('%H:%M:%S', time.localtime(at))}.{int(at * 10 % 10)}"
 
 
@@ -279,7 +284,9 @@ def find_ranges(numbers: list[int]) -> str:
         else:
             ranges.append([number, number])
     shown = [str(first) if first == last else f"{first} to {last}" for first, last in ranges[:5]]
-    return ", ".join([*shown, "…"] if len(ranges) > len(shown) else shown)
+    if len(ranges) > len(shown):
+        shown.append("…")
+    return ", ".join(shown)
 
 
 def wait_for_status(name: str, condition: Callable[[dict[str, Any]], bool]) -> dict[str, Any]:
@@ -313,19 +320,26 @@ def describe_gap(gap: Gap, *, is_longest: bool) -> str:
     servers = f"{gap.old_server} to {gap.new_server}"
     if not gap.is_measured:
         return f"not measured    the gap around a restore, {servers}"
-    label = "longest gap" if is_longest else "change of leader" if gap.old_server != gap.new_server else "gap"
-    return f"{label:15} {gap.seconds:.1f} s, {clock(gap.begin)} to {clock(gap.end)}, {servers}"
+    if is_longest:
+        label = "longest gap"
+    elif gap.old_server != gap.new_server:
+        label = "change of leader"
+    else:
+        label = "gap"
+    return f"{label:15} {gap.seconds:.1f} s, {format_clock(gap.begin)} to {format_clock(gap.end)}, {servers}"
 
 
 def describe_gaps(rows: Sequence[Row], resumes: Sequence[float] = ()) -> list[tuple[str, Figures]]:
     """Return a line with its figures for the longest gap, each other outage and each restore."""
     gaps = find_gaps(rows, resumes)
     longest = find_longest(gaps)
-    return [
-        (describe_gap(gap, is_longest=gap is longest), {"outage": round(gap.seconds, 1)} if gap is longest else {})
-        for gap in gaps
-        if gap is longest or gap.is_outage or not gap.is_measured
-    ]
+    lines: list[tuple[str, Figures]] = []
+    for gap in gaps:
+        if gap is longest:
+            lines.append((describe_gap(gap, is_longest=True), {"outage": round(gap.seconds, 1)}))
+        elif gap.is_outage or not gap.is_measured:
+            lines.append((describe_gap(gap, is_longest=False), {}))
+    return lines
 
 
 def report(arguments: argparse.Namespace) -> str:
@@ -340,9 +354,10 @@ def report(arguments: argparse.Namespace) -> str:
             lost = find_lost(connection, arguments.name, rows)
     except psycopg.Error as error:
         raise SystemExit(f"writer: no server accepts writes, so the rows cannot be compared: {error}") from None
+    lost_ranges = f" ({find_ranges(lost)})" if lost else ""
     lines: list[tuple[str, Figures]] = [
         (f"confirmed rows  {len(rows)}", {}),
-        (f"lost rows       {len(lost)}" + (f" ({find_ranges(lost)})" if lost else ""), {"lost": len(lost)}),
+        (f"lost rows       {len(lost)}{lost_ranges}", {"lost": len(lost)}),
         *describe_gaps(rows, read_resumes(arguments.name)),
     ]
     save_figures(dict(lines))

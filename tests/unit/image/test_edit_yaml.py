@@ -24,8 +24,12 @@ def edit(folder, *texts, answers="\n", name="config.yaml"):
     text = substitute(PROGRAM.read_text(), {"/opt/patroni/bin/python3": sys.executable})
     done = subprocess.run(
         ["bash", "-c", text, "edit-yaml", str(folder / name)],
-        env={"PATH": f"{folder}:{os.environ['PATH']}"}, input=answers, capture_output=True, text=True, timeout=60,
-    )  # fmt: skip
+        env={"PATH": f"{folder}:{os.environ['PATH']}"},
+        input=answers,
+        capture_output=True,
+        text=True,
+        timeout=60,
+    )
     return done, calls.read_text().replace(f"{folder}/", "").splitlines()
 
 

@@ -35,8 +35,10 @@ def test_each_repair_is_printed(tmp_path):
     done = run_heal(tmp_path, ssh=ssh)
     assert (done.returncode, done.stderr) == (0, "")
     assert done.stdout.splitlines() == [
-        "heal: db2: started Patroni", "heal: db1: resumed", "heal: both replicas stream",
-    ]  # fmt: skip
+        "heal: db2: started Patroni",
+        "heal: db1: resumed",
+        "heal: both replicas stream",
+    ]
 
 
 def test_node_that_hangs_does_not_stop_it(tmp_path):

@@ -22,7 +22,11 @@ def started(tmp_path, monkeypatch):
 
 def simulate(monkeypatch, *, stores_at, clients, power_off_status=0):
     """Simulate the seconds after the failover, and return the list that gets the name of each program that runs."""
-    clock = SimpleNamespace(now=0.0, monotonic=lambda: clock.now, sleep=lambda s: setattr(clock, "now", clock.now + s))
+
+    def sleep(seconds):
+        clock.now += seconds
+
+    clock = SimpleNamespace(now=0.0, monotonic=lambda: clock.now, sleep=sleep)
     programs = []
 
     def run(command, **_):
@@ -30,7 +34,9 @@ def simulate(monkeypatch, *, stores_at, clients, power_off_status=0):
         return SimpleNamespace(returncode=power_off_status if command[0] == "power-off" else 0)
 
     def query(statement):
-        return [1.0, 1.5, 33.0] if statement == orders.TIMES else 51 if clock.now >= stores_at else 50
+        if statement == orders.TIMES:
+            return [1.0, 1.5, 33.0]
+        return 51 if clock.now >= stores_at else 50
 
     monkeypatch.setattr(orders, "time", clock)
     monkeypatch.setattr(orders, "subprocess", SimpleNamespace(run=run, DEVNULL=None))

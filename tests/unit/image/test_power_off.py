@@ -12,7 +12,11 @@ KEY_RUNS_OUT = 25
 
 def follow(capsys, *, key, sells_at=float("inf"), sees_vacancy_at=0):
     """Follow the death of db1 on a simulated clock; `key` is its owner at the end. Return the result and the lines."""
-    clock = SimpleNamespace(now=0.0, time=lambda: clock.now, sleep=lambda s: setattr(clock, "now", clock.now + s))
+
+    def sleep(seconds):
+        clock.now += seconds
+
+    clock = SimpleNamespace(now=0.0, time=lambda: clock.now, sleep=sleep)
     with patch.multiple(
         power_off,
         time=clock,

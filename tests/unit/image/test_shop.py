@@ -80,7 +80,10 @@ def test_screen_timeline_and_result_give_an_outage_one_length(monkeypatch, capsy
     _, stops, sells = (int(line.split()[0]) for line in capsys.readouterr().out.splitlines())
     figures = from_json(Figures, json.loads((shop.SHOP / "figures").read_text())[result[0]])
     assert [sells - stops] == [outage.seconds for outage in figures.outages] == [round(seconds)]
-    assert result[1:] == [f"Not counted against you: {round(seconds)} s that any failover needs."] * (seconds > 1)
+    if seconds > 1:
+        assert result[1:] == [f"Not counted against you: {round(seconds)} s that any failover needs."]
+    else:
+        assert result[1:] == []
     assert (figures.outage, figures.lost) == (0, 0)
 
 

@@ -75,7 +75,7 @@ def test_stop_ends_a_writer_whose_server_does_not_answer(tmp_path, monkeypatch):
 def test_report_saves_the_figures_of_its_lines(tmp_path, monkeypatch):
     monkeypatch.setattr(ledger, "FOLDER", tmp_path)
     monkeypatch.setattr(ledger, "FIGURES", tmp_path / "figures")
-    monkeypatch.setattr(program, "clock", lambda at: "T")
+    monkeypatch.setattr(program, "format_clock", lambda at: "T")
     (tmp_path / "writer.rows").write_text("1 10.0 pgha1\n2 10.1 pgha1\n4 35.54 pgha2\n")
     connection = MagicMock()
     connection.__enter__().execute().fetchall.return_value = [(1, ""), (3, ""), (4, "")]
