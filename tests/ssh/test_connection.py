@@ -35,9 +35,9 @@ async def test_each_state_is_reported_once(world, machine, seen):
     down = await seen.until("down")
     assert (down.link, node.link_reason) == ("down", down.reason)
     assert "lost" in down.reason
-    told = len(seen)
+    changes_before = len(seen)
     await machine.start()
-    await seen.until("up", after=told)
+    await seen.until("up", after=changes_before)
     assert all(first != second for first, second in itertools.pairwise(seen))
     assert seen[0].link == "connecting"
     assert [change.link for change in seen].count("up") == 2
@@ -47,14 +47,14 @@ async def test_reconnects_on_another_port(world, machine, seen):
     node = world.node(machine, seen, QUICK)
     await seen.until("up")
     before = machine.port
-    told = len(seen)
+    changes_before = len(seen)
     await machine.stop()
-    await seen.until("down", after=told)
+    await seen.until("down", after=changes_before)
     with pytest.raises(LabError) as error:
         await node.run("true")
     assert error.value.node == node.name
     await machine.start()
-    await seen.until("up", after=told)
+    await seen.until("up", after=changes_before)
     assert machine.port != before
     assert (await node.run("echo back")).stdout == "back\n"
 
@@ -99,9 +99,9 @@ async def test_paused_node_ends_a_waiting_command(world, machine, seen):
     assert "stopped answering" in down.reason
     with pytest.raises(LabError, match="stopped answering"):
         await node.run("true")
-    told = len(seen)
+    changes_before = len(seen)
     machine.proxy.thaw()
-    await seen.until("up", after=told)
+    await seen.until("up", after=changes_before)
 
 
 async def test_lost_connection_fails_a_running_command(world, machine):
@@ -127,10 +127,10 @@ async def test_command_stopped_during_a_pause_ends_after_it(world, machine, seen
     machine.proxy.freeze()
     await events.aclose()
     assert process.exists()
-    told = len(seen)
+    changes_before = len(seen)
     machine.proxy.drop()
     machine.proxy.thaw()
-    await seen.until("up", after=told)
+    await seen.until("up", after=changes_before)
     async with asyncio.timeout(60):
         while process.exists():
             await asyncio.sleep(0.05)
@@ -174,13 +174,14 @@ async def test_background_process_of_a_lost_command_survives(world, machine, see
         async with asyncio.timeout(60):
             while machine.running:
                 await asyncio.sleep(0.05)
-        told, began = len(seen), len(machine.environments)
+        changes_before = len(seen)
+        commands_before = len(machine.environments)
         assert machine.proxy
         machine.proxy.drop()
         machine.proxy.thaw()
-        await seen.until("up", after=told)
+        await seen.until("up", after=changes_before)
         async with asyncio.timeout(60):
-            while len(machine.environments) == began or machine.running:
+            while len(machine.environments) == commands_before or machine.running:
                 await asyncio.sleep(0.05)
         await node.close()
         assert process.exists()
@@ -205,12 +206,12 @@ async def test_refused_key_is_reported(world, machine, seen):
 async def test_changed_host_key_prevents_the_login(world, machine, seen):
     world.node(machine, seen, QUICK)
     await seen.until("up")
-    told = len(seen)
+    changes_before = len(seen)
     logins = machine.logins
     await machine.stop()
     machine.host_key = asyncssh.generate_private_key("ssh-ed25519")
     await machine.start()
-    refused = await seen.until("refused", after=told)
+    refused = await seen.until("refused", after=changes_before)
     assert "host key differs" in refused.reason
     assert "keeps their data" in refused.reason
     assert machine.logins == logins
@@ -219,11 +220,11 @@ async def test_changed_host_key_prevents_the_login(world, machine, seen):
 async def test_host_key_of_another_type_counts_as_changed(world, machine, seen):
     world.node(machine, seen, QUICK)
     await seen.until("up")
-    told = len(seen)
+    changes_before = len(seen)
     await machine.stop()
     machine.host_key = asyncssh.generate_private_key("ecdsa-sha2-nistp256")
     await machine.start()
-    assert "host key" in (await seen.until("refused", after=told)).reason
+    assert "host key" in (await seen.until("refused", after=changes_before)).reason
 
 
 async def test_refused_login_is_repaired(world, machine, seen, tmp_path):
@@ -268,9 +269,9 @@ async def test_missing_or_damaged_key_file_is_reported(world, machine, seen, tmp
     world.node(machine, seen, QUICK, key=key)
     refused = await seen.until("refused")
     assert "has no SSH key" in refused.reason and "pghalab rm" not in refused.reason
-    told = len(seen)
+    changes_before = len(seen)
     key.write_text("not a key")
-    assert "is damaged" in (await seen.until("refused", after=told)).reason
+    assert "is damaged" in (await seen.until("refused", after=changes_before)).reason
     key.write_bytes(world.key.read_bytes())
     await seen.until("up")
 
@@ -302,7 +303,7 @@ async def test_unknown_host_key_is_never_trusted(world, machine, seen):
 
 async def test_failing_listener_or_engine_does_not_stop_reconnecting(world, machine):
     answers = [LabError("the engine does not answer.", todo="Start it."), ValueError("unexpected"), None]
-    told = []
+    changes = []
 
     async def endpoint():
         if answers and (answer := answers.pop(0)):
@@ -310,7 +311,7 @@ async def test_failing_listener_or_engine_does_not_stop_reconnecting(world, mach
         return machine.port
 
     def changed(change):
-        told.append(change)
+        changes.append(change)
         raise RuntimeError("a listener that fails")
 
     node = SshNode(
@@ -328,8 +329,8 @@ async def test_failing_listener_or_engine_does_not_stop_reconnecting(world, mach
     async with asyncio.timeout(60):
         while node.link != "up":
             await asyncio.sleep(0.02)
-    assert [change.link for change in told] == ["connecting", "down", "down", "up"]
-    assert told[1].reason == "the engine does not answer. Start it."
+    assert [change.link for change in changes] == ["connecting", "down", "down", "up"]
+    assert changes[1].reason == "the engine does not answer. Start it."
 
 
 async def test_commands_wait_for_the_first_connection(world, machine):

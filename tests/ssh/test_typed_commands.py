@@ -151,8 +151,10 @@ async def test_long_commands_and_several_lines(keys):
     keys.press("\r")
     await keys.until(lambda: len(keys.ended) == 5 and keys.at_prompt)
     assert [(one.command, one.status, one.output, one.alone) for one in keys.ended[2:]] == [
-        ("echo 1", None, "1\n", True), ("echo 2", None, "2\n", True), ("(exit 3)", 3, "", True),
-    ]  # fmt: skip
+        ("echo 1", None, "1\n", True),
+        ("echo 2", None, "2\n", True),
+        ("(exit 3)", 3, "", True),
+    ]
 
 
 async def test_type_ahead_is_not_output(keys):
@@ -182,8 +184,9 @@ async def test_removed_prompt_command_hides_the_status(keys):
     keys.press("false\r")
     await keys.until(lambda: len(keys.ended) == 2)
     assert [(one.command, one.status, one.alone) for one in keys.ended] == [
-        ("unset PROMPT_COMMAND", None, False), ("false", None, False),
-    ]  # fmt: skip
+        ("unset PROMPT_COMMAND", None, False),
+        ("false", None, False),
+    ]
 
 
 async def test_other_shells_have_no_marks(keys):

@@ -132,7 +132,7 @@ class SshConnection:
         self._waiters: list[asyncio.Future[None]] = []
         """The callers of `attempt` that wait for the running attempt."""
         self._next_waiters: list[asyncio.Future[None]] = []
-        """Those that called it later and wait for the next one."""
+        """The callers of `attempt` that wait for the next attempt."""
         self._task: asyncio.Task[None] | None = None
         self.port: int | None = None
         """The port on 127.0.0.1 of the current connection, or None."""
@@ -215,8 +215,8 @@ class SshConnection:
         port = await self._endpoint()
         if port is None:
             raise ConnectionAttemptFailed(NOT_RUNNING)
-        pinned = self._pinned()
-        key = self._private_key()
+        pinned = self._load_host_key()
+        key = self._load_private_key()
         try:
             async with asyncio.timeout(self._connect_factor * self._timeouts.connect):
                 return await ssh.connect(  # type: ignore[no-any-return]
@@ -247,7 +247,7 @@ class SshConnection:
         except (OSError, ssh.Error) as error:
             raise ConnectionAttemptFailed(NO_SSHD) from error
 
-    def _pinned(self) -> asyncssh.SSHKey:
+    def _load_host_key(self) -> asyncssh.SSHKey:
         import asyncssh
 
         text = self._pin()
@@ -261,7 +261,7 @@ class SshConnection:
                 ConnectionFailure("refused", what, OTHER_HOST_KEY.todo, "refused", "host-key")
             ) from error
 
-    def _private_key(self) -> asyncssh.SSHKey:
+    def _load_private_key(self) -> asyncssh.SSHKey:
         import asyncssh
 
         try:
@@ -329,7 +329,8 @@ class SshConnection:
         closed = asyncio.create_task(connection.wait_closed())
         frozen = asyncio.create_task(self._wait_until_frozen(connection), name=f"silence of {self._name}")
         try:
-            self._connection, self.port = connection, connection.get_extra_info("peername")[1]
+            self.port = connection.get_extra_info("peername")[1]
+            self._connection = connection
             self._repaired.clear()
             self._set_failure(None)
             # Callers of `attempt` that came during this attempt are satisfied as well.

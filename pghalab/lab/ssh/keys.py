@@ -39,14 +39,14 @@ def ensure_console_key(folder: Path) -> str:
     except OSError as error:
         raise unusable_file(private, error) from error
     try:
-        if not _holds(public, text):
+        if not _has_text(public, text):
             write_atomic(public, text + "\n", 0o644)
     except OSError as error:
         raise unusable_file(public, error) from error
     return text
 
 
-def _holds(public: Path, text: str) -> bool:
+def _has_text(public: Path, text: str) -> bool:
     try:
         return read_text(public).strip() == text
     except (OSError, UnusableFile):
@@ -108,18 +108,18 @@ class PinnedHostKeys:
     def __init__(self, folder: Path, *, read_only: bool = False) -> None:
         self._path = folder / PINS_NAME
         self._read_only = read_only
-        self._seen: dict[str, str] = {}
+        self._unsaved_pins: dict[str, str] = {}
         self.notices: list[str] = []
         """Messages for the user, such as a damaged file that was renamed."""
 
     def get(self, container_id: str) -> str | None:
         """Return the pinned host key of a container, or None; raises LabError."""
-        return self._seen.get(container_id) or self._read().get(container_id)
+        return self._unsaved_pins.get(container_id) or self._read().get(container_id)
 
     def set(self, container_id: str, public_key: str) -> None:
         """Pin a container's host key; raises LabError."""
         if self._read_only:
-            self._seen[container_id] = public_key.strip()
+            self._unsaved_pins[container_id] = public_key.strip()
             return
         pins = self._read()
         if pins.get(container_id) != public_key.strip():
@@ -147,10 +147,12 @@ class PinnedHostKeys:
         if self._read_only:
             return {}
         try:
-            aside = rename_damaged(self._path)
+            new_path = rename_damaged(self._path)
         except OSError as error:
             raise unusable_file(self._path, error) from error
-        self.notices.append(f"{self._path} was damaged and was renamed to {aside.name}. The host keys are read again.")
+        self.notices.append(
+            f"{self._path} was damaged and was renamed to {new_path.name}. The host keys are read again."
+        )
         _log.warning(self.notices[-1])
         return {}
 

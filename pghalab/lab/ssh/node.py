@@ -43,8 +43,10 @@ if TYPE_CHECKING:
 
     from pghalab.lab.ssh.shell import ShellSession
 
-COMMANDS, PROBES = 3, 5
-"""Parallel commands and probes on a node; sshd's default limit is 10 sessions (MaxSessions in sshd_config(5))."""
+COMMANDS = 3
+"""Parallel commands on a node; sshd's default limit is 10 sessions (MaxSessions in sshd_config(5))."""
+PROBES = 5
+"""Parallel probes on a node."""
 RESERVED = 2
 """Additional sessions, reserved for stopping commands and for measuring the speed."""
 SHELLS = 10
@@ -106,8 +108,8 @@ class SshNode:
             expects_answer=expects_answer,
         )
         self._link.on_connected = self._end_lost_runs
-        self._sessions = {False: asyncio.Semaphore(COMMANDS), True: asyncio.Semaphore(PROBES)}
-        """Free sessions, by whether they are for probes."""
+        self._command_slots = asyncio.Semaphore(COMMANDS)
+        self._probe_slots = asyncio.Semaphore(PROBES)
         self._reserved = asyncio.Semaphore(RESERVED)
         self._shells = asyncio.Semaphore(SHELLS)
         self._tunnels = Tunnels(self._open_channel)
@@ -197,8 +199,9 @@ class SshNode:
                 elif event.exit_status is None:
                     raise self._link.error()
                 else:
-                    out, err = ("".join(output[stream]) for stream in ("stdout", "stderr"))
-                    return CommandOutput(event.exit_status, out, err, event.seconds)
+                    stdout = "".join(output["stdout"])
+                    stderr = "".join(output["stderr"])
+                    return CommandOutput(event.exit_status, stdout, stderr, event.seconds)
         raise self._link.error()
 
     async def stream(
@@ -227,7 +230,7 @@ class SshNode:
         import asyncssh
 
         try:
-            await deadline.wait_for(self._sessions[probe].acquire)
+            await deadline.wait_for(self._get_slots(probe=probe).acquire)
         except TimeoutError as error:
             raise LabError(
                 f"{PROBES if probe else COMMANDS} commands are already running on this node.",
@@ -262,7 +265,7 @@ class SshNode:
         finally:
             if how in ("exited", "lost"):
                 session.close()
-                self._sessions[probe].release()
+                self._get_slots(probe=probe).release()
                 if how == "lost":
                     self._runs_to_end[run] = True
                     if self.link == "up":
@@ -353,8 +356,10 @@ class SshNode:
         """Return how many times longer a computation takes than on an idle machine; None without a connection."""
 
         async def sample() -> float | None:
-            done = await self._run_line(SAMPLE_COMMAND)
-            return parse_slowdown(cast(bytes, done.stderr).decode(errors="replace")) if done else None
+            result = await self._run_line(SAMPLE_COMMAND)
+            if result is None:
+                return None
+            return parse_slowdown(cast(bytes, result.stderr).decode(errors="replace"))
 
         # It outlives its caller, because a session that is cancelled while it opens is never closed.
         if self._sampling is None or self._sampling.done():
@@ -370,21 +375,27 @@ class SshNode:
 
     async def end_orphans(self) -> list[str]:
         """Stop the commands that killed consoles left running on this node, also on other nodes; return their texts."""
-        done = await self._run_line(orphans_line(self._run_prefix))
-        left: dict[str, str] = {}
-        for line in cast(bytes, done.stdout).decode(errors="replace").splitlines() if done else ():
+        result = await self._run_line(orphans_line(self._run_prefix))
+        if result is None:
+            return []
+        commands_by_run: dict[str, str] = {}
+        for line in cast(bytes, result.stdout).decode(errors="replace").splitlines():
             run, _, command = line.partition(" ")
+            command = command.removeprefix("/bin/bash -lc ").strip()
             # The process with the longest command line is the shell with the complete command.
-            left[run] = max(left.get(run, ""), command.removeprefix("/bin/bash -lc ").strip(), key=len)
-        for run in left:
+            commands_by_run[run] = max(commands_by_run.get(run, ""), command, key=len)
+        for run in commands_by_run:
             await self.end_run(run)
             await self._end_on_others(run)
-        return [truncate(command, MAX_COMMAND) for command in left.values()]
+        return [truncate(command, MAX_COMMAND) for command in commands_by_run.values()]
+
+    def _get_slots(self, *, probe: bool) -> asyncio.Semaphore:
+        return self._probe_slots if probe else self._command_slots
 
     async def _run_reserved(self, line: str) -> int | None:
         """Run a line in a reserved session and return its exit status, or None if it could not run."""
-        done = await self._run_line(line)
-        return done.exit_status if done else None
+        result = await self._run_line(line)
+        return result.exit_status if result else None
 
     async def _run_line(self, line: str) -> asyncssh.SSHCompletedProcess | None:
         import asyncssh
@@ -417,7 +428,7 @@ class SshNode:
                     self._runs_to_end.pop(run, None)
                     if not opening.done() or opening.exception():
                         break
-                    if await _ended(session, 1.0):
+                    if await _closes_within(session, 1.0):
                         break
                 if not probe:
                     await self._end_on_others(run)
@@ -428,7 +439,7 @@ class SshNode:
                 opening.exception()
             opening.cancel()
             session.close()
-            self._sessions[probe].release()
+            self._get_slots(probe=probe).release()
 
     async def _finishes(self, session: CommandSession, opening: asyncio.Future[Any]) -> bool:
         """Wait `PATIENCE` seconds for a probe to finish, but not while the node is being closed."""
@@ -453,11 +464,11 @@ class SshNode:
         """Stop the runs that could not be stopped without a connection."""
 
         async def end() -> None:
-            for run, while_it_runs in list(self._runs_to_end.items()):
-                runs = await self._run_reserved(runs_line(run)) if while_it_runs else 0
-                if runs == 1:
+            for run, only_if_running in list(self._runs_to_end.items()):
+                status = await self._run_reserved(runs_line(run)) if only_if_running else 0
+                if status == 1:
                     self._runs_to_end.pop(run, None)
-                elif runs == 0 and await self.end_run(run):
+                elif status == 0 and await self.end_run(run):
                     self._runs_to_end.pop(run, None)
                     await self._end_on_others(run)
 
@@ -476,7 +487,7 @@ class SshNode:
         return LabError(f"cannot open another SSH session: {error}.", node=self._name, kind="busy")
 
 
-async def _ended(session: CommandSession, seconds: float) -> bool:
+async def _closes_within(session: CommandSession, seconds: float) -> bool:
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(seconds):
             await session.closed.wait()

@@ -157,8 +157,9 @@ class CommandSession:
         self._changed = asyncio.Event()
         self._channel: asyncssh.SSHClientChannel[bytes] | None = None
         self._flow: FlowControl | None = None
-        replace = codecs.getincrementaldecoder("utf-8")
-        self._decoders = (replace("replace"), replace("replace"))
+        decoder_class = codecs.getincrementaldecoder("utf-8")
+        self._stdout_decoder = decoder_class(errors="replace")
+        self._stderr_decoder = decoder_class(errors="replace")
 
     async def readable(self) -> bool:
         """Wait for output; False at its end."""
@@ -190,12 +191,12 @@ class CommandSession:
             self._after_exit += size
         if self._flow and self._flow.paused and self.buffered < HIGH_WATER // 2:
             self._flow.resume()
-        yield from self._decoded(is_error, b"".join(parts))
+        yield from self._decode(is_error, b"".join(parts))
 
     def read_rest(self) -> Iterator[Output]:
         """Yield incomplete characters at the end of the output."""
         for is_error in (False, True):
-            yield from self._decoded(is_error, b"", final=True)
+            yield from self._decode(is_error, b"", final=True)
 
     def feed(self, stdin: str | None) -> None:
         """Send the complete input and the end of file."""
@@ -217,8 +218,9 @@ class CommandSession:
         if self._channel:
             self._channel.abort()
 
-    def _decoded(self, is_error: bool, data: bytes, final: bool = False) -> Iterator[Output]:
-        text = self._decoders[is_error].decode(data, final)
+    def _decode(self, is_error: bool, data: bytes, final: bool = False) -> Iterator[Output]:
+        decoder = self._stderr_decoder if is_error else self._stdout_decoder
+        text = decoder.decode(data, final)
         if text:
             yield Output("stderr" if is_error else "stdout", text)
 
@@ -226,7 +228,8 @@ class CommandSession:
 
     def connection_made(self, chan: asyncssh.SSHClientChannel[bytes]) -> None:
         """Store the channel."""
-        self._channel, self._flow = chan, FlowControl(chan)
+        self._channel = chan
+        self._flow = FlowControl(chan)
 
     def session_started(self) -> None:
         """Called when the command has started."""
@@ -249,8 +252,8 @@ class CommandSession:
     # asyncssh names its parameters `signal` and so on, and passes them by position.
     def exit_signal_received(self, name: str, _core_dumped: bool, _message: str, _lang: str) -> None:
         """Store the signal as an exit status, as a shell does."""
-        number = getattr(signal, f"SIG{name}", None)
-        self.exit_status_received(128 + (int(number) if number else 0))
+        number = signal.Signals.__members__.get(f"SIG{name}", 0)
+        self.exit_status_received(128 + number)
 
     def eof_received(self) -> bool:
         """Note the end of the output; the channel stays open for the exit status."""

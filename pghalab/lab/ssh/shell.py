@@ -58,7 +58,7 @@ async def run_shell(node: SshNode, user: User = "root", observer: ShellObserver 
     left = asyncio.Event()
     status_when_left = 0
 
-    def typed() -> None:
+    def on_input() -> None:
         try:
             data = os.read(source, CHUNK)
         except BlockingIOError:  # Another process made the terminal non-blocking.
@@ -74,14 +74,14 @@ async def run_shell(node: SshNode, user: User = "root", observer: ShellObserver 
             loop.remove_reader(source)
             left.set()
 
-    def ended(number: int) -> None:
+    def on_signal(number: int) -> None:
         nonlocal status_when_left
         status_when_left = 128 + number
         left.set()
 
-    def resized() -> None:
-        now = os.get_terminal_size(sink)
-        shell.resize(now.columns, now.lines)
+    def on_resize() -> None:
+        new_size = os.get_terminal_size(sink)
+        shell.resize(new_size.columns, new_size.lines)
 
     def show(data: bytes) -> Awaitable[object]:
         if observer is not None:
@@ -91,15 +91,15 @@ async def run_shell(node: SshNode, user: User = "root", observer: ShellObserver 
 
     # Signals that the caller handles are left alone; the caller then cancels this coroutine.
     fatal = [sign for sign in (signal.SIGTERM, signal.SIGHUP) if signal.getsignal(sign) is signal.SIG_DFL]
-    before = termios.tcgetattr(source)
+    saved_mode = termios.tcgetattr(source)
     tasks = [asyncio.ensure_future(shell.listen(show)), asyncio.ensure_future(left.wait())]
     try:
         tty.setraw(source, termios.TCSADRAIN)
         say(f"{user}@{node.name}: press {LEAVE_NAME} or type `exit` to leave.", end="\r\n")
-        loop.add_reader(source, typed)
-        loop.add_signal_handler(signal.SIGWINCH, resized)
+        loop.add_reader(source, on_input)
+        loop.add_signal_handler(signal.SIGWINCH, on_resize)
         for number in fatal:
-            loop.add_signal_handler(number, ended, number)
+            loop.add_signal_handler(number, on_signal, number)
         await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         if left.is_set():
             return status_when_left
@@ -114,7 +114,7 @@ async def run_shell(node: SshNode, user: User = "root", observer: ShellObserver 
         for task in tasks:
             task.cancel()
         # TCSAFLUSH discards unread input, which must not reach the host's shell.
-        termios.tcsetattr(source, termios.TCSAFLUSH, before)
+        termios.tcsetattr(source, termios.TCSAFLUSH, saved_mode)
         say()
         await shell.close()
 
@@ -161,7 +161,8 @@ class ShellSession(asyncssh.SSHClientSession[bytes]):
 
     async def listen(self, listener: Listener) -> None:
         """Pass the output to `listener` until the shell ends or the connection is lost; raises its exceptions."""
-        self._listener, self._context = listener, contextvars.copy_context()
+        self._listener = listener
+        self._context = contextvars.copy_context()
         try:
             self._continue()
             await asyncio.shield(self._ended)
@@ -189,7 +190,8 @@ class ShellSession(asyncssh.SSHClientSession[bytes]):
 
     def connection_made(self, chan: asyncssh.SSHClientChannel[bytes]) -> None:
         """Store the channel."""
-        self._channel, self._flow = chan, FlowControl(chan)
+        self._channel = chan
+        self._flow = FlowControl(chan)
 
     def data_received(self, data: bytes, datatype: asyncssh.DataType) -> None:
         """Pass output to the listener, or buffer it."""

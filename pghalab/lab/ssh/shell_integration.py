@@ -27,14 +27,15 @@ _WHO = rf"{_SHELL};(?P<user>[A-Za-z0-9_.-]{{1,32}});(?P<node>[A-Za-z0-9_.-]{{1,6
 
 
 @cache
-def _mark() -> re.Pattern[str]:
+def _compile_marks() -> dict[str, re.Pattern[str]]:
+    """Return the pattern of each kind of mark, by its first letter."""
     # Compiled on first use, to shorten startup.
-    return re.compile(
-        rf"A;{_WHO}|B;{_SHELL.replace('shell', 'shown')}"
-        rf"|C;{_WHO.replace('shell', 'of').replace('user', 'whose').replace('node', 'where')}"
-        r";(?P<size>\d{1,7});(?P<text>[A-Za-z0-9+/]*={0,2})"
-        rf"|D;{_SHELL.replace('shell', 'ended')};(?P<status>\d{{1,3}})"
-    )
+    return {
+        "A": re.compile(_WHO),
+        "B": re.compile(_SHELL),
+        "C": re.compile(_WHO + r";(?P<size>\d{1,7});(?P<text>[A-Za-z0-9+/]*={0,2})"),
+        "D": re.compile(_SHELL + r";(?P<status>\d{1,3})"),
+    }
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,7 +99,7 @@ class ShellIntegrationParser:
         self._decoder = codecs.getincrementaldecoder("utf-8")("replace")
         self.prompts = 0
         """The number of prompts shown. There is none between two lines that were pasted together."""
-        self._fresh = False
+        self._expects_prompt = False
         """Whether a new prompt is about to be shown."""
 
     @property
@@ -120,7 +121,7 @@ class ShellIntegrationParser:
             end = _END.search(data, start + len(_INTRODUCER), start + LONGEST)
             if end is None and len(data) - start < LONGEST:
                 break
-            events += self._printed(data[at:start])
+            events += self._decode_output(data[at:start])
             at = start + len(_INTRODUCER)
             if end is None:
                 continue
@@ -133,50 +134,56 @@ class ShellIntegrationParser:
             else:
                 at = end.start()
         keep = start if start >= 0 else _incomplete_start(data)
-        events += self._printed(data[at:keep])
+        events += self._decode_output(data[at:keep])
         self._incomplete = data[keep:]
         return events
 
     def close(self) -> list[Mark]:
         """Return the remaining events at the end of the output."""
-        events = list(self._printed(self._incomplete))
+        events = list(self._decode_output(self._incomplete))
         self._incomplete = b""
         while self._shells:
             events += self._leave_shell()
         return events
 
-    def _printed(self, data: bytes) -> Iterator[Mark]:
-        if data and self._shells and self._shells[-1].runs and (text := self._decoder.decode(data)):
+    def _decode_output(self, data: bytes) -> Iterator[Mark]:
+        if not data or not self._shells or not self._shells[-1].runs:
+            return
+        if text := self._decoder.decode(data):
             yield OutputMark(self._shells[-1].id, text)
 
     def _parse_mark(self, mark: bytes) -> Iterator[Mark]:
-        match = _mark().fullmatch(mark.decode("ascii"))
+        kind, _, fields = mark.decode("ascii").partition(";")
+        pattern = _compile_marks().get(kind)
+        match = pattern.fullmatch(fields) if pattern else None
         if match is None:
             return
         groups = match.groupdict()
-        if groups["shell"]:
+        if kind == "A":
             yield from self._enter(groups["shell"], groups["user"], groups["node"])
             yield from self._end(None)
-            self._fresh = True
+            self._expects_prompt = True
             yield PromptMark(groups["shell"], groups["user"], groups["node"])
-        elif groups["shown"]:
+        elif kind == "B":
             # A prompt that is only redrawn, for example after a resize, does not count.
-            self.prompts += self._fresh or not self.at_prompt
-            self._fresh = False
+            if self._expects_prompt or not self.at_prompt:
+                self.prompts += 1
+            self._expects_prompt = False
             # The end mark of the command is missing, so its end and status are unknown.
-            if self._shells and self._shells[-1].id == groups["shown"]:
+            if self._shells and self._shells[-1].id == groups["shell"]:
                 self._shells[-1].whole = False
                 yield from self._end(None)
-        elif groups["of"]:
-            yield from self._enter(groups["of"], groups["whose"], groups["where"])
+        elif kind == "C":
+            yield from self._enter(groups["shell"], groups["user"], groups["node"])
             yield from self._end(None)
             shell = self._shells[-1]
             shell.runs = True
             shell.whole = True
             self._decoder.reset()
-            yield StartMark(shell.id, shell.user, shell.node, _text(groups["text"]) if int(groups["size"]) else "")
-        elif groups["ended"] in [shell.id for shell in self._shells]:
-            yield from self._back_to(groups["ended"])
+            command = _decode_command(groups["text"]) if int(groups["size"]) else ""
+            yield StartMark(shell.id, shell.user, shell.node, command)
+        elif kind == "D" and groups["shell"] in [shell.id for shell in self._shells]:
+            yield from self._back_to(groups["shell"])
             yield from self._end(int(groups["status"]))
 
     def _enter(self, shell: str, user: str, node: str) -> Iterator[Mark]:
@@ -221,7 +228,7 @@ def _incomplete_start(data: bytes) -> int:
     return start if start >= 0 and _INTRODUCER.startswith(data[start:]) else len(data)
 
 
-def _text(encoded: str) -> str:
+def _decode_command(encoded: str) -> str:
     try:
         return base64.b64decode(encoded, validate=True)[:LONGEST_TEXT].decode(errors="replace")
     except (binascii.Error, ValueError):

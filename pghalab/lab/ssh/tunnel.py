@@ -123,7 +123,9 @@ class Tunnels:
         """
         async with self._opening:
             plain = await self._open((host, port, False), lambda: self._connect(host, port))
-            return await self._open((host, port, True), lambda: connect_with_tls(plain.socket)) if tls else plain
+            if not tls:
+                return plain
+            return await self._open((host, port, True), lambda: connect_with_tls(plain.socket))
 
     async def _open(self, key: tuple[str, int, bool], connect: Callable[[], Awaitable[Connection]]) -> Tunnel:
         if key not in self._tunnels:
