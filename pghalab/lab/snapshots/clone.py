@@ -40,7 +40,8 @@ def fits(settings: LabSettings, snapshot: SnapshotInfo) -> bool:
     stored = recorded_settings.from_labels(snapshot.settings)
     if (snapshot.lab, snapshot.image) != (settings.name, settings.image):
         return False
-    return not recorded_settings.describe_differences(settings, stored)[0]
+    differences, _ = recorded_settings.describe_differences(settings, stored)
+    return not differences
 
 
 async def clone_snapshot(engine: Engine, settings: LabSettings, source: SnapshotInfo, report: Report) -> Clone:
@@ -67,9 +68,15 @@ async def clone_snapshot(engine: Engine, settings: LabSettings, source: Snapshot
         password, size = await _copy(engine, settings, source, name)
         fitted = _fit(settings, source, password)
         snapshot = replace(
-            source, name=name, lab=settings.name, origin=source.lab, automatic=False, size=size,
-            network=settings.network, settings=dict(recorded_settings.to_labels(fitted)),
-        )  # fmt: skip
+            source,
+            name=name,
+            lab=settings.name,
+            origin=source.lab,
+            automatic=False,
+            size=size,
+            network=settings.network,
+            settings=dict(recorded_settings.to_labels(fitted)),
+        )
         await create.finish_snapshot(engine, settings, snapshot)
     except BaseException:
         await finish_uncancelled(create.remove_unfinished(engine, settings))
@@ -85,11 +92,11 @@ async def _copy(engine: Engine, settings: LabSettings, source: SnapshotInfo, nam
     """Copy and rewrite the data in a container; return the password in it and its size."""
     volume = data_volume(source.lab, source.name)
     old = recorded_settings.from_labels(source.settings)
-    words = (f"{scripts.FROM}/{volume}", scripts.TO, settings.containers or settings.prefix, old.subnet or "")
+    arguments = (f"{scripts.FROM}/{volume}", scripts.TO, settings.containers or settings.prefix, old.subnet or "")
     async with scripts.copy_container(engine, settings, name, [volume], back=False) as copier:
         printed = await engine.run_in(
             copier,
-            [PYTHON, "-I", "-c", _read_script(), *words, settings.subnet],
+            [PYTHON, "-I", "-c", _read_script(), *arguments, settings.subnet],
             # The threads of etcd wake each other.
             {"GOMAXPROCS": "1"},
         )

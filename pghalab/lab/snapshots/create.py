@@ -80,47 +80,60 @@ async def create_snapshot(
             todo=f"Choose another name, or remove the snapshot: pghalab snapshot --remove {name}",
             kind="taken",
         )
-    named = name
-    name = name or automatic_name(time.time(), existing, place.before)
+    if not name:
+        automatic = True
+        name = automatic_name(time.time(), existing, place.before)
     nodes = await lifecycle.fetch_nodes(engine, settings)
     lab_volumes = tuple(
-        volume.name for volume in volumes if volume.lab == settings.name and not _is_snapshots(volume.labels)
+        volume.name for volume in volumes if volume.lab == settings.name and not _belongs_to_snapshot(volume.labels)
     )
     _require_data_and_no_paused_node(settings, nodes, lab_volumes)
     running = {node: container for node, container in nodes.items() if container.state == "running"}
-    parts = ProgressReporter(report, 4)
-    parts.next("measuring the volumes")
+    progress = ProgressReporter(report, 4)
+    progress.next("measuring the volumes")
     try:
-        await make_snapshot_volume(
-            engine, settings, name, data_volume(settings.name, name),
-            **{PAUSED_LABEL: " ".join(container.id for container in running.values())},
-        )  # fmt: skip
+        labels = {PAUSED_LABEL: " ".join(container.id for container in running.values())}
+        await make_snapshot_volume(engine, settings, name, data_volume(settings.name, name), **labels)
         async with scripts.copy_container(engine, settings, name, lab_volumes, back=False) as copier:
-            free = await _require_room(engine, copier, report)
-            parts.next("copying the volumes while the nodes run")
+            free = await _require_free_space(engine, copier, report)
+            progress.next("copying the volumes while the nodes run")
             services = await _save_node_files(engine, running)
             report(f"{_describe(services)}\n")
             await scripts.run_script(engine, copier, scripts.COPY_FIRST)
-            parts.next("copying the latest changes while the nodes are paused")
+            progress.next("copying the latest changes while the nodes are paused")
             paused_at, frozen = await _copy_changes(engine, copier, running)
             report(f"the nodes were paused for {frozen:.1f} s\n" if running else "no node is running\n")
-            parts.next("writing the snapshot to disk")
+            progress.next("writing the snapshot to disk")
             await _remove_saved_files(engine, running)
             size = int(await scripts.run_script(engine, copier, scripts.KEEP))
         snapshot = SnapshotInfo(
-            name=name, lab=settings.name, format=FORMAT, automatic=automatic or not named, made=paused_at,
-            frozen=frozen, size=size, image=settings.image, versions=dict(versions or {}), network=settings.network,
-            settings=dict(recorded_settings.to_labels(settings)), running=tuple(running), etcd=services.etcd,
-            patroni=services.patroni, leader=services.leader, writers=services.writers,
-            proxies=services.proxies, place=place, pghalab=__version__,
-        )  # fmt: skip
+            name=name,
+            lab=settings.name,
+            format=FORMAT,
+            automatic=automatic,
+            made=paused_at,
+            frozen=frozen,
+            size=size,
+            image=settings.image,
+            versions=dict(versions or {}),
+            network=settings.network,
+            settings=dict(recorded_settings.to_labels(settings)),
+            running=tuple(running),
+            etcd=services.etcd,
+            patroni=services.patroni,
+            leader=services.leader,
+            writers=services.writers,
+            proxies=services.proxies,
+            place=place,
+            pghalab=__version__,
+        )
         await finish_snapshot(engine, settings, snapshot)
     except BaseException:
         await finish_uncancelled(remove_unfinished(engine, settings))
         raise
     report(f"snapshot {name}: {megabytes(size)}\n")
-    for gone in await store.prune(engine, settings.name, free=free - size):
-        report(f"old automatic snapshot {gone} removed\n")
+    for removed in await store.prune(engine, settings.name, free=free - size):
+        report(f"old automatic snapshot {removed} removed\n")
     return snapshot
 
 
@@ -132,29 +145,27 @@ async def remove_unfinished(engine: Engine, settings: LabSettings) -> list[str]:
     notices = []
     volumes = await engine.volumes()
     incomplete = store.unfinished(volumes, settings.name)
-    frozen = store.find_pausable_containers(volumes, settings.name)
+    pausable = store.find_pausable_containers(volumes, settings.name)
     existing = await engine.lab_containers(settings.name)
-    paused = [container for container in existing if container.id in frozen and container.state == "paused"]
+    paused = [container for container in existing if container.id in pausable and container.state == "paused"]
     await lifecycle.run_all(_resume(engine, container) for container in paused)
     if paused:
         notices.append(f"{join_names(container.name for container in paused)} resumed after an interrupted snapshot")
     for container in await scripts.find_copy_containers(engine, settings.name):
         await scripts.remove_copy_container(engine, container.id)
-    await _remove_saved_files(
-        engine,
-        {
-            container.name: container
-            for container in existing
-            if container.id in frozen and container.state in ("running", "paused")
-        },
-    )
+    running = {
+        container.name: container
+        for container in existing
+        if container.id in pausable and container.state in ("running", "paused")
+    }
+    await _remove_saved_files(engine, running)
     for volume in incomplete:
         await store.remove_volume(engine, volume)
     names = dict.fromkeys(labels[SNAPSHOT_LABEL] for labels in incomplete.values())
     return [*notices, *(f"unfinished snapshot {name} removed" for name in names)]
 
 
-def _is_snapshots(pairs: tuple[tuple[str, str], ...]) -> bool:
+def _belongs_to_snapshot(pairs: tuple[tuple[str, str], ...]) -> bool:
     return any(key.startswith(("pghalab.snapshot", "pghalab.restore")) for key, _ in pairs)
 
 
@@ -181,9 +192,8 @@ async def finish_snapshot(engine: Engine, settings: LabSettings, snapshot: Snaps
 async def make_snapshot_volume(engine: Engine, settings: LabSettings, name: str, volume: str, **more: str) -> None:
     """Create a volume of a snapshot; raises LabError, also if it exists."""
     created: list[str] = []
-    await create.make_volume(
-        engine, VolumeSpec(volume, tuple(snapshot_labels(settings.name, name, **more).items())), created
-    )
+    labels = snapshot_labels(settings.name, name, **more)
+    await create.make_volume(engine, VolumeSpec(volume, tuple(labels.items())), created)
     if not created:
         raise LabError(
             f"The volume {volume} already exists and is not a snapshot of this lab. It was not changed.",
@@ -192,9 +202,10 @@ async def make_snapshot_volume(engine: Engine, settings: LabSettings, name: str,
         )
 
 
-async def _require_room(engine: Engine, copier: str, report: Report) -> int:
+async def _require_free_space(engine: Engine, copier: str, report: Report) -> int:
     """Return the free bytes on the engine's disk; raises LabError if they are not enough."""
-    used, free = (int(line) for line in (await scripts.run_script(engine, copier, scripts.MEASURE)).split())
+    output = await scripts.run_script(engine, copier, scripts.MEASURE)
+    used, free = map(int, output.split())
     if used + RESERVE > free:
         raise disk_space_error(used + RESERVE, free, "a snapshot of this lab")
     report(f"the lab's volumes take {megabytes(used)}\n")
@@ -217,16 +228,15 @@ async def _save_node_files(engine: Engine, running: Mapping[str, FoundContainer]
     services: dict[str, list[str]] = {}
 
     async def save_node(name: str, container: FoundContainer) -> None:
-        services[name] = (
-            await scripts.run_on_node(engine, name, container, scripts.SAVE, str(container.created))
-        ).split()
+        output = await scripts.run_on_node(engine, name, container, scripts.SAVE, str(container.created))
+        services[name] = output.split()
 
     await lifecycle.run_all(save_node(name, container) for name, container in running.items())
     nodes = {
-        word: tuple(name for name in running if word in services[name])
-        for word in ("etcd", "patroni", "leader", "writer", *scripts.PROXIES)
+        service: tuple(name for name in running if service in services[name])
+        for service in ("etcd", "patroni", "leader", "writer", *scripts.PROXIES)
     }
-    proxies = tuple(name for name in running if any(name in nodes[word] for word in scripts.PROXIES))
+    proxies = tuple(name for name in running if any(name in nodes[service] for service in scripts.PROXIES))
     # During a leader change, two nodes may report that they lead. Then the leader is unknown.
     leader = nodes["leader"][0] if len(nodes["leader"]) == 1 else ""
     return _Running(nodes["etcd"], nodes["patroni"], leader, nodes["writer"], proxies)
@@ -280,7 +290,11 @@ async def _remove_saved_files(engine: Engine, running: Mapping[str, FoundContain
 
 
 def _describe(services: _Running) -> str:
-    words = [f"etcd is running on {join_names(services.etcd)}"] if services.etcd else []
-    words += [f"Patroni on {join_names(services.patroni)}"] if services.patroni else []
-    words += [f"{services.leader} is the leader"] if services.leader else []
-    return ", ".join(words) or "neither etcd nor Patroni is running"
+    parts = []
+    if services.etcd:
+        parts.append(f"etcd is running on {join_names(services.etcd)}")
+    if services.patroni:
+        parts.append(f"Patroni on {join_names(services.patroni)}")
+    if services.leader:
+        parts.append(f"{services.leader} is the leader")
+    return ", ".join(parts) or "neither etcd nor Patroni is running"

@@ -99,7 +99,9 @@ class SnapshotManager:
         settings = self._settings()
         for notice in await create.remove_unfinished(engine, settings):
             report(f"{notice}\n")
-        name = store.restoring(await engine.volumes(), settings.name) if finish else ""
+        if not finish:
+            return
+        name = store.restoring(await engine.volumes(), settings.name)
         if name:
             report(f"finishing the interrupted restore of snapshot {name}\n")
             await self.restore(name, lambda _: None, report)
@@ -108,7 +110,9 @@ class SnapshotManager:
         """Add a notice if a restore is unfinished, for a console that may not finish it."""
         with contextlib.suppress(LabError):  # The lab reports an engine that does not answer.
             lab = self._settings().name
-            if name := store.restoring(await (await self._engine()).volumes(), lab):
+            engine = await self._engine()
+            name = store.restoring(await engine.volumes(), lab)
+            if name:
                 self.notices.append(
                     complete_commands(
                         f"The restore of snapshot {name} is not finished. If no console runs it, continue: "
@@ -119,7 +123,8 @@ class SnapshotManager:
     async def repair_on_open(self) -> None:
         """Repair a lab that is being opened, unless another process changes it, and report it in `notices`."""
         try:
-            engine, lab = await self._engine(), self._settings().name
+            engine = await self._engine()
+            lab = self._settings().name
             volumes = await engine.volumes()
             if not store.unfinished(volumes, lab) and not store.restoring(volumes, lab):
                 return

@@ -51,7 +51,7 @@ async def restore(
     """
     volumes = await engine.volumes()
     snapshot = store.find(volumes, settings.name, name)
-    _require_fits(settings, snapshot, versions or {})
+    _require_compatible(settings, snapshot, versions or {})
     _, survey = await planning.check_plan(engine, settings, auto=False)
     plan = plan_deployment(settings, "")
     existing = {volume.name for volume in survey.volumes}
@@ -60,19 +60,19 @@ async def restore(
         create.make_volume(engine, volume, created) for volume in plan.volumes if volume.name not in existing
     )
     began = time.monotonic()
-    parts = ProgressReporter(report, 5)
-    parts.next("checking the disk space", f"restoring snapshot {snapshot.name}: {snapshot.services}\n")
+    progress = ProgressReporter(report, 5)
+    progress.next("checking the disk space", f"restoring snapshot {snapshot.name}: {snapshot.services}\n")
     started = False
     try:
         async with scripts.copy_container(
             engine, settings, snapshot.name, [volume.name for volume in plan.volumes], back=True
         ) as copier:
-            await _require_room(engine, copier, snapshot)
+            await _require_free_space(engine, copier, snapshot)
             started = True
             # Before the marker: if the process is killed in between, the lab is unchanged.
             on_start(snapshot)
             await _mark_restore(engine, settings, snapshot.name)
-            parts.next(f"removing the nodes and copying {megabytes(snapshot.size)}")
+            progress.next(f"removing the nodes and copying {megabytes(snapshot.size)}")
             # Killed at once, because their data is replaced anyway.
             await lifecycle.stop(engine, settings, lambda _: None, seconds=0, save=False)
             # New containers, so that no changes outside the volumes remain.
@@ -87,7 +87,7 @@ async def restore(
         if not started:
             await finish_uncancelled(lifecycle.run_all(store.remove_volume(engine, volume) for volume in created))
     report(f"{megabytes(snapshot.size)} restored in {time.monotonic() - began:.1f} s\n")
-    parts.next("recreating the nodes")
+    progress.next("recreating the nodes")
     await up(lambda _: None)
     nodes = await lifecycle.fetch_nodes(engine, settings)
     running = {node: container for node, container in nodes.items() if node in snapshot.running}
@@ -95,7 +95,7 @@ async def restore(
         report(f"{join_names(running)} recreated and started\n")
     await _run_on(engine, running, scripts.FILES)
     try:
-        await _start_services(engine, settings, snapshot, running, report, parts, speed)
+        await _start_services(engine, settings, snapshot, running, report, progress, speed)
         await _run_on(engine, nodes, scripts.FORGET)
         await lifecycle.run_in_turn(
             engine.call(f"Stopping {node}", engine.api.stop, container.id, timeout=lifecycle.STOP_SECONDS)
@@ -110,31 +110,34 @@ async def restore(
     return snapshot
 
 
-async def _require_room(engine: Engine, copier: str, snapshot: SnapshotInfo) -> None:
-    used, free = (int(line) for line in (await scripts.run_script(engine, copier, scripts.MEASURE)).split())
+async def _require_free_space(engine: Engine, copier: str, snapshot: SnapshotInfo) -> None:
+    output = await scripts.run_script(engine, copier, scripts.MEASURE)
+    used, free = map(int, output.split())
     if snapshot.size + RESERVE > used + free:
         raise disk_space_error(snapshot.size + RESERVE - used, free, f"restoring snapshot {snapshot.name}")
 
 
-def _require_fits(settings: LabSettings, snapshot: SnapshotInfo, versions: Mapping[str, str]) -> None:
+def _require_compatible(settings: LabSettings, snapshot: SnapshotInfo, versions: Mapping[str, str]) -> None:
     if snapshot.format > FORMAT:
         raise LabError(
             f"Snapshot {snapshot.name} was created by a newer pghalab release.", todo="Update pghalab.", kind="differs"
         )
-    differs, again = recorded_settings.describe_differences(settings, recorded_settings.from_labels(snapshot.settings))
-    if differs:
+    stored = recorded_settings.from_labels(snapshot.settings)
+    differences, command = recorded_settings.describe_differences(settings, stored)
+    if differences:
         raise LabError(
-            f"Snapshot {snapshot.name} was taken with other settings: {', '.join(differs)}.",
+            f"Snapshot {snapshot.name} was taken with other settings: {', '.join(differences)}.",
             todo=f"Recreate the lab with these settings: pghalab down (without -f, which deletes the snapshots), "
-            f"then {again}",
+            f"then {command}",
             kind="differs",
         )
-    for program, parts in (("postgresql", 1), ("etcd", 2)):
-        was = snapshot.versions.get(program, "")
-        now = versions.get(program, "")
-        if was and now and was.split(".")[:parts] != now.split(".")[:parts]:
+    for program, major_parts in (("postgresql", 1), ("etcd", 2)):
+        saved = snapshot.versions.get(program, "")
+        current = versions.get(program, "")
+        if saved and current and saved.split(".")[:major_parts] != current.split(".")[:major_parts]:
             raise LabError(
-                f"Snapshot {snapshot.name} contains data of {program} {was}, but image {settings.image} has {now}.",
+                f"Snapshot {snapshot.name} contains data of {program} {saved}, "
+                f"but image {settings.image} has {current}.",
                 todo=f"Restore it with the original image ({snapshot.image}).",
                 kind="differs",
             )
@@ -154,26 +157,26 @@ async def _start_services(
     snapshot: SnapshotInfo,
     running: Mapping[str, FoundContainer],
     report: Report,
-    parts: ProgressReporter,
+    progress: ProgressReporter,
     speed: SpeedMeter,
 ) -> None:
     """Start the services that were running: etcd, then Patroni on the leader, then Patroni on the other nodes."""
 
-    def of(names: tuple[str, ...]) -> dict[str, FoundContainer]:
+    def select_running(names: tuple[str, ...]) -> dict[str, FoundContainer]:
         return {name: running[name] for name in names if name in running}
 
-    etcd = of(snapshot.etcd)
-    patroni = of(snapshot.patroni)
-    parts.next("starting etcd" if etcd else "etcd was not running")
+    etcd = select_running(snapshot.etcd)
+    patroni = select_running(snapshot.patroni)
+    progress.next("starting etcd" if etcd else "etcd was not running")
     await _run_on(engine, etcd, scripts.START, "etcd")
     # Without a majority, etcd did not answer before the snapshot either.
     if 2 * len(etcd) > settings.nodes:
         silent = await wait_on_nodes(engine, etcd, scripts.ETCD_ANSWERS, Deadline(ETCD_SECONDS, speed))
-        if answer := [name for name in etcd if name not in silent]:
-            report(f"etcd answers on {join_names(answer)}\n")
+        if answering := [name for name in etcd if name not in silent]:
+            report(f"etcd answers on {join_names(answering)}\n")
         if silent:
             report(f"etcd does not answer yet on {join_names(silent)}\n")
-    parts.next("starting Patroni" if patroni else "Patroni was not running")
+    progress.next("starting Patroni" if patroni else "Patroni was not running")
     leader = {name: container for name, container in patroni.items() if name == snapshot.leader}
     await _run_on(engine, leader, scripts.START, "patroni")
     deadline = Deadline(LEADS_SECONDS, speed)
@@ -192,14 +195,14 @@ async def _start_services(
     if others:
         report(f"Patroni started on {join_names(others)}\n")
     for program in scripts.PROXIES:
-        await _run_on(engine, of(snapshot.proxies), scripts.START, program)
-    await _run_on(engine, of(snapshot.writers), scripts.START, "writer")
+        await _run_on(engine, select_running(snapshot.proxies), scripts.START, program)
+    await _run_on(engine, select_running(snapshot.writers), scripts.START, "writer")
 
 
-async def _run_on(engine: Engine, nodes: Mapping[str, FoundContainer], script: str, *words: str) -> None:
+async def _run_on(engine: Engine, nodes: Mapping[str, FoundContainer], script: str, *arguments: str) -> None:
     """Run a script on several nodes in parallel; raises LabError that names the node."""
     await lifecycle.run_all(
-        scripts.run_on_node(engine, name, container, script, *words) for name, container in nodes.items()
+        scripts.run_on_node(engine, name, container, script, *arguments) for name, container in nodes.items()
     )
 
 

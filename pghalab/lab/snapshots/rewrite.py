@@ -27,8 +27,10 @@ FIRST_HOST = 10
 """Node 1 has the address `<subnet>.10`."""
 TOKEN = "pgha-token"
 """etcd derives the IDs of members from this token and their URLs, as in a new cluster with these addresses."""
-CLIENTS, PEERS = "http://127.0.0.1:12379", "http://127.0.0.1:12380"
-"""The addresses of the temporary etcd."""
+CLIENTS = "http://127.0.0.1:12379"
+"""The client URL of the temporary etcd."""
+PEERS = "http://127.0.0.1:12380"
+"""The peer URL of the temporary etcd."""
 ETCD_SECONDS = 30.0
 SETTLED = 0.5
 """Seconds without a change after which a member's list is complete."""
@@ -44,10 +46,12 @@ class Problem(Exception):
 
 def run(*words: str | Path, text: bytes = b"") -> bytes:
     """Run a program and return its output; raises Problem if it fails."""
-    done = subprocess.run([str(word) for word in words], input=text, capture_output=True)
-    if done.returncode:
-        raise Problem(f"{words[0]} failed: {' '.join(done.stderr.decode(errors='replace').strip().splitlines()[-1:])}")
-    return done.stdout
+    result = subprocess.run([str(word) for word in words], input=text, capture_output=True)
+    if result.returncode:
+        lines = result.stderr.decode(errors="replace").strip().splitlines()
+        reason = lines[-1] if lines else ""
+        raise Problem(f"{words[0]} failed: {reason}")
+    return result.stdout
 
 
 def disk_usage(folder: Path) -> int:
@@ -92,7 +96,8 @@ class AddressChange:
                     archive.addfile(member, file)
                 else:
                     content = file.read()
-                    content = content if b"\0" in content else self.apply(content)
+                    if b"\0" not in content:
+                        content = self.apply(content)
                     member.size = len(content)
                     archive.addfile(member, io.BytesIO(content))
         os.chown(new, owner.st_uid, owner.st_gid)
@@ -113,8 +118,9 @@ def copy_volumes(source: Path, target: Path, prefix: str) -> None:
     size = disk_usage(source)
     free = shutil.disk_usage(target).free
     # The copy, and the volumes of the new lab.
-    if 2 * size + RESERVE > free:
-        raise Problem(f"The copy needs {(2 * size + RESERVE) / 2**30:.1f} GiB, but {free / 2**30:.1f} GiB are free.")
+    needed = 2 * size + RESERVE
+    if needed > free:
+        raise Problem(f"The copy needs {needed / 2**30:.1f} GiB, but {free / 2**30:.1f} GiB are free.")
     for volume in sorted(source.iterdir()):
         run("cp", "-a", "--sparse=always", "--reflink=auto", volume, target / rename_volume(volume.name, prefix))
 
@@ -153,7 +159,9 @@ def read_password(keys: Path) -> str:
                 file = archive.extractfile("var/lib/postgresql/.pgpass")
             except KeyError:
                 continue
-            for line in file.read().decode().splitlines() if file else ():
+            if file is None:
+                continue
+            for line in file.read().decode().splitlines():
                 if line.startswith("*:*:*:postgres:"):
                     return re.sub(r"\\(.)", r"\1", line.removeprefix("*:*:*:postgres:"))
     return ""
@@ -172,14 +180,13 @@ class TemporaryEtcd:
     """An etcd that runs on one member's data, reachable from this machine only."""
 
     def __init__(self, folder: Path, *options: str) -> None:
-        self._process = subprocess.Popen(
-            [
-                "etcd", "--data-dir", folder, "--name", "copy", "--listen-peer-urls", PEERS, "--listen-client-urls",
-                CLIENTS, "--advertise-client-urls", CLIENTS, "--initial-advertise-peer-urls", PEERS,
-                "--initial-cluster", f"copy={PEERS}", "--heartbeat-interval", "10", "--election-timeout", "100",
-                "--log-level", "error", "--unsafe-no-fsync", *options,
-            ]
-        )  # fmt: skip
+        command = ["etcd", "--data-dir", str(folder), "--name", "copy"]
+        command += ["--listen-peer-urls", PEERS, "--listen-client-urls", CLIENTS]
+        command += ["--advertise-client-urls", CLIENTS, "--initial-advertise-peer-urls", PEERS]
+        command += ["--initial-cluster", f"copy={PEERS}"]
+        command += ["--heartbeat-interval", "10", "--election-timeout", "100"]
+        command += ["--log-level", "error", "--unsafe-no-fsync", *options]
+        self._process = subprocess.Popen(command)
 
     def __enter__(self) -> TemporaryEtcd:
         return self
@@ -231,9 +238,8 @@ def find_newest(folders: Sequence[Path]) -> Path:
     """Return the member's data with the latest change."""
 
     def read_revision(folder: Path) -> int:
-        return int(
-            json.loads(run("etcdutl", "snapshot", "status", folder / "member/snap/db", "-w", "json"))["revision"]
-        )
+        status = run("etcdutl", "snapshot", "status", folder / "member/snap/db", "-w", "json")
+        return int(json.loads(status)["revision"])
 
     return max(folders, key=read_revision)
 
@@ -257,9 +263,12 @@ def rewrite_etcd(folders: Mapping[int, Path], change: AddressChange) -> None:
         client = ("etcdctl", "--endpoints", CLIENTS)
         with TemporaryEtcd(newest, "--force-new-cluster") as etcd:
             etcd.wait_until_healthy()
-            for pair in json.loads(run(*client, "get", "", "--prefix", "-w", "json")).get("kvs", ()):
-                key, value = (base64.b64decode(pair.get(part, "")) for part in ("key", "value"))
-                if (changed := change.apply(value)) != value:
+            listing = json.loads(run(*client, "get", "", "--prefix", "-w", "json"))
+            for pair in listing.get("kvs", ()):
+                key = base64.b64decode(pair.get("key", ""))
+                value = base64.b64decode(pair.get("value", ""))
+                changed = change.apply(value)
+                if changed != value:
                     lease = ["--ignore-lease"] if pair.get("lease") else []
                     run(*client, "put", *lease, "--", os.fsdecode(key), text=changed)
             run(*client, "snapshot", "save", saved)
@@ -280,11 +289,9 @@ def rewrite_etcd(folders: Mapping[int, Path], change: AddressChange) -> None:
                 continue
             member, member_urls = urls[number]
             restored = temporary / str(number)
-            run(
-                "etcdutl", "snapshot", "restore", saved, "--name", member, "--initial-cluster", cluster,
-                "--initial-cluster-token", TOKEN, "--initial-advertise-peer-urls", ",".join(member_urls),
-                "--data-dir", restored,
-            )  # fmt: skip
+            options = ["--name", member, "--initial-cluster", cluster, "--initial-cluster-token", TOKEN]
+            options += ["--initial-advertise-peer-urls", ",".join(member_urls)]
+            run("etcdutl", "snapshot", "restore", saved, *options, "--data-dir", restored)
             run("chown", "-R", f"{owner.st_uid}:{owner.st_gid}", restored)
             run("cp", "-a", "--sparse=always", restored / "member", folder)
             shutil.rmtree(restored)
@@ -296,19 +303,22 @@ def rewrite_snapshot(source: Path, target: Path, prefix: str, old: str, new: str
         raise Problem("It has the certificates of lesson 25, which contain addresses. Run `tls off` in its lab first.")
     copy_volumes(source, target, prefix)
     keys = target / f"{prefix}-keys"
-    result: dict[str, Any] = {"password": read_password(keys)}
+    password = read_password(keys)
     change = AddressChange(old, new)
     rewrite_keys_volume(keys, change)
     if old != new:
-        nodes = {
-            int(match[1]): volume for volume in target.iterdir() if (match := re.search(r"(\d+)-pgha$", volume.name))
-        }
-        rewrite_etcd({number: volume / "data/etcd" for number, volume in nodes.items()}, change)
+        etcd_folders = {}
         for volume in target.iterdir():
-            for path in find_texts(volume) if volume != keys else ():
+            if match := re.search(r"(\d+)-pgha$", volume.name):
+                etcd_folders[int(match[1])] = volume / "data/etcd"
+        rewrite_etcd(etcd_folders, change)
+        for volume in target.iterdir():
+            if volume == keys:
+                continue
+            for path in find_texts(volume):
                 change.rewrite_file(path)
     run("sync", "-f", target)
-    return {**result, "size": disk_usage(target)}
+    return {"password": password, "size": disk_usage(target)}
 
 
 if __name__ == "__main__":

@@ -17,8 +17,10 @@ from pghalab.lab.types import LabError
 
 FOLDER = "/etc/pghalab/keys/.snapshot.$HOSTNAME"
 """The temporary folder for a node's files, in the volume that only root can write."""
-FROM, TO = "/lab", "/snapshot"
-"""The folders of the lab's volumes, by name, and of the snapshot in the copy container."""
+FROM = "/lab"
+"""The folder with the lab's volumes in the copy container."""
+TO = "/snapshot"
+"""The folder of the snapshot in the copy container."""
 LISTS = "/tmp/pghalab.lists"
 """The folder of the file lists in the copy container."""
 SLOW = 124
@@ -219,12 +221,12 @@ async def copy_container(
     The lab's volumes are read-only, or with `back`, the snapshot's volume is.
     """
     api = engine.api
-    to = data_volume(settings.name, name)
+    snapshot_volume = data_volume(settings.name, name)
     created: list[str] = []
 
-    def create_it() -> None:
+    def create_container() -> None:
         binds = {volume: {"bind": f"{FROM}/{volume}", "mode": "rw" if back else "ro"} for volume in volumes}
-        binds[to] = {"bind": TO, "mode": "ro" if back else "rw"}
+        binds[snapshot_volume] = {"bind": TO, "mode": "ro" if back else "rw"}
         raw = api.create_container(
             settings.image,
             name=_NAME.format(lab=settings.name),
@@ -238,7 +240,7 @@ async def copy_container(
         created.append(str(raw["Id"]))
 
     try:
-        await engine.call("Creating the copy container", create_it)
+        await engine.call("Creating the copy container", create_container)
         await engine.call("Starting the copy container", api.start, created[0])
         yield created[0]
     finally:
@@ -259,14 +261,14 @@ async def find_copy_containers(engine: Engine, lab: str) -> list[FoundContainer]
     ]
 
 
-async def run_script(engine: Engine, container: str, script: str, *words: str) -> str:
+async def run_script(engine: Engine, container: str, script: str, *arguments: str) -> str:
     """Run a script in a container as root and return what it printed; raises LabError."""
-    return await engine.run_in(container, ["/bin/bash", "-c", script, "pghalab", *words])
+    return await engine.run_in(container, ["/bin/bash", "-c", script, "pghalab", *arguments])
 
 
-async def run_on_node(engine: Engine, name: str, container: FoundContainer, script: str, *words: str) -> str:
+async def run_on_node(engine: Engine, name: str, container: FoundContainer, script: str, *arguments: str) -> str:
     """Run a script on a node, as `run_script` does; raises LabError that names the node."""
     try:
-        return await run_script(engine, container.id, script, *words)
+        return await run_script(engine, container.id, script, *arguments)
     except LabError as error:
         raise LabError(error.what, node=name, todo=error.todo, kind=error.kind) from error

@@ -113,10 +113,13 @@ class SnapshotInfo:
     @property
     def services(self) -> str:
         """The services that were running: `etcd on pgha1 and pgha2; Patroni on pgha1 (leader: pgha1)`."""
-        words = [f"etcd on {join_names(self.etcd)}"] if self.etcd else []
-        leader = f" (leader: {self.leader})" if self.leader else ""
-        words += [f"Patroni on {join_names(self.patroni)}{leader}"] if self.patroni else []
-        return "; ".join(words) or "no services"
+        parts = []
+        if self.etcd:
+            parts.append(f"etcd on {join_names(self.etcd)}")
+        if self.patroni:
+            leader = f" (leader: {self.leader})" if self.leader else ""
+            parts.append(f"Patroni on {join_names(self.patroni)}{leader}")
+        return "; ".join(parts) or "no services"
 
 
 def data_volume(lab: str, name: str) -> str:
@@ -154,7 +157,8 @@ def automatic_name(now: float, taken: Mapping[str, object], before: str = "") ->
     """Return an unused name from the time or the next lesson: `1125-174059`, `before-leader-2`."""
     # The lessons of some courses have the id of the course in front: `acme/rules`.
     before = re.sub(r"[^a-z0-9_-]", "-", before)[:30]
-    return unused_name(f"before-{before}" if before else time.strftime("%m%d-%H%M%S", time.localtime(now)), taken)
+    name = f"before-{before}" if before else time.strftime("%m%d-%H%M%S", time.localtime(now))
+    return unused_name(name, taken)
 
 
 def unused_name(name: str, taken: Container[str]) -> str:
@@ -196,14 +200,12 @@ def unfinished(volumes: Iterable[FoundVolume], lab: str) -> dict[str, Mapping[st
         for snapshot in list_finished(volumes, lab)
         for name in (data_volume(lab, snapshot), about_volume(lab, snapshot))
     }
+    labels_by_volume = {volume.name: dict(volume.labels) for volume in volumes if volume.lab == lab}
     return {
-        volume.name: labels
-        for volume in volumes
-        if volume.lab == lab
-        and SNAPSHOT_LABEL in (labels := dict(volume.labels))
-        and volume.name not in kept
+        name: labels
+        for name, labels in labels_by_volume.items()
         # The format of a newer pghalab is unknown, so its snapshots are never treated as unfinished.
-        and not _newer(labels)
+        if SNAPSHOT_LABEL in labels and name not in kept and not _has_newer_format(labels)
     }
 
 
@@ -257,13 +259,13 @@ async def prune(engine: Engine, lab: str, *, free: int) -> list[str]:
         beginnings = {snapshot.before: snapshot.name for snapshot in automatic if snapshot.before}
         others = [snapshot.name for snapshot in automatic if not snapshot.before]
         kept = {*beginnings.values(), *others[-AUTOMATIC:]}
-    gone = [snapshot.name for snapshot in automatic if snapshot.name not in kept]
-    for name in gone:
+    outdated = [snapshot.name for snapshot in automatic if snapshot.name not in kept]
+    for name in outdated:
         await remove(engine, lab, name)
-    return gone
+    return outdated
 
 
-def _newer(labels: Mapping[str, str]) -> bool:
+def _has_newer_format(labels: Mapping[str, str]) -> bool:
     snapshot = SnapshotInfo.from_json(labels.get(ABOUT_LABEL, ""))
     return snapshot is not None and snapshot.format > FORMAT
 

@@ -64,7 +64,8 @@ class Disk:
             return self.fails[name]
         nodes = [one.state for one in self.docker.held.values() if "pghalab.node" in one.labels]
         if name == "COPY":
-            self.kept, self.still = self.now, set(nodes) <= {"paused", "exited"}
+            self.kept = self.now
+            self.still = set(nodes) <= {"paused", "exited"}
         if name == "COPY_BACK":
             assert set(nodes) <= {"exited"}, "a node ran while its volumes were replaced"
             self.now = self.kept
@@ -126,12 +127,14 @@ async def test_snapshot_records_services_and_keeps_lab_running(lab, docker, disk
     assert "snapshot a: 42 MB\n" in printed
     assert "etcd is running on pgha1, pgha2 and pgha3, Patroni on pgha1 and pgha2, pgha2 is the leader\n" in printed
     (about,) = await lab.snapshots()
-    assert (about.name, about.etcd, about.patroni, about.leader) == (
-        "a", ("pgha1", "pgha2", "pgha3"), ("pgha1", "pgha2"), "pgha2",
-    )  # fmt: skip
-    assert (about.size, about.versions, about.automatic, about.running) == (
-        42_000_000, VERSIONS, False, ("pgha1", "pgha2", "pgha3"),
-    )  # fmt: skip
+    assert about.name == "a"
+    assert about.etcd == ("pgha1", "pgha2", "pgha3")
+    assert about.patroni == ("pgha1", "pgha2")
+    assert about.leader == "pgha2"
+    assert about.size == 42_000_000
+    assert about.versions == VERSIONS
+    assert about.automatic is False
+    assert about.running == ("pgha1", "pgha2", "pgha3")
     assert disk.still and states(docker) == RUNNING
     assert volumes(docker) == {"pghalab.pgha.snapshot.a", "pghalab.pgha.snapshot.a.about"}
     assert "secret" not in str(docker.vols)
@@ -238,7 +241,8 @@ async def test_restore_calls_begun_before_first_change(lab, docker, disk):
     with pytest.raises(LabError, match="contains data of"):
         await lab.restore("a", on_start=begun)
     assert seen == []
-    disk.free, disk.versions = 10_000_000_000, dict(VERSIONS)
+    disk.free = 10_000_000_000
+    disk.versions = dict(VERSIONS)
     await lab.restore("a", on_start=begun)
     assert seen == [(place, False, RUNNING)]
 
@@ -305,9 +309,10 @@ async def test_unknown_or_foreign_snapshot(lab, docker):
     for name in list(volumes(docker)):
         labels = docker.vols.pop(name)
         about = labels.get(ABOUT_LABEL, "").replace('"lab": "pgha"', '"lab": "other"')
-        docker.vols[name.replace("pgha.snap", "other.snap")] = {
-            **labels, "pghalab.lab": "other", **({ABOUT_LABEL: about} if about else {}),
-        }  # fmt: skip
+        other_labels = {**labels, "pghalab.lab": "other"}
+        if about:
+            other_labels[ABOUT_LABEL] = about
+        docker.vols[name.replace("pgha.snap", "other.snap")] = other_labels
     with pytest.raises(LabError, match="Snapshot a belongs to lab other, not to pgha"):
         await lab.restore("a")
 
@@ -394,10 +399,13 @@ async def half_made(lab, docker, disk):
     for name in RUNNING:
         docker.pause(docker.named(name).id)
     docker.create_container(
-        SETTINGS.image, name=COPIER, labels=dict(docker.vols[data_volume("pgha", "a")]), entrypoint=["sleep"],
+        SETTINGS.image,
+        name=COPIER,
+        labels=dict(docker.vols[data_volume("pgha", "a")]),
+        entrypoint=["sleep"],
         stop_signal="SIGKILL",
         host_config={"Binds": [f"{data_volume('pgha', 'a')}:/snapshot:rw"]},
-    )  # fmt: skip
+    )
 
 
 async def test_next_command_removes_interrupted_snapshot(lab, docker, disk):
@@ -524,8 +532,9 @@ async def test_command_lists_snapshots(lab, capsys):
     assert await asyncio.to_thread(cli.main, ["snapshots", "--json"]) == 0
     kept = json.loads(capsys.readouterr().out)
     assert [(each["name"], each["place"]["before"], each["automatic"]) for each in kept] == [
-        ("mine", "", False), ("before-leader", "leader", True),
-    ]  # fmt: skip
+        ("mine", "", False),
+        ("before-leader", "leader", True),
+    ]
 
 
 async def test_invalid_description_is_ignored(lab, docker):
@@ -549,7 +558,7 @@ async def test_invalid_description_is_ignored(lab, docker):
     newer = substitute(about.to_json(), {'"format": 1': '"format": 2'})
     assert list(with_label(newer)) == ["a"]
     with pytest.raises(LabError, match="newer pghalab"):
-        restore._require_fits(SETTINGS, with_label(newer)["a"], VERSIONS)
+        restore._require_compatible(SETTINGS, with_label(newer)["a"], VERSIONS)
 
 
 async def test_read_only_console_repairs_nothing(lab, docker, disk, monkeypatch):
