@@ -59,8 +59,8 @@ async def create(
     """
     created = _Created()
     existing = survey.nodes(plan.lab)
-    parts = ProgressReporter(report, len(plan.nodes) + 2)
-    parts.next("creating the network and the volumes")
+    progress = ProgressReporter(report, len(plan.nodes) + 2)
+    progress.next("creating the network and the volumes")
     try:
         new_network = await _ensure_network(engine, plan, survey, created, report)
         podman = is_podman(await engine.info())
@@ -70,21 +70,18 @@ async def create(
             for volume in plan.volumes
             if volume.name not in existing_volumes
         )
-        await lifecycle.run_all(
-            [
-                *(
-                    _create_node(engine, node, created, parts, podman=podman)
-                    for node in plan.nodes
-                    if node.number not in existing
-                ),
-                *(
-                    _start_existing(engine, existing[node.number], node, report, parts, new_network=new_network)
-                    for node in plan.nodes
-                    if node.number in existing
-                ),
-            ]
-        )
-        parts.next("logging in on every node")
+        creations = [
+            _create_node(engine, node, created, progress, podman=podman)
+            for node in plan.nodes
+            if node.number not in existing
+        ]
+        starts = [
+            _start_existing(engine, existing[node.number], node, report, progress, new_network=new_network)
+            for node in plan.nodes
+            if node.number in existing
+        ]
+        await lifecycle.run_all([*creations, *starts])
+        progress.next("logging in on every node")
         return await _wait_ready(engine, settings, created, can_log_in)
     except BaseException as error:
         try:
@@ -116,13 +113,13 @@ async def _start_existing(
     container: FoundContainer,
     node: NodeSpec,
     report: Report,
-    parts: ProgressReporter,
+    progress: ProgressReporter,
     *,
     new_network: bool,
 ) -> None:
     await lifecycle.connect_to_network(engine, container, node, report, new_network=new_network)
     await lifecycle.start_node(engine, container, node.name, report, node.address, named=node.container)
-    parts.next(f"{node.name} is running")
+    progress.next(f"{node.name} is running")
 
 
 async def _ensure_network(
@@ -180,7 +177,7 @@ async def make_volume(engine: Engine, spec: VolumeSpec, created: list[str]) -> N
 
 
 async def _create_node(
-    engine: Engine, spec: NodeSpec, created: _Created, parts: ProgressReporter, *, podman: bool
+    engine: Engine, spec: NodeSpec, created: _Created, progress: ProgressReporter, *, podman: bool
 ) -> None:
     def call() -> str:
         container = make_container(engine, spec, podman=podman)
@@ -192,7 +189,7 @@ async def _create_node(
         await engine.call("Starting the container", engine.api.start, container)
     except LabError as error:
         raise await lifecycle.explain_start_error(engine, error, spec.name, spec.address, spec.container) from error
-    parts.next(f"{spec.name} was started", f"{spec.name} {spec.address} created and started\n")
+    progress.next(f"{spec.name} was started", f"{spec.name} {spec.address} created and started\n")
 
 
 def make_container(engine: Engine, spec: NodeSpec, *, podman: bool) -> str:
@@ -270,7 +267,8 @@ def find_outdated(nodes: Iterable[FoundContainer]) -> list[str]:
 
 def outdated_warnings(nodes: Iterable[FoundContainer]) -> list[str]:
     """Return a warning about nodes that were created from an image of another release."""
-    if not (names := find_outdated(nodes)):
+    names = find_outdated(nodes)
+    if not names:
         return []
     return [
         f"{join_names(names)}: created by another pghalab release. Nodes of different releases may be unable to "

@@ -54,7 +54,7 @@ def to_compose_file(plan: Deployment) -> str:
     import yaml
 
     document: dict[str, Any] = {
-        "services": _escape_dollars({node.name: _service(node) for node in plan.nodes}),
+        "services": _escape_dollars({node.name: _to_service(node) for node in plan.nodes}),
         "networks": {
             "lab": {
                 "name": plan.network.name,
@@ -86,7 +86,7 @@ def _has_key(plan: Deployment) -> bool:
     return all(dict(node.environment)[KEY_VARIABLE] for node in plan.nodes)
 
 
-def _service(node: NodeSpec) -> dict[str, Any]:
+def _to_service(node: NodeSpec) -> dict[str, Any]:
     return {
         "image": node.image,
         # The image was built here and is in no registry.
@@ -119,25 +119,27 @@ def _escape_dollars(value: Any) -> Any:
 
 def to_shell_script(plan: Deployment) -> str:
     """Return a POSIX shell script that creates, starts, stops and removes the deployment with docker commands."""
-    q = shlex.quote
+    quote = shlex.quote
     label = f"{LAB_LABEL}={plan.lab}"
     network = plan.network
-    make_network = " ".join(
-        ["docker network create", f"--subnet {network.subnet}", f"--gateway {network.gateway}",
-         f"--ip-range {network.ip_range}", f"--label {q(label)}", q(network.name)]
-    )  # fmt: skip
+    make_network = (
+        f"docker network create --subnet {network.subnet} --gateway {network.gateway} "
+        f"--ip-range {network.ip_range} --label {quote(label)} {quote(network.name)}"
+    )
     make_volumes = "\n".join(
-        f"    made volume {q(volume.name)} || docker volume create {_labels(volume)} {q(volume.name)}"
+        f"    made volume {quote(volume.name)} || docker volume create {_format_labels(volume)} {quote(volume.name)}"
         for volume in plan.volumes
     )
-    make_nodes = "\n".join(f"    made container {q(node.container)} || {_create(node)}" for node in plan.nodes)
+    make_nodes = "\n".join(
+        f"    made container {quote(node.container)} || {_format_create_command(node)}" for node in plan.nodes
+    )
     return _SCRIPT.format(
         lab=plan.lab,
-        label=q(label),
-        secrets="\n".join(f"export {key}={q(value)}" for key, value in plan.nodes[0].environment if key in _SECRET),
-        nodes=" ".join(q(node.container) for node in plan.nodes),
-        volumes=" ".join(q(volume.name) for volume in plan.volumes),
-        network=q(network.name),
+        label=quote(label),
+        secrets="\n".join(f"export {key}={quote(value)}" for key, value in plan.nodes[0].environment if key in _SECRET),
+        nodes=" ".join(quote(node.container) for node in plan.nodes),
+        volumes=" ".join(quote(volume.name) for volume in plan.volumes),
+        network=quote(network.name),
         make_network=make_network,
         make_volumes=make_volumes,
         make_nodes=make_nodes,
@@ -145,27 +147,34 @@ def to_shell_script(plan: Deployment) -> str:
     )
 
 
-def _labels(labelled: NodeSpec | VolumeSpec) -> str:
+def _format_labels(labelled: NodeSpec | VolumeSpec) -> str:
     return " ".join(f"--label {shlex.quote(f'{key}={value}')}" for key, value in labelled.labels)
 
 
-def _create(node: NodeSpec) -> str:
-    q = shlex.quote
+def _format_variable(name: str, value: str) -> str:
+    if name in _SECRET or not value:
+        # docker takes the value from the script's environment.
+        return f"-e {name}"
+    return "-e " + shlex.quote(f"{name}={value}")
+
+
+def _format_create_command(node: NodeSpec) -> str:
+    quote = shlex.quote
     words = [
         "docker create",
-        f"--name {q(node.container)}",
-        f"--hostname {q(node.name)}",
+        f"--name {quote(node.container)}",
+        f"--hostname {quote(node.name)}",
         *(f"--cap-add {capability}" for capability in CAPABILITIES),
         f"--pids-limit {node.limits.processes}",
         f"--memory {node.limits.memory} --memory-swap {node.limits.memory}",
-        f"--network {q(node.network)}",
+        f"--network {quote(node.network)}",
         f"--ip {node.address}",
-        *(f"--network-alias {q(alias)}" for alias in node.aliases),
+        *(f"--network-alias {quote(alias)}" for alias in node.aliases),
         f"-p 127.0.0.1::{SSH_PORT}",
-        _labels(node),
-        *(f"-e {key if key in _SECRET or not value else q(f'{key}={value}')}" for key, value in node.environment),
-        *(f"-v {q(f'{volume}:{path}')}" for volume, path in node.mounts),
-        q(node.image),
+        _format_labels(node),
+        *(_format_variable(name, value) for name, value in node.environment),
+        *(f"-v {quote(f'{volume}:{path}')}" for volume, path in node.mounts),
+        quote(node.image),
     ]
     return " \\\n        ".join(words)
 

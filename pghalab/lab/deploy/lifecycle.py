@@ -25,8 +25,10 @@ log = logging.getLogger(__name__)
 
 STOP_SECONDS = 10
 """Time to wait for a node to stop before it is killed."""
-READY_SECONDS, READY_PER_NODE = 60.0, 5.0
-"""Time to wait for SSH on one node, and additional time for each further node."""
+READY_SECONDS = 60.0
+"""Time to wait for SSH on one node."""
+READY_PER_NODE = 5.0
+"""Additional seconds for each further node."""
 POLL_SECONDS = 0.2
 LoginCheck = Callable[[str, FoundContainer], Awaitable[bool]]
 """Whether the console can log in to a node's container; raises LabError if the node refuses the login.
@@ -62,15 +64,15 @@ async def start(engine: Engine, settings: LabSettings, report: Report, can_log_i
             report(complete_commands(f"{name} does not exist; create it with `pghalab up`\n"))
     addresses = settings.addresses
     containers = dict(zip(settings.node_names, settings.container_names, strict=True))
-    parts = ProgressReporter(report, len(existing) + 2)
-    parts.next("starting the nodes")
+    progress = ProgressReporter(report, len(existing) + 2)
+    progress.next("starting the nodes")
 
     async def start_container(name: str, container: FoundContainer) -> None:
         await start_node(engine, container, name, report, addresses.get(name, ""), named=containers.get(name, name))
-        parts.next(f"{name} is running")
+        progress.next(f"{name} is running")
 
     await run_all(start_container(name, container) for name, container in existing.items())
-    parts.next("logging in on every node")
+    progress.next("logging in on every node")
     await wait_ready(engine, settings, tuple(existing), can_log_in)
 
 
@@ -82,12 +84,12 @@ async def stop(
     With `save`, snapshots have the nodes' files outside the volumes, and `up` restores them if the containers are lost.
     """
     existing = await fetch_nodes(engine, settings)
-    parts = ProgressReporter(report, len(existing) + 1)
-    parts.next("stopping the nodes")
+    progress = ProgressReporter(report, len(existing) + 1)
+    progress.next("stopping the nodes")
     running = {name: container for name, container in existing.items() if container.state in ("running", "paused")}
     for name in existing:
         if name not in running:
-            parts.next(f"{name} is not running", f"{name} is not running\n")
+            progress.next(f"{name} is not running", f"{name} is not running\n")
 
     async def prepare(name: str, container: FoundContainer) -> None:
         await _unpause(engine, container, name)
@@ -100,7 +102,7 @@ async def stop(
 
     async def stop_container(name: str, container: FoundContainer) -> None:
         await engine.call(f"Stopping {name}", engine.api.stop, container.id, timeout=seconds)
-        parts.next(f"{name} stopped", f"{name} stopped\n")
+        progress.next(f"{name} stopped", f"{name} stopped\n")
 
     await run_all(prepare(name, container) for name, container in running.items())
     await run_in_turn(stop_container(name, container) for name, container in running.items())
@@ -109,16 +111,16 @@ async def stop(
 async def restart(engine: Engine, settings: LabSettings, report: Report, can_log_in: LoginCheck) -> None:
     """Restart all nodes and wait for SSH; raises LabError."""
     existing = await _require_nodes(engine, settings)
-    parts = ProgressReporter(report, len(existing) + 2)
-    parts.next("restarting the nodes")
+    progress = ProgressReporter(report, len(existing) + 2)
+    progress.next("restarting the nodes")
 
     async def restart_container(name: str, container: FoundContainer) -> None:
         await _unpause(engine, container, name)
         await engine.call(f"Restarting {name}", engine.api.restart, container.id, timeout=STOP_SECONDS)
-        parts.next(f"{name} restarted", f"{name} restarted\n")
+        progress.next(f"{name} restarted", f"{name} restarted\n")
 
     await run_in_turn(restart_container(name, container) for name, container in existing.items())
-    parts.next("logging in on every node")
+    progress.next("logging in on every node")
     await wait_ready(engine, settings, tuple(existing), can_log_in)
 
 
@@ -129,14 +131,14 @@ async def remove(engine: Engine, settings: LabSettings, report: Report) -> None:
 
 
 async def remove_containers(
-    engine: Engine, containers: Sequence[FoundContainer], parts: ProgressReporter, *, save: bool
+    engine: Engine, containers: Sequence[FoundContainer], progress: ProgressReporter, *, save: bool
 ) -> None:
     """Remove containers; with `save`, the nodes' files outside the volumes are kept. Raises LabError."""
-    parts.next("removing the nodes")
+    progress.next("removing the nodes")
 
     async def remove_container(container: FoundContainer) -> None:
         await engine.remove(container.name, engine.remove_container, container.id)
-        parts.next(f"{container.name} removed", f"{container.name} removed\n")
+        progress.next(f"{container.name} removed", f"{container.name} removed\n")
 
     if save:
         await run_all(_save_files(engine, container) for container in containers if container.node is not None)
@@ -168,9 +170,9 @@ async def _save_files(engine: Engine, container: FoundContainer) -> None:
 
 async def remove_volumes(engine: Engine, settings: LabSettings, report: Report, *, snapshots: bool = False) -> None:
     """Remove the lab's volumes, and with `snapshots` also its snapshots; raises LabError if containers exist."""
-    holding = await engine.lab_containers(settings.name)
-    if holding:
-        names = ", ".join(sorted(container.name for container in holding))
+    containers = await engine.lab_containers(settings.name)
+    if containers:
+        names = ", ".join(sorted(container.name for container in containers))
         raise LabError(
             f"The volumes are in use by {names}.", todo="Remove the containers first: pghalab rm", kind="in-use"
         )
@@ -193,9 +195,9 @@ async def down(engine: Engine, settings: LabSettings, report: Report, *, volumes
     `volumes` also removes the locks of consoles that were killed. The locks of running consoles remain.
     """
     containers = await engine.lab_containers(settings.name)
-    parts = ProgressReporter(report, len(containers) + (3 if volumes else 2))
-    await remove_containers(engine, containers, parts, save=not volumes)
-    parts.next("removing the network")
+    progress = ProgressReporter(report, len(containers) + (3 if volumes else 2))
+    await remove_containers(engine, containers, progress, save=not volumes)
+    progress.next("removing the network")
     for network in await engine.networks():
         if network.lab != settings.name:
             continue
@@ -217,7 +219,7 @@ async def down(engine: Engine, settings: LabSettings, report: Report, *, volumes
             ) from error
         report(f"network {network.name} removed\n")
     if volumes:
-        parts.next("removing the volumes")
+        progress.next("removing the volumes")
         await remove_volumes(engine, settings, report, snapshots=True)
         for name in await engine.call("Removing locks of ended consoles", remove_dead_locks, engine.api, settings.name):
             report(f"volume {name} removed\n")
@@ -295,9 +297,10 @@ async def explain_start_error(engine: Engine, error: LabError, name: str, addres
                     "Or move the lab: pghalab down, then pghalab up --auto",
                     kind="taken",
                 )
-    lost = error.kind == "no-network"
-    todo = "The lab's network was removed. Create it again: pghalab up"
-    return LabError(error.what, node=name, todo=todo if lost else error.todo, kind=error.kind)
+    todo = error.todo
+    if error.kind == "no-network":
+        todo = "The lab's network was removed. Create it again: pghalab up"
+    return LabError(error.what, node=name, todo=todo, kind=error.kind)
 
 
 async def wait_ready(
@@ -325,7 +328,8 @@ async def wait_ready(
                 if waiting:
                     await rest_after(began, POLL_SECONDS)
     except TimeoutError as error:
-        late, first = ", ".join(sorted(waiting)), min(waiting)
+        late = ", ".join(sorted(waiting))
+        first = min(waiting)
         container = (await fetch_nodes(engine, settings)).get(first)
         last = await engine.last_log(container.id) if container else ""
         raise LabError(

@@ -29,8 +29,10 @@ chown root:root $file && chmod 600 $file && echo added"""
 
 FILTER = "/usr/local/sbin/node-filter"
 STATE_FILE = "/run/pghalab/filter"
-CLOSED, OPEN, NONE = "closed", "open", "none"
-"""The states of a node's packet filter; `none` is followed by the kernel's error."""
+# The states of a node's packet filter; `none` is followed by the kernel's error.
+CLOSED = "closed"
+OPEN = "open"
+NONE = "none"
 
 _EXPOSED = (
     "Anyone on the lab's network (on Linux: every user of this machine) can connect to etcd, Patroni and PostgreSQL"
@@ -47,11 +49,11 @@ class NodeAccess:
         self._folder = folder
         self._read_only = read_only
         self._pins = keys.PinnedHostKeys(folder, read_only=read_only)
-        self._ids: dict[str, str] = {}
+        self._container_ids: dict[str, str] = {}
         self._locks: dict[str, asyncio.Lock] = {}
         self._file_lock = asyncio.Lock()
         self._notices: list[str] = []
-        self._filters: dict[str, str] = {}
+        self._filter_states: dict[str, str] = {}
 
     @property
     def private_key(self) -> Path:
@@ -61,7 +63,7 @@ class NodeAccess:
     @property
     def notices(self) -> list[str]:
         """Messages for the user, such as a damaged file that was renamed."""
-        return [*self._pins.notices, *self._notices, *filter_warnings(self._filters)]
+        return [*self._pins.notices, *self._notices, *filter_warnings(self._filter_states)]
 
     async def ensure_key(self) -> str:
         """Return the console's public key, and create the key pair if it is missing; raises LabError.
@@ -74,8 +76,8 @@ class NodeAccess:
 
     def pin(self, name: str) -> str | None:
         """Return the pinned host key of a node's current container; raises LabError."""
-        id_ = self._ids.get(name)
-        return self._pins.get(id_) if id_ else None
+        container_id = self._container_ids.get(name)
+        return self._pins.get(container_id) if container_id else None
 
     async def remove_other_pins(self, container_ids: Iterable[str]) -> None:
         """Remove the pinned keys of all other containers; raises LabError."""
@@ -85,13 +87,13 @@ class NodeAccess:
     async def pin_host_key(self, engine: Engine, name: str, container: FoundContainer) -> None:
         """Pin the host key of a new container as soon as it has one; raises LabError."""
         async with self._locks.setdefault(name, asyncio.Lock()):
-            self._ids[name] = container.id
+            self._container_ids[name] = container.id
             if self._pins.get(container.id) is None:
                 await self._read_and_pin(engine, container.id)
 
     async def update_filter_state(self, node: Node) -> None:
         """Read the state of a connected node's packet filter; raises LabError."""
-        self._filters[node.name] = await read_filter_by_ssh(node)
+        self._filter_states[node.name] = await read_filter_by_ssh(node)
 
     async def apply_filters(
         self, engine: Engine, containers: Mapping[str, FoundContainer], *, to_open: bool
@@ -108,10 +110,10 @@ class NodeAccess:
                     # This also decides about the node's next starts. The last line is the new state.
                     printed = await engine.run_in(container, [FILTER, OPEN if to_open else CLOSED])
                     state = printed.strip().rpartition("\n")[2]
-                self._filters[name] = state
+                self._filter_states[name] = state
 
         await lifecycle.run_all(apply(name, container.id) for name, container in containers.items())
-        return filter_warnings({name: self._filters[name] for name in containers})
+        return filter_warnings({name: self._filter_states[name] for name in containers})
 
     async def repair_login(self, engine: Engine, name: str, container: FoundContainer, cause: Cause) -> bool:
         """Repair a refused login through the engine; return whether anything was changed; raises LabError.
@@ -119,7 +121,7 @@ class NodeAccess:
         This trusts the engine, as creating the container did.
         """
         async with self._locks.setdefault(name, asyncio.Lock()):
-            self._ids[name] = container.id
+            self._container_ids[name] = container.id
             if cause == "host-key":
                 if await self._read_and_pin(engine, container.id):
                     self._notify(f"The host key of {name} changed. The new key was read through the container engine.")
@@ -137,18 +139,18 @@ class NodeAccess:
             self._notify(f"This console's SSH key was added to {name}.")
             return True
 
-    async def _read_and_pin(self, engine: Engine, id_: str) -> bool:
+    async def _read_and_pin(self, engine: Engine, container_id: str) -> bool:
         """Pin the container's host key; return whether it is new."""
         try:
-            text = (await engine.read_file(id_, HOST_KEY)).strip()
+            text = (await engine.read_file(container_id, HOST_KEY)).strip()
         except LabError as error:
             if error.kind == "not-found":  # a container that has just started has none yet
                 return False
             raise
-        if not keys.is_public_key(text) or self._pins.get(id_) == text:
+        if not keys.is_public_key(text) or self._pins.get(container_id) == text:
             return False
         async with self._file_lock:
-            await asyncio.to_thread(self._pins.set, id_, text)
+            await asyncio.to_thread(self._pins.set, container_id, text)
         return True
 
     def _notify(self, notice: str) -> None:
@@ -162,10 +164,10 @@ async def read_filter_by_ssh(node: Node) -> str:
 
     This is cheaper than `read_filter`, for which the engine starts a program and mounts the container's files.
     """
-    done = await node.run(f"[ ! -e {STATE_FILE} ] || cat {STATE_FILE}")
-    if done.exit_status:
-        raise LabError(f"cannot read {STATE_FILE}: {done.stderr.strip()}", node=node.name)
-    return done.stdout.strip()
+    result = await node.run(f"[ ! -e {STATE_FILE} ] || cat {STATE_FILE}")
+    if result.exit_status:
+        raise LabError(f"cannot read {STATE_FILE}: {result.stderr.strip()}", node=node.name)
+    return result.stdout.strip()
 
 
 async def read_filter(engine: Engine, container: str) -> str:

@@ -87,6 +87,7 @@ def plan_deployment(settings: LabSettings, authorized_key: str) -> Deployment:
     """Return the deployment for these settings; `authorized_key` is the console's public key."""
     label = ((LAB_LABEL, settings.name),)
     keys = f"{settings.containers or settings.prefix}-keys"
+    names_and_addresses = zip(settings.addresses.items(), settings.container_names, strict=True)
     nodes = tuple(
         NodeSpec(
             number=number,
@@ -111,9 +112,7 @@ def plan_deployment(settings: LabSettings, authorized_key: str) -> Deployment:
             labels=(*label, (NODE_LABEL, str(number))),
             limits=settings.limits,
         )
-        for number, ((name, address), container) in enumerate(
-            zip(settings.addresses.items(), settings.container_names, strict=True), start=1
-        )
+        for number, ((name, address), container) in enumerate(names_and_addresses, start=1)
     )
     names = [keys, *(volume for node in nodes for volume, _ in node.mounts if volume != keys)]
     return Deployment(
@@ -197,9 +196,9 @@ async def _require_image(engine: Engine, settings: LabSettings) -> None:
     except LabError as error:
         if error.kind != "not-found":
             raise
-        named = "" if settings.image == DEFAULT_IMAGE else f" -i {settings.image}"
+        option = "" if settings.image == DEFAULT_IMAGE else f" -i {settings.image}"
         raise LabError(
-            f"Image {settings.image} does not exist yet.", todo=f"Build it: pghalab build{named}", kind="no-image"
+            f"Image {settings.image} does not exist yet.", todo=f"Build it: pghalab build{option}", kind="no-image"
         ) from error
     require_own(settings.image, image)
 
@@ -212,11 +211,10 @@ def _free_names(settings: LabSettings, survey: EngineSurvey, *, auto: bool) -> L
     if auto and free is not None and not survey.nodes(settings.name):
         log.info("names: %s; using prefix %s and network %s", holder, free.prefix, free.network)
         return free
-    offer = (
-        f"Use free names: -c {free.prefix} -w {free.network} (or --auto)."
-        if free
-        else "Choose other names with -c and -w."
-    )
+    if free:
+        offer = f"Use free names: -c {free.prefix} -w {free.network} (or --auto)."
+    else:
+        offer = "Choose other names with -c and -w."
     raise LabError(f"{holder}. It is not part of lab {settings.name} and was not changed.", todo=offer, kind="taken")
 
 
@@ -280,18 +278,18 @@ async def _require_same_lab(engine: Engine, settings: LabSettings, survey: Engin
     network = survey.network(settings.name)
     plan = plan_deployment(settings, "")
     if network is not None and (network.name, network.subnets) != (plan.network.name, (plan.network.subnet,)):
-        have = f"{network.name} ({', '.join(network.subnets)})"
-        raise LabError(f"Lab {settings.name} already exists on network {have}.", todo=todo, kind="differs")
+        existing_network = f"{network.name} ({', '.join(network.subnets)})"
+        raise LabError(f"Lab {settings.name} already exists on network {existing_network}.", todo=todo, kind="differs")
     environment = await engine.environment(next(iter(existing.values())).id)
     expected = dict(plan.nodes[0].environment)
-    for key, words in (
+    for key, difference in (
         ("NODELIST", "other nodes ({})"),
         ("PGHALAB_PASSWORD", "a different password"),
         ("PGHALAB_AUTH", "password method {}"),
     ):
         if environment.get(key) != expected[key]:
             raise LabError(
-                f"Lab {settings.name} already exists with {words.format(environment.get(key))}.",
+                f"Lab {settings.name} already exists with {difference.format(environment.get(key))}.",
                 todo=todo,
                 kind="differs",
             )
@@ -303,12 +301,11 @@ async def _require_same_lab(engine: Engine, settings: LabSettings, survey: Engin
 
 async def _has_image(engine: Engine, container: FoundContainer, settings: LabSettings) -> bool:
     """Whether a container was created from the image of this name, which may have been rebuilt since."""
-    named = container.image
+    image_name = container.image
     # After a rebuild, Docker lists the old image by its ID.
-    if named == settings.image or ":" not in named or named.startswith("sha256:"):
+    if image_name == settings.image or ":" not in image_name or image_name.startswith("sha256:"):
         return True
     # Podman lists `pghalab-pg17:latest` as `docker.io/library/pghalab-pg17:latest`.
-    container_image, lab_image = [
-        await engine.query("Inspecting an image", find_image, engine.api, name) for name in (named, settings.image)
-    ]
+    container_image = await engine.query("Inspecting an image", find_image, engine.api, image_name)
+    lab_image = await engine.query("Inspecting an image", find_image, engine.api, settings.image)
     return container_image.get("Id") == lab_image.get("Id")

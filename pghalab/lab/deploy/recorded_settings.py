@@ -20,9 +20,11 @@ from pghalab.lab.types import LabError
 if TYPE_CHECKING:
     from pghalab.lab.deploy.planning import EngineSurvey
 
-SUBNET, PREFIX, NODES, AUTH, PASSWORD = (
-    f"pghalab.{name}" for name in ("subnet", "prefix", "nodes", "auth", "password")
-)
+SUBNET = "pghalab.subnet"
+PREFIX = "pghalab.prefix"
+NODES = "pghalab.nodes"
+AUTH = "pghalab.auth"
+PASSWORD = "pghalab.password"
 ROUNDS = 20_000
 
 
@@ -65,7 +67,8 @@ def find_stored_settings(volumes: Iterable[FoundVolume], lab: str) -> StoredSett
         return None
     recorded = next((dict(volume.labels) for volume in lab_volumes if SUBNET in dict(volume.labels)), {})
     containers = numbered[0][1]
-    stored = from_labels({PREFIX: containers, NODES: str(max(int(match[2]) for match in numbered)), **recorded})
+    node_count = max(int(match[2]) for match in numbered)
+    stored = from_labels({PREFIX: containers, NODES: str(node_count), **recorded})
     return replace(stored, containers=containers if containers != stored.prefix else "")
 
 
@@ -86,35 +89,37 @@ def require_same_settings(settings: LabSettings, volumes: Iterable[FoundVolume])
     stored = find_stored_settings(volumes, settings.name)
     if stored is None:
         return
-    differs, again = describe_differences(settings, stored)
-    if differs:
+    differences, command = describe_differences(settings, stored)
+    if differences:
         raise LabError(
-            f"The volumes of lab {settings.name} were created with other settings: {', '.join(differs)}.",
-            todo=f"To use the old settings: {again}. To delete the data: pghalab down -f, then pghalab up",
+            f"The volumes of lab {settings.name} were created with other settings: {', '.join(differences)}.",
+            todo=f"To use the old settings: {command}. To delete the data: pghalab down -f, then pghalab up",
             kind="differs",
         )
 
 
 def describe_differences(settings: LabSettings, stored: StoredSettings) -> tuple[list[str], str]:
     """Describe the differences between current and stored settings, and return the command with the stored ones."""
-    differs = []
+    differences = []
     options = []
     if stored.subnet not in (None, settings.subnet):
-        differs.append(f"subnet {stored.subnet} (now {settings.subnet})")
+        differences.append(f"subnet {stored.subnet} (now {settings.subnet})")
         options.append(f"-s {stored.subnet}")
     if stored.prefix not in (None, settings.prefix):
-        differs.append(f"node names {stored.prefix}1, … (now {settings.prefix}1, …)")
+        differences.append(f"node names {stored.prefix}1, … (now {settings.prefix}1, …)")
         options.append(f"-c {stored.prefix}")
     if stored.nodes not in (None, settings.nodes):
-        differs.append(f"{stored.nodes} nodes (now {settings.nodes})")
+        differences.append(f"{stored.nodes} nodes (now {settings.nodes})")
         options.append(f"-n {stored.nodes}")
     if stored.auth_method not in (None, settings.auth_method):
-        differs.append(f"password method {stored.auth_method} (now {settings.auth_method})")
-        options += ["-m"] if stored.auth_method == "md5" else []
+        differences.append(f"password method {stored.auth_method} (now {settings.auth_method})")
+        if stored.auth_method == "md5":
+            options.append("-m")
     if stored.password not in (None, fingerprint(settings.name, settings.password)):
-        differs.append("a different password")
+        differences.append("a different password")
         options.append("-p - (enter the old password)")
-    return differs, f"pghalab up {' '.join(options)}" if options else "pghalab up without -m"
+    command = f"pghalab up {' '.join(options)}" if options else "pghalab up without -m"
+    return differences, command
 
 
 async def recover_settings(engine: Engine, survey: EngineSurvey, defaults: LabSettings) -> LabSettings | None:

@@ -138,7 +138,8 @@ def parse_proc_route(text: str) -> tuple[tuple[IPv4Network, str], ...]:
         fields = line.split()
         if len(fields) < 8:
             continue
-        address, mask = (int.from_bytes(bytes.fromhex(field), "little") for field in (fields[1], fields[7]))
+        address = int.from_bytes(bytes.fromhex(fields[1]), "little")
+        mask = int.from_bytes(bytes.fromhex(fields[7]), "little")
         routes.append((IPv4Network((address, mask.bit_count()), strict=False), fields[0]))
     return tuple(routes)
 
@@ -153,7 +154,8 @@ def parse_netstat(text: str) -> tuple[tuple[IPv4Network, str], ...]:
         address, _, length = fields[0].partition("/")
         octets = address.split(".")
         bits = length or str(8 * len(octets))
-        block = _network(".".join(octets + ["0"] * (4 - len(octets))) + f"/{bits}")
+        octets += ["0"] * (4 - len(octets))
+        block = _network(f"{'.'.join(octets)}/{bits}")
         if block is not None:
             routes.append((block, fields[3]))
     return tuple(routes)
@@ -178,7 +180,10 @@ def _candidates(subnet: str) -> Iterator[str]:
     first, second, third = (int(octet) for octet in subnet.split("."))
     if ipaddress.ip_address(f"{subnet}.0").is_private:
         yield from (f"{first}.{second}.{number % 256}" for number in range(third + 1, third + 256))
-    for octets in [(192, 168), *((172, number) for number in range(31, 17, -1)), *((10, n) for n in range(200, 256))]:
+    private_blocks = [(192, 168)]
+    private_blocks += [(172, number) for number in range(31, 17, -1)]
+    private_blocks += [(10, number) for number in range(200, 256)]
+    for octets in private_blocks:
         if octets != (first, second):
             yield from (f"{octets[0]}.{octets[1]}.{number}" for number in range(1, 255))
 
@@ -194,11 +199,16 @@ def _network(text: str) -> IPv4Network | None:
 
 def _run(command: list[str]) -> str:
     try:
-        done = subprocess.run(
-            command, capture_output=True, encoding="utf-8", errors="replace", timeout=ROUTE_TIMEOUT, check=True,
+        result = subprocess.run(
+            command,
+            capture_output=True,
+            encoding="utf-8",
+            errors="replace",
+            timeout=ROUTE_TIMEOUT,
+            check=True,
             env=for_tools(),
-        )  # fmt: skip
+        )
     except (OSError, subprocess.SubprocessError):
         log.warning("cannot read the host's routes with %s", command[0], exc_info=True)
         return ""
-    return done.stdout
+    return result.stdout

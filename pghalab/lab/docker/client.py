@@ -51,23 +51,24 @@ def explain_unreachable(error: BaseException, address: EngineAddress) -> LabErro
     import docker.errors
     import requests.exceptions
 
-    chain = tuple(_chain(error))
+    chain = tuple(_walk_causes(error))
 
-    def has(*kinds: type[BaseException]) -> bool:
+    def is_caused_by(*kinds: type[BaseException]) -> bool:
         return any(isinstance(cause, kinds) for cause in chain)
 
-    if has(docker.errors.TLSParameterError, ssl.SSLError, requests.exceptions.SSLError):
+    if is_caused_by(docker.errors.TLSParameterError, ssl.SSLError, requests.exceptions.SSLError):
         return _tls_error(address)
-    if has(PermissionError):
+    if is_caused_by(PermissionError):
         todo = str(install.suggest_socket_access(address.socket))
         return LabError(f"Permission denied by the container engine at {address}.", todo=todo, kind="no-permission")
-    if has(requests.exceptions.Timeout, TimeoutError):
+    if is_caused_by(requests.exceptions.Timeout, TimeoutError):
         todo = "It may be overloaded or still starting. Try again, then check the engine's log."
         return LabError(f"The container engine at {address} did not answer in time.", todo=todo, kind="engine-timeout")
-    if not has(OSError):
+    if not is_caused_by(OSError):
         # The client failed before it tried to connect.
-        if has(AttributeError, TypeError, ValueError, docker.errors.InvalidConfigFile) and (file := _settings_file()):
-            what = f"Cannot use the docker client's settings in {file}: {_last(chain)}."
+        has_bad_settings = is_caused_by(AttributeError, TypeError, ValueError, docker.errors.InvalidConfigFile)
+        if has_bad_settings and (file := _settings_file()):
+            what = f"Cannot use the docker client's settings in {file}: {_describe_root_cause(chain)}."
             return LabError(what, todo=f"Fix the file, or rename it: mv {file} {file}.old", kind="engine-settings")
         if address.setting:
             todo = f"To use this machine's engine: {address.reset_command}"
@@ -85,15 +86,15 @@ def _tls_error(address: EngineAddress) -> LabError:
     return LabError(what, todo=f"{needs} To use this machine's engine: {reset_command}", kind="engine-settings")
 
 
-def _chain(error: BaseException) -> Iterator[BaseException]:
+def _walk_causes(error: BaseException) -> Iterator[BaseException]:
     """Yield the error and its causes, which libraries put into the cause, the context or the arguments."""
     seen: list[BaseException] = []
-    left = [error]
-    while left:
-        current = left.pop()
+    pending = [error]
+    while pending:
+        current = pending.pop()
         if not any(current is other for other in seen):
             seen.append(current)
-            left += [
+            pending += [
                 cause
                 for cause in (current.__cause__, current.__context__, *current.args)
                 if isinstance(cause, BaseException)
@@ -101,7 +102,7 @@ def _chain(error: BaseException) -> Iterator[BaseException]:
             yield current
 
 
-def _last(chain: tuple[BaseException, ...]) -> str:
+def _describe_root_cause(chain: tuple[BaseException, ...]) -> str:
     return " ".join(str(chain[-1]).split()).rstrip(".")
 
 
@@ -139,7 +140,8 @@ class Engine:
         """Connect to the engine; blocks for at most `CONNECT_TIMEOUT` seconds; raises LabError."""
         address = engine_address.resolve()
         try:
-            client = _client(address, _client(address, ANY_API).version(api_version=False)["ApiVersion"])
+            api_version = _client(address, ANY_API).version(api_version=False)["ApiVersion"]
+            client = _client(address, api_version)
             client.ping()
         except Exception as error:
             log.info("no engine: %r", error)

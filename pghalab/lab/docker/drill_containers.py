@@ -68,8 +68,9 @@ async def read_log(engine: Engine, container: str) -> bytes:
 async def read_command(engine: Engine, container: str) -> tuple[list[str], dict[str, str]]:
     """Return the command and the variables of a container, with those of its image; raises LabError."""
     details = await engine.query("Inspecting your program", engine.api.inspect_container, container)
+    command = [details["Path"], *(details["Args"] or ())]
     entries = (entry.partition("=") for entry in details["Config"].get("Env") or ())
-    return [details["Path"], *(details["Args"] or ())], {name: value for name, _, value in entries}
+    return command, {name: value for name, _, value in entries}
 
 
 async def remove_all(engine: Engine, lab: str) -> None:

@@ -92,22 +92,12 @@ class FoundVolume:
 def list_containers(client: DockerClient, lab: str | None = None) -> tuple[FoundContainer, ...]:
     """Return all containers, or those with a lab's label; raises the SDK's exceptions."""
     filters = {"label": [f"{LAB_LABEL}={lab}"]} if lab is not None else None
-    return tuple(_container(raw) for raw in client.api.containers(all=True, filters=filters))
+    return tuple(_parse_container(raw) for raw in client.api.containers(all=True, filters=filters))
 
 
 def list_networks(client: DockerClient) -> tuple[FoundNetwork, ...]:
     """Return all networks; raises the SDK's exceptions."""
-    return tuple(
-        FoundNetwork(
-            id=raw["Id"],
-            name=raw["Name"],
-            lab=(raw.get("Labels") or {}).get(LAB_LABEL),
-            subnets=tuple(
-                entry["Subnet"] for entry in ((raw.get("IPAM") or {}).get("Config") or []) if entry.get("Subnet")
-            ),
-        )
-        for raw in client.api.networks()
-    )
+    return tuple(_parse_network(raw) for raw in client.api.networks())
 
 
 def list_volumes(client: DockerClient) -> tuple[FoundVolume, ...]:
@@ -146,21 +136,27 @@ def read_file(api: Any, container: str, path: str) -> str:
     raise LabError(f"The container has no regular file {path}.")
 
 
-def _container(raw: Mapping[str, Any]) -> FoundContainer:
+def _parse_network(raw: Mapping[str, Any]) -> FoundNetwork:
+    labels = raw.get("Labels") or {}
+    pools = (raw.get("IPAM") or {}).get("Config") or []
+    subnets = tuple(pool["Subnet"] for pool in pools if pool.get("Subnet"))
+    return FoundNetwork(id=raw["Id"], name=raw["Name"], lab=labels.get(LAB_LABEL), subnets=subnets)
+
+
+def _parse_container(raw: Mapping[str, Any]) -> FoundContainer:
     labels = raw.get("Labels") or {}
     number = str(labels.get(NODE_LABEL, ""))
     state = _STATES.get(raw.get("State", ""), "exited")
-    port = next(
-        (entry["PublicPort"] for entry in raw.get("Ports") or [] if entry.get("PrivatePort") == SSH_PORT
-         and entry.get("PublicPort")),
-        None,
-    )  # fmt: skip
+    published = [entry for entry in raw.get("Ports") or [] if entry.get("PublicPort")]
+    port = next((entry["PublicPort"] for entry in published if entry.get("PrivatePort") == SSH_PORT), None)
     # The container's own name has one slash; `/other/alias` is the name of a link.
     names = [name.removeprefix("/") for name in raw.get("Names") or [] if name.count("/") == 1]
     attached = (raw.get("NetworkSettings") or {}).get("Networks") or {}
     addresses = []
     for network, endpoint in attached.items():
-        listed = {endpoint.get("IPAddress") or "", (endpoint.get("IPAMConfig") or {}).get("IPv4Address") or ""} - {""}
+        current = endpoint.get("IPAddress")
+        reserved = (endpoint.get("IPAMConfig") or {}).get("IPv4Address")
+        listed = {address for address in (current, reserved) if address}
         # Podman lists no address of a stopped container. It puts the network's name here, Docker the network's ID.
         if not listed and endpoint.get("NetworkID") == network:
             listed = {""}

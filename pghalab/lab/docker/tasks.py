@@ -26,7 +26,7 @@ class Cancellation:
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._cancelled = False
-        self._ends: list[Callable[[], None]] = []
+        self._callbacks: list[Callable[[], None]] = []
 
     @property
     def cancelled(self) -> bool:
@@ -42,7 +42,7 @@ class Cancellation:
         """Call `end`, which must not block, when the task is cancelled, or now if it already was."""
         with self._lock:
             if not self._cancelled:
-                self._ends.append(end)
+                self._callbacks.append(end)
                 return
         self._call(end)
 
@@ -52,8 +52,8 @@ class Cancellation:
             if self._cancelled:
                 return
             self._cancelled = True
-            ends = list(self._ends)
-        for end in ends:
+            callbacks = list(self._callbacks)
+        for end in callbacks:
             self._call(end)
 
     @staticmethod
@@ -71,7 +71,7 @@ async def run_in_thread(work: Callable[[Report, Cancellation], None], report: Re
     """
     loop = asyncio.get_running_loop()
     items: asyncio.Queue[str | BaseException | None] = asyncio.Queue()
-    over = asyncio.Event()
+    thread_ended = asyncio.Event()
     cancel = Cancellation()
 
     def put(item: str | BaseException | None) -> None:
@@ -89,7 +89,7 @@ async def run_in_thread(work: Callable[[Report, Cancellation], None], report: Re
             put(None)
         finally:
             if not loop.is_closed():
-                loop.call_soon_threadsafe(over.set)
+                loop.call_soon_threadsafe(thread_ended.set)
 
     threading.Thread(target=run, name="long-work", daemon=True).start()
     ended = False
@@ -105,7 +105,7 @@ async def run_in_thread(work: Callable[[Report, Cancellation], None], report: Re
         if not ended:
             cancel.cancel()
         try:
-            await asyncio.wait_for(over.wait(), CANCEL_TIMEOUT)
+            await asyncio.wait_for(thread_ended.wait(), CANCEL_TIMEOUT)
         except TimeoutError:
             log.warning("a cancelled task did not end within %s s", CANCEL_TIMEOUT)
 

@@ -34,11 +34,20 @@ BASE_LABELS = {**LABEL, "pghalab.base": "2"}
 KEYRING = Path("/usr/share/keyrings/debian-archive-keyring.gpg")
 SCRATCH = Path("/var/tmp")
 EXCLUDED = (
-    "var/cache/apt/*.bin", "var/cache/apt/archives/*.deb", "var/lib/apt/lists/*", "var/log/*", "usr/share/man/*",
-    "usr/share/locale/*", "proc/*", "sys/*", "dev/*",
+    "var/cache/apt/*.bin",
+    "var/cache/apt/archives/*.deb",
+    "var/lib/apt/lists/*",
+    "var/log/*",
+    "usr/share/man/*",
+    "usr/share/locale/*",
+    "proc/*",
+    "sys/*",
+    "dev/*",
     # All documentation except the copyright files.
-    "usr/share/doc/*/[!c]*", "usr/share/doc/*/c[!o]*", "usr/share/doc/*/co[!p]*",
-)  # fmt: skip
+    "usr/share/doc/*/[!c]*",
+    "usr/share/doc/*/c[!o]*",
+    "usr/share/doc/*/co[!p]*",
+)
 
 Login = Mapping[str, str]
 """Registry credentials in the SDK's format; empty for none."""
@@ -197,7 +206,10 @@ def debootstrap_command(target: Path, mirror: str | None) -> list[str]:
     options = [f"--keyring={KEYRING}", "--variant=minbase", "--merged-usr"]
     if mirror is not None and mirror.startswith("https:"):
         options.append("--include=ca-certificates")
-    return ["debootstrap", *options, SUITE, str(target), *([mirror] if mirror else [])]
+    command = ["debootstrap", *options, SUITE, str(target)]
+    if mirror:
+        command.append(mirror)
+    return command
 
 
 def require_debootstrap(mirror: str | None, pull_error: str) -> None:
@@ -233,10 +245,21 @@ def _run(command: list[str], report: Report, cancel: Cancellation) -> None:
         command = ["setpriv", "--pdeathsig", "TERM", "--", *command]
     last = ""
     with subprocess.Popen(
-        command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-        text=True, errors="replace", start_new_session=True, env=for_tools(),
-    ) as process:  # fmt: skip
-        cancel.on_cancel(lambda: os.killpg(process.pid, signal.SIGKILL) if process.poll() is None else None)
+        command,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        errors="replace",
+        start_new_session=True,
+        env=for_tools(),
+    ) as process:
+
+        def kill() -> None:
+            if process.poll() is None:
+                os.killpg(process.pid, signal.SIGKILL)
+
+        cancel.on_cancel(kill)
         assert process.stdout is not None
         for line in process.stdout:
             last = line.strip() or last
@@ -259,13 +282,13 @@ def import_base(api: Any, root: Path, report: Report, cancel: Cancellation) -> N
         assert process.stdout is not None
         # Podman ignores the argument `tag`.
         answer = api.import_image_from_stream(
-            _blocks(process.stdout, process, cancel), repository=BASE_TAG, changes=changes
+            _read_blocks(process.stdout, process, cancel), repository=BASE_TAG, changes=changes
         )
     if not find_image(api, BASE_TAG):
         raise LabError(f"The engine could not import the base image: {str(answer).strip()[-300:]}")
 
 
-def _blocks(source: IO[bytes], process: subprocess.Popen[bytes], cancel: Cancellation) -> Iterator[bytes]:
+def _read_blocks(source: IO[bytes], process: subprocess.Popen[bytes], cancel: Cancellation) -> Iterator[bytes]:
     """Yield the archive in blocks; an exception aborts the upload, so that no incomplete image is imported."""
     try:
         while block := source.read(1 << 20):
@@ -298,7 +321,8 @@ def remove_tree(folder: Path) -> None:
 
 def mounts_below(folder: Path, mounts: str) -> list[str]:
     """Return the mount points in a folder, outer ones first, from the text of /proc/self/mounts."""
-    points = [fields[1] for line in mounts.splitlines() if len(fields := line.split()) > 1]
+    entries = (line.split() for line in mounts.splitlines())
+    points = [fields[1] for fields in entries if len(fields) > 1]
     return sorted(point for point in points if point.startswith(f"{folder}/"))
 
 
@@ -320,7 +344,7 @@ def debian_mirror(texts: Iterable[str]) -> str | None:
     Entries for security, updates, backports and other vendors do not contain the base system.
     """
     for text in texts:
-        for uri, suite, components in _entries(text):
+        for uri, suite, components in _parse_sources(text):
             if "main" in components and _PLAIN_SUITE.fullmatch(suite) and _is_debian(uri):
                 return uri.rstrip("/")
     return None
@@ -335,12 +359,12 @@ def _is_debian(uri: str) -> bool:
     return parts.scheme in ("http", "https") and last.startswith("debian") and "security" not in last
 
 
-def _entries(text: str) -> Iterable[tuple[str, str, list[str]]]:
+def _parse_sources(text: str) -> Iterable[tuple[str, str, list[str]]]:
     for line in text.splitlines():
         if match := _ONE_LINE.match(line.split("#", 1)[0].strip()):
             yield match[1], match[2], match[3].split()
     for stanza in re.split(r"\n\s*\n", text):
-        fields = _fields(stanza)
+        fields = _parse_stanza(stanza)
         disabled = fields.get("enabled", "yes").lower() in ("no", "false", "0")
         if "deb" in fields.get("types", "").split() and not disabled:
             for uri in fields.get("uris", "").split():
@@ -348,7 +372,7 @@ def _entries(text: str) -> Iterable[tuple[str, str, list[str]]]:
                     yield uri, suite, fields.get("components", "").split()
 
 
-def _fields(stanza: str) -> dict[str, str]:
+def _parse_stanza(stanza: str) -> dict[str, str]:
     fields: dict[str, str] = {}
     name = ""
     for line in stanza.splitlines():

@@ -71,8 +71,8 @@ def ca_bundle(environment: Mapping[str, str] | None = None) -> Path | None:
         if not Path(bundle).is_file():
             raise LabError(f"PGHALAB_CA_BUNDLE: there is no file {bundle}.", todo="Correct or unset the variable.")
         return Path(bundle)
-    usual = environment.get("SSL_CERT_FILE", "")
-    return Path(usual) if usual and Path(usual).is_file() else None
+    default_bundle = environment.get("SSL_CERT_FILE", "")
+    return Path(default_bundle) if default_bundle and Path(default_bundle).is_file() else None
 
 
 def image_files() -> dict[str, bytes]:
@@ -148,8 +148,10 @@ class BuildLog:
         aux = chunk.get("aux")
         if isinstance(aux, Mapping) and aux.get("ID"):
             self.image_id = str(aux["ID"])
-        *whole, self._partial = (self._partial + str(chunk.get("stream", ""))).split("\n")
-        return [text for line in whole if (text := self._line(line)) is not None]
+        output = self._partial + str(chunk.get("stream", ""))
+        *complete, self._partial = output.split("\n")
+        lines = [self._parse_line(line) for line in complete]
+        return [line for line in lines if line is not None]
 
     def failure(self, error: str) -> LabError:
         """Return an error with the failed step and the last lines of its output."""
@@ -165,12 +167,14 @@ class BuildLog:
     def _close(self) -> None:
         rest = self._partial
         self._partial = ""
-        self._line(rest)
+        self._parse_line(rest)
 
-    def _line(self, raw: str) -> str | None:
+    def _parse_line(self, raw: str) -> str | None:
         line = remove_overwritten_text(raw).rstrip()
         if match := _STEP.match(line):
-            self.step, self.steps, self.instruction = int(match[1]), int(match[2]), match[3]
+            self.step = int(match[1])
+            self.steps = int(match[2])
+            self.instruction = match[3]
             self._tail.clear()
             return f"step {self.step} of {self.steps + self._extra}: {truncate(self.instruction, MAX_TEXT)}"
         if match := _BUILT.match(line):
@@ -225,10 +229,10 @@ async def build_image(engine: Engine, tag: str, report: Report, packages: Sequen
 
 async def image_versions(engine: Engine, tag: str) -> Mapping[str, str] | None:
     """Return the program versions from the image's label, or None if it is missing; raises LabError."""
-    return await engine.query("Inspecting the image", _versions, engine.api, tag)
+    return await engine.query("Inspecting the image", _read_versions, engine.api, tag)
 
 
-def _versions(api: Any, tag: str) -> dict[str, str] | None:
+def _read_versions(api: Any, tag: str) -> dict[str, str] | None:
     return parse_versions(labels_of(find_image(api, tag)).get(VERSIONS_LABEL, ""))
 
 
@@ -279,7 +283,7 @@ def _build_nodes_image(tag: str, packages: Sequence[str], report: Report, cancel
         relabel(api, build_log.image_id, tag, {VERSIONS_LABEL: text, RELEASE_LABEL: current_release()})
         remove_replaced_image(api, before)
     _remove_abandoned_containers(api)
-    versions = _versions(api, tag) or {}
+    versions = _read_versions(api, tag) or {}
     report("  " + ", ".join(f"{name} {version}" for name, version in versions.items()))
     report(f"{tag} is ready")
 
@@ -307,8 +311,11 @@ def remove_replaced_image(api: Any, image: str) -> None:
     """Remove the replaced image, unless a container uses it; blocks."""
     import docker.errors
 
+    if not image:
+        return
     try:
-        if image and not (details := api.inspect_image(image))["RepoTags"] and is_own(details):
+        details = api.inspect_image(image)
+        if not details["RepoTags"] and is_own(details):
             api.remove_image(image)
     except docker.errors.APIError as error:
         log.info("cannot remove the previous image: %s", error)
@@ -327,9 +334,8 @@ def _remove_abandoned_containers(api: Any) -> None:
     """Remove the temporary containers of killed processes."""
     import docker.errors
 
-    for container in api.containers(
-        all=True, filters={"label": [HOLDER_LABEL, *(f"{k}={v}" for k, v in LABEL.items())]}
-    ):
+    labels = [HOLDER_LABEL, *(f"{name}={value}" for name, value in LABEL.items())]
+    for container in api.containers(all=True, filters={"label": labels}):
         reader = ProcessIdentity.from_json(container["Labels"][HOLDER_LABEL])
         if reader is None or reader.is_alive:
             continue

@@ -38,8 +38,13 @@ def make_files(
     files = {"README.md": readme, OPTIONS_FILE: encode_options(options)}
     for machine in machines:
         machine_values = {**values, "name": machine.name, "address": machine.address}
-        names = [*_ALL, *(_ETCD if machine.etcd else ()), *(_DATABASE if machine.database else ())]
-        names += _BACKUPS if machine.backups else ()
+        names: list[str] = list(_ALL)
+        if machine.etcd:
+            names += _ETCD
+        if machine.database:
+            names += _DATABASE
+        if machine.backups:
+            names += _BACKUPS
         for name in names:
             files[f"{machine.name}/{name}"] = fill(name, machine_values)
         if machine.database:
@@ -56,7 +61,8 @@ def make_files(
 
 def _read_requirements() -> dict[str, str]:
     """Return pip's lists for the Patroni of the lab, which is newer than Debian's."""
-    build, runtime = ((IMAGE_FOLDER / f"requirements{part}.txt").read_text(encoding="utf-8") for part in ("-build", ""))
+    build = (IMAGE_FOLDER / "requirements-build.txt").read_text(encoding="utf-8")
+    runtime = (IMAGE_FOLDER / "requirements.txt").read_text(encoding="utf-8")
     # Only the lab's containers need this package: they have no systemd.
     runtime = re.sub(r"(?m)^docker-systemctl-replacement==.*\\\n(    .*\n)+", "", runtime)
     return {

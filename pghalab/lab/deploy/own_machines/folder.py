@@ -42,11 +42,13 @@ def write_folder(folder: Path, texts: Mapping[str, str], *, force: bool) -> list
     A changed file stays, and its new version is written beside it, with `.new` after its name. Raises LabError, before
     writing, if a file exists and `force` is not set, or if the user's text would be lost.
     """
-    if not force and (existing := [path for name in texts if (path := folder / name).exists()]):
-        raise LabError(
-            f"{existing[0]} already exists.",
-            todo="Use another folder, or add --force to update this one. It keeps the passwords and your changes.",
-        )
+    if not force:
+        existing = [folder / name for name in texts if (folder / name).exists()]
+        if existing:
+            raise LabError(
+                f"{existing[0]} already exists.",
+                todo="Use another folder, or add --force to update this one. It keeps the passwords and your changes.",
+            )
     digests = read_digests(folder)
     kept = []
     outdated = []
@@ -112,7 +114,8 @@ def _read_sums(path: Path) -> list[tuple[str, str]]:
         raise LabError(f"Cannot read {path}: {error.strerror}.") from error
     except UnusableFile as error:
         raise LabError(f"Cannot read {path}.", todo="Correct or delete the file.") from error
-    return [(name, digest) for digest, _, name in (line.partition("  ") for line in lines)]
+    entries = (line.partition("  ") for line in lines)
+    return [(name, digest) for digest, _, name in entries]
 
 
 def _write_sums(path: Path, sums: Iterable[tuple[str, str]]) -> None:

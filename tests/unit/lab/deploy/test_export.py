@@ -44,9 +44,9 @@ def test_compose_file_matches_the_deployment(password):
     assert (service["container_name"], service["hostname"], service["restart"]) == ("pgha3", "pgha3", "no")
     assert service["cap_add"] == ["NET_ADMIN", "NET_RAW", "SYS_CHROOT"]
     limits = NodeLimits()
-    assert (service["pids_limit"], service["mem_limit"], service["memswap_limit"]) == (
-        limits.processes, limits.memory, limits.memory,
-    )  # fmt: skip
+    assert service["pids_limit"] == limits.processes
+    assert service["mem_limit"] == limits.memory
+    assert service["memswap_limit"] == limits.memory
     assert "privileged" not in service
     assert document["networks"]["lab"]["ipam"]["config"] == [
         {"subnet": "192.168.50.0/24", "gateway": "192.168.50.1", "ip_range": "192.168.50.128/25"}
