@@ -17,8 +17,10 @@ from pghalab.lab.types import Container, LabError, LinkChanged
 
 log = logging.getLogger(__name__)
 
-RETRY_FIRST, RETRY_LAST = 0.5, 5.0
-"""Shortest and longest delay in seconds between attempts to reconnect to the engine."""
+RETRY_FIRST = 0.5
+"""Shortest delay in seconds between attempts to reconnect to the engine."""
+RETRY_LAST = 5.0
+"""Longest delay in seconds between these attempts."""
 
 
 async def follow_engine_events(
@@ -73,7 +75,7 @@ class ContainerWatcher:
         self._settings = settings
         self._engine = engine
         self._subscribers: list[Callable[[Change], None]] = []
-        self._seen: dict[str, Container] = {}
+        self._containers_by_node: dict[str, Container] = {}
         self._checking = asyncio.Lock()
         """Held during a check, so that no older result replaces a newer one."""
         self._ignores_pauses = False
@@ -83,7 +85,7 @@ class ContainerWatcher:
     @property
     def running(self) -> list[str]:
         """The nodes whose container was running at the last check."""
-        return [name for name, container in self._seen.items() if container.state == "running"]
+        return [name for name, container in self._containers_by_node.items() if container.state == "running"]
 
     @contextlib.contextmanager
     def ignore_pauses(self) -> Iterator[None]:
@@ -96,8 +98,13 @@ class ContainerWatcher:
 
     def subscribe(self, callback: Callable[[Change], None]) -> Callable[[], None]:
         """Call back in the loop when a link or a container changes, until the returned function is called."""
+
+        def unsubscribe() -> None:
+            if callback in self._subscribers:
+                self._subscribers.remove(callback)
+
         self._subscribers.append(callback)
-        return lambda: self._subscribers.remove(callback) if callback in self._subscribers else None
+        return unsubscribe
 
     def notify(self, change: Change) -> None:
         """Pass a change to the subscribers, in the order of their subscription."""
@@ -110,15 +117,16 @@ class ContainerWatcher:
     async def fetch(self) -> dict[str, Container]:
         """Return the container of each node by node name, including absent ones; raises LabError."""
         settings = self._settings()
-        containers = await (await self._engine()).containers()
+        engine = await self._engine()
+        containers = await engine.containers()
         existing = lifecycle.by_node_name(containers, settings)
         self.warnings = outdated_warnings(existing.values())
         foreign = {container.name for container in containers if container.lab != settings.name}
         result = {}
-        for (name, address), named in zip(settings.addresses.items(), settings.container_names, strict=True):
+        for (name, address), container_name in zip(settings.addresses.items(), settings.container_names, strict=True):
             if name in existing:
                 container = existing[name]
-                before = self._seen.get(name)
+                before = self._containers_by_node.get(name)
                 if (
                     self._ignores_pauses
                     and container.state == "paused"
@@ -131,14 +139,14 @@ class ContainerWatcher:
                 outdated = not is_current(container.release)
                 result[name] = Container(name, container.state, current, container.ssh_port, container.id, outdated)
             else:
-                result[name] = Container(name, "foreign" if named in foreign else "absent", address, None)
+                result[name] = Container(name, "foreign" if container_name in foreign else "absent", address, None)
         return result
 
     async def publish(self) -> None:
         """Check the containers and notify the subscribers of changes since the last call; raises LabError."""
         async with self._checking:
-            before = self._seen
-            self._seen = await self.fetch()
-            for name, container in self._seen.items():
+            before = self._containers_by_node
+            self._containers_by_node = await self.fetch()
+            for name, container in self._containers_by_node.items():
                 if before.get(name) != container:
                     self.notify(container)

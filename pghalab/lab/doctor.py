@@ -41,8 +41,9 @@ async def check_machine(settings: LabSettings) -> list[Finding]:
     findings = [
         check_python(sys.version_info[:3]),
         *check_terminal(os.environ, shutil.get_terminal_size(), is_terminal()),
+        check_state_folder(),
+        *check_key_files(settings),
     ]
-    findings += [check_state_folder(), *check_key_files(settings)]
     lab = LocalLab(settings, read_only=True)
     try:
         try:
@@ -79,12 +80,12 @@ def explain_missing_engine(error: LabError) -> Finding:
 async def check_controller(engine: Engine, lab: str) -> Finding:
     """Report which console controls the lab; this check fails if that console may have ended."""
     holder = await fetch_controller(engine, lab)
-    if holder is not None and may_be_stale(lab, holder):
-        found = f"locked by {holder}, which cannot be checked from here"
-        return Finding("driver", False, found, UNLOCK_ADVICE, format_unlock_command(lab))
-    return Finding(
-        "driver", True, f"controlled by {holder}, which {holder.doing}" if holder else "no console controls the lab"
-    )
+    if holder is None:
+        return Finding("driver", True, "no console controls the lab")
+    if may_be_stale(lab, holder):
+        text = f"locked by {holder}, which cannot be checked from here"
+        return Finding("driver", False, text, UNLOCK_ADVICE, format_unlock_command(lab))
+    return Finding("driver", True, f"controlled by {holder}, which {holder.doing}")
 
 
 async def check_access(lab: LocalLab) -> list[Finding]:
@@ -98,7 +99,8 @@ async def check_access(lab: LocalLab) -> list[Finding]:
     if not running:
         return [Finding("access", True, "no node is running")]
     reasons: dict[tuple[str, str], list[str]] = {}
-    for node in (lab.nodes[name] for name in running):
+    for name in running:
+        node = lab.nodes[name]
         if node.link != "up":
             reasons.setdefault((node.link_error.what, node.link_error.todo), []).append(node.name)
     if not reasons:
@@ -151,16 +153,18 @@ def check_memory(total: int) -> Finding:
 def check_disk(info: Mapping[str, Any] | None) -> list[Finding]:
     """Check the free disk space of the lab's state folder and, if known, of the engine."""
     try:
-        least = disk_space.required_bytes()
+        required = disk_space.required_bytes()
         spaces = disk_space.measure_free_space(info)
     except (LabError, OSError) as error:
         return [Finding("disk", False, str(error), "Fix the setting or the folder that the message names.")]
     findings = []
     for space in spaces:
         text = f"{space.free / disk_space.GIB:.1f} GiB free for {space.what} ({space.path})"
-        todo = f"Free some space: the lab needs {least / disk_space.GIB:.1f} GiB."
-        missing = Finding("disk", False, text, todo, f"{engine_address.find_client_command()} system df")
-        findings.append(Finding("disk", True, text) if space.free >= least else missing)
+        if space.free >= required:
+            findings.append(Finding("disk", True, text))
+        else:
+            todo = f"Free some space: the lab needs {required / disk_space.GIB:.1f} GiB."
+            findings.append(Finding("disk", False, text, todo, f"{engine_address.find_client_command()} system df"))
     return findings
 
 
@@ -197,11 +201,8 @@ async def _check_subnet(engine: Engine, settings: LabSettings) -> Finding:
 
 
 async def _check_filters(engine: Engine, settings: LabSettings) -> list[Finding]:
-    running = {
-        name: container
-        for name, container in (await lifecycle.fetch_nodes(engine, settings)).items()
-        if container.state == "running"
-    }
+    nodes = await lifecycle.fetch_nodes(engine, settings)
+    running = {name: container for name, container in nodes.items() if container.state == "running"}
     states = await asyncio.gather(*(node_access.read_filter(engine, container.id) for container in running.values()))
     return check_packet_filters(dict(zip(running, states, strict=True)), to_open=settings.open_network)
 
@@ -272,32 +273,33 @@ def check_terminal(environ: Mapping[str, str], size: os.terminal_size, is_termin
     """Check the size and the type of the terminal, if there is one."""
     if not is_terminal:
         return [Finding("terminal", True, "the output is not a terminal")]
+    return [_check_terminal_size(size), _check_terminal_type(environ)]
+
+
+def _check_terminal_size(size: os.terminal_size) -> Finding:
+    min_columns, min_lines = SMALL_SCREEN
+    text = f"{size.columns}x{size.lines}"
+    if size.columns < min_columns or size.lines < min_lines:
+        return Finding("terminal size", False, text, f"Enlarge the terminal to at least {min_columns}x{min_lines}.")
+    return Finding("terminal size", True, text)
+
+
+def _check_terminal_type(environ: Mapping[str, str]) -> Finding:
     name = environ.get("TERM", "")
-    findings = []
-    small = size.columns < SMALL_SCREEN[0] or size.lines < SMALL_SCREEN[1]
-    findings.append(
-        Finding(
-            "terminal size",
-            not small,
-            f"{size.columns}x{size.lines}",
-            f"Enlarge the terminal to at least {SMALL_SCREEN[0]}x{SMALL_SCREEN[1]}." if small else "",
-        )
-    )
-    plain = name in ("", *PLAIN_TERMINALS)
-    rich = environ.get("COLORTERM", "") in ("truecolor", "24bit")
-    colours = "no colours" if plain or "NO_COLOR" in environ else "24-bit colour" if rich else "256 colours or fewer"
-    findings.append(
-        Finding(
-            "terminal type",
-            not plain,
-            f"TERM={name or '(unset)'}, {colours}",
-            "The console needs a terminal with cursor control. Open another one, or if yours has it:" if plain else "",
-            "export TERM=xterm-256color" if plain else "",
-        )
-    )
-    return findings
+    is_plain = name in ("", *PLAIN_TERMINALS)
+    if is_plain or "NO_COLOR" in environ:
+        colours = "no colours"
+    elif environ.get("COLORTERM") in ("truecolor", "24bit"):
+        colours = "24-bit colour"
+    else:
+        colours = "256 colours or fewer"
+    text = f"TERM={name or '(unset)'}, {colours}"
+    if is_plain:
+        todo = "The console needs a terminal with cursor control. Open another one, or if yours has it:"
+        return Finding("terminal type", False, text, todo, "export TERM=xterm-256color")
+    return Finding("terminal type", True, text)
 
 
 def all_ok(findings: list[Finding]) -> bool:
     """Whether all checks passed."""
-    return all(fact.ok for fact in findings)
+    return all(finding.ok for finding in findings)

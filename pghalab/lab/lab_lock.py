@@ -149,10 +149,10 @@ class LabLock:
                 log.warning("%s", error)
 
     async def _wait_for(self, volume: _VolumeLock, engine: Engine, doing: str, report: Report) -> None:
-        until = time.monotonic() + WAIT
+        deadline = time.monotonic() + WAIT
         reported = False
         while other := await engine.call("Locking the lab", volume.acquire, engine.api, doing):
-            late = time.monotonic() > until and not other.is_this_process
+            late = time.monotonic() > deadline and not other.is_this_process
             if other.doing == COURSE or other.is_elsewhere or late:
                 raise _lab_busy_error(self._lab, other)
             if not reported:
@@ -248,9 +248,9 @@ class _FileLock:
             return None
         paths.state_dir(self._path.parent.name)
         file = self._open()
-        until = time.monotonic() + self.PATIENCE
+        deadline = time.monotonic() + self.PATIENCE
         while not try_lock(file, fcntl.LOCK_EX):
-            if time.monotonic() > until:
+            if time.monotonic() > deadline:
                 with file:
                     return self._read_holder(file)
             time.sleep(0.001)
@@ -329,13 +329,13 @@ class _VolumeLock:
         self._name = self._prefix + secrets.token_hex(6)
         try:
             for _ in range(self.ATTEMPTS):
-                if other := self._other(api):
+                if other := self._find_other_holder(api):
                     return other
                 self._marker = LockMarker(self._name)
                 self._marker.create()
                 # Create the volume first, then check again: of two simultaneous processes, at least one sees the other.
                 api.create_volume(self._name, labels=labels)
-                other = self._other(api)
+                other = self._find_other_holder(api)
                 if other is None:
                     self.held = True
                     self.remove_dead(api)
@@ -371,7 +371,7 @@ class _VolumeLock:
         if self._marker is not None:
             self._marker.unlock()
 
-    def _other(self, api: Any) -> ProcessIdentity | None:
+    def _find_other_holder(self, api: Any) -> ProcessIdentity | None:
         others = ((name, process) for name, process in self._list(api) if name != self._name)
         return next((process for name, process in others if _is_valid(name, process)), None)
 

@@ -104,14 +104,16 @@ class LocalLab:
     @property
     def notices(self) -> list[str]:
         """Messages for the user about the lab's state, such as repaired files and recovered settings."""
-        return [
+        notices = [
             *self._notices,
             *self._containers.warnings,
             *self._snapshots.notices,
             *self._nodes.stopped_commands,
             *self._access.notices,
-            *(self._nodes.login_refusals if self._read_only else ()),
         ]
+        if self._read_only:
+            notices += self._nodes.login_refusals
+        return notices
 
     @property
     def settings(self) -> LabSettings:
@@ -138,7 +140,10 @@ class LocalLab:
         with contextlib.suppress(LabError):
             await self.engine()
         if link:
-            await (self._snapshots.report_on_open() if self._read_only else self._snapshots.repair_on_open())
+            if self._read_only:
+                await self._snapshots.report_on_open()
+            else:
+                await self._snapshots.repair_on_open()
             self.link()
 
     def link(self) -> None:
@@ -203,7 +208,8 @@ class LocalLab:
 
     async def data_created(self) -> str:
         """Return when the engine created the lab's oldest volume; empty if there is none. Raises LabError."""
-        volumes = await (await self.engine()).volumes()
+        engine = await self.engine()
+        volumes = await engine.volumes()
         dates = [
             volume.created
             for volume in volumes
@@ -396,7 +402,10 @@ class LocalLab:
         task = asyncio.create_task(run(), name=f"command on {self.name}")
         try:
             await asyncio.wait({task, stopped}, return_when=asyncio.FIRST_COMPLETED)
-            (stopped if stopped.done() else task).result()
+            if stopped.done():
+                stopped.result()
+            else:
+                task.result()
         finally:
             stopped.cancel()
             if task.cancel():
@@ -409,9 +418,8 @@ class LocalLab:
             await self._nodes.wait_for_connections()
 
     async def _recover(self, engine: Engine) -> None:
-        recovered = await recorded_settings.recover_settings(
-            engine, await planning.survey_engine(engine), self._settings
-        )
+        survey = await planning.survey_engine(engine)
+        recovered = await recorded_settings.recover_settings(engine, survey, self._settings)
         if recovered is None:
             return
         self._notices.extend(recovered.notices[len(self._settings.notices) :])

@@ -148,7 +148,7 @@ class NodePool:
             return
         settled = asyncio.Event()
 
-        def waiting() -> list[SshNode]:
+        def list_unconnected() -> list[SshNode]:
             running = self._containers.running
             return [
                 node
@@ -156,15 +156,19 @@ class NodePool:
                 if name in running and node.link in ("connecting", "down") and node.link_error.kind != "no-network"
             ]
 
-        unsubscribe = self._containers.subscribe(lambda _: None if waiting() else settled.set())
+        def check(_: object) -> None:
+            if not list_unconnected():
+                settled.set()
+
+        unsubscribe = self._containers.subscribe(check)
         try:
-            for node in waiting():
+            for node in list_unconnected():
                 node.retry_now()
-            if waiting():
+            if list_unconnected():
                 async with asyncio.timeout(LINK_SECONDS):
                     await settled.wait()
         except TimeoutError:
-            log.warning("no connection to %s yet", ", ".join(node.name for node in waiting()))
+            log.warning("no connection to %s yet", ", ".join(node.name for node in list_unconnected()))
         finally:
             unsubscribe()
         await self.wait_for_hooks()
@@ -216,7 +220,7 @@ class NodePool:
         settings = self._settings()
         try:
             engine = await self._engine()
-            container = await self._container(engine, name)
+            container = await self._fetch_container(engine, name)
             if container is None or container.state not in ("running", "paused"):
                 return False
             if container.id in await self._fetch_pausable():
@@ -229,12 +233,12 @@ class NodePool:
             return False
         return await self.speed.is_slow()
 
-    async def _container(self, engine: Engine, name: str) -> FoundContainer | None:
+    async def _fetch_container(self, engine: Engine, name: str) -> FoundContainer | None:
         return (await lifecycle.fetch_nodes(engine, self._settings())).get(name)
 
     async def _find_ssh_port(self, name: str) -> int | None:
         engine = await self._engine()
-        container = await self._container(engine, name)
+        container = await self._fetch_container(engine, name)
         if container is None:
             raise LabError(
                 "the node does not exist.", node=name, todo="Create it with `pghalab up`.", kind="not-running"
@@ -249,7 +253,7 @@ class NodePool:
 
     async def _repair_login(self, name: str, cause: Cause) -> bool:
         engine = await self._engine()
-        container = await self._container(engine, name)
+        container = await self._fetch_container(engine, name)
         if container is None or container.state != "running":
             return False
         return await self._access.repair_login(engine, name, container, cause)
@@ -272,13 +276,13 @@ class NodeStartHook:
 
     def __init__(self, hook: Callable[[SshNode], Awaitable[None]]) -> None:
         self._hook = hook
-        self._seen: dict[str, int | None] = {}
+        self._ports_by_node: dict[str, int | None] = {}
         self._tasks: set[asyncio.Task[None]] = set()
 
     def on_connected(self, node: SshNode) -> None:
         """Start the hook for a connected node, unless it ran since the container's start; returns at once."""
-        if self._seen.get(node.name) != node.port:
-            self._seen[node.name] = node.port
+        if self._ports_by_node.get(node.name) != node.port:
+            self._ports_by_node[node.name] = node.port
             task = asyncio.create_task(self._run_hook(node), name=f"start hook of {node.name}")
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
@@ -293,7 +297,7 @@ class NodeStartHook:
             await self._hook(node)
         except LabError as error:
             # Run it again with the next connection.
-            self._seen.pop(node.name, None)
+            self._ports_by_node.pop(node.name, None)
             log.warning("the start hook of %s failed: %s", node.name, error)
 
 

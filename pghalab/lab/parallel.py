@@ -25,7 +25,7 @@ async def run_on_all(nodes: Sequence[Node], command: str, *, user: User, timeout
     """
     queues: dict[str, asyncio.Queue[_Piece]] = {node.name: asyncio.Queue(BUFFERED_CHUNKS) for node in nodes}
     tasks = [asyncio.create_task(_feed(node, command, user, timeout, queues[node.name])) for node in nodes]
-    ends: list[CommandResult] = []
+    results: list[CommandResult] = []
     errors: list[LabError] = []
     try:
         for name, queue in queues.items():
@@ -36,22 +36,24 @@ async def run_on_all(nodes: Sequence[Node], command: str, *, user: User, timeout
                 yield piece
             newline = "" if text.endswith("\n") else "\n"
             if isinstance(piece, CommandResult):
-                ends.append(piece)
-                words = _describe(piece)
+                results.append(piece)
+                failure = _describe_failure(piece)
             elif isinstance(piece, LabError):
                 errors.append(piece)
-                words = f" could not run the command: {piece.what}"
+                failure = f" could not run the command: {piece.what}"
             else:
                 raise piece
-            if newline or words:
-                yield Output("stderr" if words else "stdout", newline + (f"--- {name}{words}\n" if words else ""))
+            if failure:
+                yield Output("stderr", f"{newline}--- {name}{failure}\n")
+            elif newline:
+                yield Output("stdout", newline)
     finally:
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
     if errors:
         raise errors[0]
-    yield _worst(ends)
+    yield _combine_results(results)
 
 
 async def _feed(node: Node, command: str, user: User, timeout: float, queue: asyncio.Queue[_Piece]) -> None:
@@ -70,15 +72,16 @@ async def _feed(node: Node, command: str, user: User, timeout: float, queue: asy
     await queue.put(last)
 
 
-def _describe(ended: CommandResult) -> str:
-    if ended.how != "exited":
-        return {"lost": " lost the connection", "timeout": " timed out", "stopped": " was stopped"}[ended.how]
-    return f" exited with status {ended.exit_status}" if ended.exit_status else ""
+def _describe_failure(result: CommandResult) -> str:
+    if result.how != "exited":
+        return {"lost": " lost the connection", "timeout": " timed out", "stopped": " was stopped"}[result.how]
+    return f" exited with status {result.exit_status}" if result.exit_status else ""
 
 
-def _worst(ends: Sequence[CommandResult]) -> CommandResult:
-    seconds = max((ended.seconds for ended in ends), default=0.0)
+def _combine_results(results: Sequence[CommandResult]) -> CommandResult:
+    seconds = max((result.seconds for result in results), default=0.0)
     for how in _HOW:
-        if any(ended.how == how for ended in ends):
+        if any(result.how == how for result in results):
             return CommandResult(how, None, seconds)
-    return CommandResult("exited", next((ended.exit_status for ended in ends if ended.exit_status), 0), seconds)
+    exit_status = next((result.exit_status for result in results if result.exit_status), 0)
+    return CommandResult("exited", exit_status, seconds)

@@ -13,4 +13,5 @@ async def rest_after(began: float, shortest: float, longest: float = LONGEST_RES
 
     On a busy machine, attempts without a pause would take the processor from the service that they wait for.
     """
-    await asyncio.sleep(max(shortest, min(longest, factor * (time.monotonic() - began))))
+    elapsed = time.monotonic() - began
+    await asyncio.sleep(max(shortest, min(longest, factor * elapsed)))

@@ -115,18 +115,21 @@ def default_settings(lab: str) -> LabSettings:
     )
 
 
-def checked(settings: LabSettings) -> LabSettings:
-    """Return the settings unchanged if all values are valid; raises LabError."""
-    paths.require_name(settings.name)
-    wrong = next(
-        (prefix for prefix in (settings.prefix, settings.containers or "c") if not NODE_PREFIX.fullmatch(prefix)), None
-    )
-    if wrong is not None:
+def _require_prefix(prefix: str) -> None:
+    if not NODE_PREFIX.fullmatch(prefix):
         raise LabError(
-            f"{wrong!r} is not a valid prefix for node names.",
+            f"{prefix!r} is not a valid prefix for node names.",
             todo="Use lower-case letters, digits and '-'. Begin with a letter, do not end with a digit: -c pgha",
             kind="bad-value",
         )
+
+
+def checked(settings: LabSettings) -> LabSettings:
+    """Return the settings unchanged if all values are valid; raises LabError."""
+    paths.require_name(settings.name)
+    _require_prefix(settings.prefix)
+    if settings.containers:
+        _require_prefix(settings.containers)
     if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_.-]*", settings.network):
         raise LabError(
             f"{settings.network!r} is not a valid network name.", todo="Example: -w pghanet", kind="bad-value"
@@ -188,10 +191,10 @@ def load_settings(lab: str = DEFAULT_LAB, *, read_only: bool = False) -> LabSett
     except OSError as error:
         raise files.unusable_file(path, error) from error
     except LabError as error:
-        why = error.what.rstrip(".")
+        reason = error.what.rstrip(".")
     except ValueError as error:
-        why = str(error)
-    return _use_defaults(path, defaults, why, read_only)
+        reason = str(error)
+    return _use_defaults(path, defaults, reason, read_only)
 
 
 def save_settings(settings: LabSettings) -> None:
@@ -216,9 +219,15 @@ def _from_mapping(lab: str, stored: Any) -> LabSettings:
     if not isinstance(stored, Mapping):
         raise ValueError("it is not a JSON object")
     kinds: dict[str, type] = {
-        "name": str, "prefix": str, "network": str, "subnet": str, "image": str, "nodes": int,
-        "password": str, "auth_method": str,
-    }  # fmt: skip
+        "name": str,
+        "prefix": str,
+        "network": str,
+        "subnet": str,
+        "image": str,
+        "nodes": int,
+        "password": str,
+        "auth_method": str,
+    }
     for key, kind in kinds.items():
         if not isinstance(stored.get(key), kind) or isinstance(stored[key], bool):
             raise ValueError(f"`{key}` is missing or of the wrong type")
@@ -238,18 +247,21 @@ def _from_mapping(lab: str, stored: Any) -> LabSettings:
     return checked(
         LabSettings(
             **{key: stored[key] for key in kinds},
-            open_network=open_network, containers=containers, limits=limits, packages=packages,
+            open_network=open_network,
+            containers=containers,
+            limits=limits,
+            packages=packages,
             origin="file",
         )
-    )  # fmt: skip
+    )
 
 
-def _use_defaults(path: Path, defaults: LabSettings, why: str, read_only: bool) -> LabSettings:
-    warning = f"Cannot use the settings in {path}: {why}."
+def _use_defaults(path: Path, defaults: LabSettings, reason: str, read_only: bool) -> LabSettings:
+    warning = f"Cannot use the settings in {path}: {reason}."
     if read_only:
         return replace(defaults, notices=(warning,))
     try:
-        aside = files.rename_damaged(path)
+        new_path = files.rename_damaged(path)
     except OSError as error:
         raise files.unusable_file(path, error) from error
-    return replace(defaults, notices=(f"{warning} The file was renamed to {aside.name}.",))
+    return replace(defaults, notices=(f"{warning} The file was renamed to {new_path.name}.",))

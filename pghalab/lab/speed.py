@@ -22,9 +22,9 @@ MIN_SAMPLE_INTERVAL_SECONDS: Final = 5.0
 MAX_VERDICT_AGE_SECONDS: Final = 60.0
 """The machine counts as slow for this long, because the nodes still have to catch up when the load ends."""
 SLOW_LIMIT_FACTOR: Final = 5
-"""On a slow machine, a wait may take this many times its limit without any progress,"""
+"""On a slow machine, a wait may take this many times its limit without any progress."""
 MAX_LIMIT_FACTOR: Final = 10
-"""and this many times in all."""
+"""On a slow machine, a wait may take this many times its limit in all."""
 
 T = TypeVar("T")
 Sample = Callable[[], Awaitable[float | None]]

@@ -26,9 +26,16 @@ TOOL_SECONDS = 2.0
 TERMINAL_LIMIT = 74_994
 """Limit for OSC 52 in bytes: xterm's limit, the lowest of the common terminals."""
 _EMULATORS = (
-    ("x-terminal-emulator", "-e"), ("ptyxis", "--new-window", "--"), ("gnome-terminal", "--"), ("konsole", "-e"),
-    ("xfce4-terminal", "-x"), ("kitty",), ("foot",), ("alacritty", "-e"), ("xterm", "-e"),
-)  # fmt: skip
+    ("x-terminal-emulator", "-e"),
+    ("ptyxis", "--new-window", "--"),
+    ("gnome-terminal", "--"),
+    ("konsole", "-e"),
+    ("xfce4-terminal", "-x"),
+    ("kitty",),
+    ("foot",),
+    ("alacritty", "-e"),
+    ("xterm", "-e"),
+)
 """Terminal emulators with the options that precede the program to run."""
 
 
@@ -68,9 +75,10 @@ async def copy_text(text: str, what: str, file: Path, terminal: Callable[[str], 
     text = clean(text)
     copied = f"Copied {what}".rstrip()
     choice = os.environ.get(CHOICE, "")
-    for tool in () if choice in ("file", "terminal") else clipboard_tools(os.environ, sys.platform):
-        if await _run_tool(tool, text):
-            return f"{copied} with {tool.words[0]}."
+    if choice not in ("file", "terminal"):
+        for tool in clipboard_tools(os.environ, sys.platform):
+            if await _run_tool(tool, text):
+                return f"{copied} with {tool.words[0]}."
     fits = len(text.encode()) <= TERMINAL_LIMIT
     if choice == "file" or not fits:
         await asyncio.to_thread(write_atomic, file, text)
@@ -127,9 +135,12 @@ def open_window(argv: Sequence[str]) -> bool:
             continue
         try:
             subprocess.Popen(
-                words, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+                words,
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.DEVNULL,
+                stderr=subprocess.DEVNULL,
                 start_new_session=True,
-            )  # fmt: skip
+            )
         except OSError:
             log.warning("cannot start %s", words[0], exc_info=True)
             continue

@@ -64,12 +64,12 @@ def _engine_folder(info: Mapping[str, Any] | None) -> Path | None:
 
 def require_free_space(info: Mapping[str, Any] | None) -> None:
     """Raise LabError if less than `required_bytes()` is free for the state folder or the engine's data."""
-    least = required_bytes()
+    required = required_bytes()
     for space in measure_free_space(info):
-        if space.free < least:
+        if space.free < required:
             raise LabError(
                 f"Only {space.free / GIB:.1f} GiB are free for {space.what} ({space.path}); "
-                f"the lab needs {least / GIB:.1f} GiB.",
+                f"the lab needs {required / GIB:.1f} GiB.",
                 todo=f"Free some space ({find_client_command()} system df shows what the engine uses), "
                 "or set PGHALAB_MIN_FREE_GB.",
                 kind="no-space",

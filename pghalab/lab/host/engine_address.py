@@ -81,7 +81,9 @@ class EngineAddress:
         if not self.context:
             tls: TLSConfig | Literal[False] = kwargs_from_env().get("tls", False)
             return tls
-        ca, certificate, key = (self.certificates / f"{name}.pem" for name in ("ca", "cert", "key"))
+        ca = self.certificates / "ca.pem"
+        certificate = self.certificates / "cert.pem"
+        key = self.certificates / "key.pem"
         if not (self.skip_tls_verify or ca.exists() or certificate.exists()):
             return False
         return TLSConfig(

@@ -14,8 +14,17 @@ SBIN_FOLDERS = ("/usr/local/sbin", "/usr/sbin", "/sbin")
 # Libraries read these in addition to their arguments: libpq and psycopg, asyncssh, gRPC and protobuf, HTTP clients. The
 # lab needs none of them, because it is reached through 127.0.0.1 and SSH, with its own keys and passwords.
 _BEGINNINGS = ("PG", "PSYCOPG_", "SSH_A", "SSH_SK_", "GRPC_", "PROTOCOL_BUFFERS_", "DOCKER_")
-_NAMES = {*PROXIES, "all_proxy", "ALL_PROXY", "ftp_proxy", "FTP_PROXY", "NETRC",
-          "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE", "SSLKEYLOGFILE"}  # fmt: skip
+_NAMES = {
+    *PROXIES,
+    "all_proxy",
+    "ALL_PROXY",
+    "ftp_proxy",
+    "FTP_PROXY",
+    "NETRC",
+    "REQUESTS_CA_BUNDLE",
+    "CURL_CA_BUNDLE",
+    "SSLKEYLOGFILE",
+}
 _ENGINE = {"DOCKER_HOST", "DOCKER_CONFIG", "DOCKER_CONTEXT"}
 _ENGINE_TLS = {"DOCKER_TLS_VERIFY", "DOCKER_CERT_PATH"}
 
@@ -56,12 +65,12 @@ def in_gnu_screen(environment: Mapping[str, str]) -> bool:
     return name.startswith("screen.") or (name.startswith("screen") and "STY" in environment)
 
 
-def remove_prefixed(*beginnings: str) -> None:
+def remove_prefixed(*prefixes: str) -> None:
     """Remove the variables with these prefixes from this process's environment, except pghalab's own.
 
     Call it before importing a library that reads them, because `remove_interfering` only runs in the program itself.
     """
-    _remove([name for name in os.environ if name.startswith(beginnings) and not name.startswith("PGHALAB_")])
+    _remove([name for name in os.environ if name.startswith(prefixes) and not name.startswith("PGHALAB_")])
 
 
 def prepare_grpc() -> None:
@@ -76,7 +85,9 @@ def _remove(names: list[str]) -> None:
 def find_interfering(environment: Mapping[str, str]) -> list[str]:
     """Return the names of the interfering variables."""
     remote_engine = environment.get("DOCKER_HOST", "").startswith(("tcp://", "http://", "https://"))
-    kept = _ENGINE | (_ENGINE_TLS if remote_engine else set())
+    kept = set(_ENGINE)
+    if remote_engine:
+        kept |= _ENGINE_TLS
     return [
         name
         for name in environment

@@ -119,8 +119,8 @@ def unusable_file(path: Path, error: OSError | UnusableFile) -> LabError:
     """Return the error for a state file that cannot be used, with the cause and the command that fixes it."""
     if not isinstance(error, OSError):
         cause = str(error)
-    elif (no_room := disk_full_error(error)) is not None:
-        return no_room
+    elif (no_space := disk_full_error(error)) is not None:
+        return no_space
     else:
         cause = error.strerror or str(error)
     if isinstance(error, PermissionError):
@@ -134,15 +134,15 @@ def unusable_file(path: Path, error: OSError | UnusableFile) -> LabError:
 
 def disk_full_error(error: OSError) -> LabError | None:
     """Return the error for a full or read-only disk, or None for any other cause."""
-    named = error.filename if isinstance(error.filename, str) else ""
+    filename = error.filename if isinstance(error.filename, str) else ""
     if error.errno in _UNWRITABLE:
-        what = f"Cannot write {named}" if named else "Cannot write to the disk"
+        what = f"Cannot write {filename}" if filename else "Cannot write to the disk"
         todo = "Free some space, or set PGHALAB_STATE_DIR to a folder on another disk."
         return LabError(f"{what}: {error.strerror}.", todo=todo, kind="no-space")
     if error.errno not in _FULL:
         return None
     return LabError(
-        f"The disk is full: cannot write {named or state_root()}.",
+        f"The disk is full: cannot write {filename or state_root()}.",
         todo="Free some space (docker system df shows what the engine uses), or set PGHALAB_STATE_DIR to another disk.",
         kind="no-space",
     )
@@ -198,9 +198,9 @@ def _remove_abandoned(path: Path) -> None:
 def rename_damaged(path: Path) -> Path:
     """Rename a file that cannot be used to `<name>.corrupt-<time>` and return its new path; raises OSError."""
     stamp = time.strftime("%Y%m%d-%H%M%S")
-    aside = path.with_name(f"{path.name}.corrupt-{stamp}")
+    new_path = path.with_name(f"{path.name}.corrupt-{stamp}")
     number = 1
-    while aside.exists():
+    while new_path.exists():
         number += 1
-        aside = path.with_name(f"{path.name}.corrupt-{stamp}-{number}")
-    return path.rename(aside)
+        new_path = path.with_name(f"{path.name}.corrupt-{stamp}-{number}")
+    return path.rename(new_path)

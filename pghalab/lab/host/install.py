@@ -106,7 +106,8 @@ def suggest_engine(system: System, *, installed: bool, root: bool, inside: Syste
 
 def suggest_podman(*, root: bool) -> Advice:
     """Suggest how to start Podman's socket; DOCKER_HOST is needed, because the docker client does not search for it."""
-    user, folder = ("", "/run") if root else ("--user ", "$XDG_RUNTIME_DIR")
+    user = "" if root else "--user "
+    folder = "/run" if root else "$XDG_RUNTIME_DIR"
     return Advice(
         "Start Podman's socket, and set DOCKER_HOST to its address.",
         f"systemctl {user}enable --now podman.socket && export DOCKER_HOST=unix://{folder}/podman/podman.sock",

@@ -37,20 +37,20 @@ async def serve(lab_folder: Path, serve: Serve) -> AsyncGenerator[None, None]:
     folder.chmod(0o700)
     for old in (_read_other_folder(folder), folder):
         _clear(old)
-    place = folder / _SOCKET
+    socket_path = folder / _SOCKET
     other_folder = None
-    if len(os.fsencode(place)) > _LONGEST_PATH:
+    if len(os.fsencode(socket_path)) > _LONGEST_PATH:
         other_folder = create_socket_folder()
-        place = Path(other_folder.name, _SOCKET)
+        socket_path = Path(other_folder.name, _SOCKET)
         (folder / _ELSEWHERE).write_text(other_folder.name)
-    server = await asyncio.start_unix_server(serve, place, limit=LONGEST_LINE)
-    mine = place.lstat().st_ino
+    server = await asyncio.start_unix_server(serve, socket_path, limit=LONGEST_LINE)
+    own_inode = socket_path.lstat().st_ino
     try:
         yield
     finally:
         with contextlib.suppress(OSError):
             # Another console may have taken control and created its own socket.
-            if place.lstat().st_ino == mine:
+            if socket_path.lstat().st_ino == own_inode:
                 _clear(folder)
         server.close()
         if other_folder:
@@ -69,8 +69,8 @@ async def connect(lab_folder: Path) -> tuple[asyncio.StreamReader, asyncio.Strea
     """Connect to the console that controls the lab; None if there is none."""
     folder = lab_folder / _FOLDER
     try:
-        place = (_read_other_folder(folder) or folder) / _SOCKET
-        return await asyncio.open_unix_connection(place, limit=LONGEST_LINE)
+        socket_path = (_read_other_folder(folder) or folder) / _SOCKET
+        return await asyncio.open_unix_connection(socket_path, limit=LONGEST_LINE)
     except OSError as error:
         _log.debug("no console answers in %s: %s", folder, error)
         return None

@@ -90,7 +90,8 @@ async def serve_clients(folder: Path, handler: Handler) -> None:
 
     async def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         # A task of its own: asyncio would report the cancellation of its task as an error.
-        connections.add(task := asyncio.ensure_future(JsonLines(reader, writer).run(handler)))
+        task = asyncio.ensure_future(JsonLines(reader, writer).run(handler))
+        connections.add(task)
         task.add_done_callback(connections.discard)
 
     async with ipc.serve(folder, accept):

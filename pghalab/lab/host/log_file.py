@@ -69,8 +69,9 @@ class _Formatter(logging.Formatter):
         from pghalab.redact import Secrets
 
         text = super().format(record)
-        cut = text if len(text) <= LONGEST_RECORD else f"{text[:LONGEST_RECORD]}… ({len(text)} characters)"
-        return Secrets().redact(cut)
+        if len(text) > LONGEST_RECORD:
+            text = f"{text[:LONGEST_RECORD]}… ({len(text)} characters)"
+        return Secrets().redact(text)
 
 
 def _log_thread(failed: threading.ExceptHookArgs) -> None:

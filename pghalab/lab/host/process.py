@@ -85,14 +85,18 @@ class ProcessIdentity:
             return False
         except (PermissionError, OverflowError):
             pass
-        now = started(self.pid)
-        return now != "gone" and (not self.started or not now or now == self.started)
+        start_time = started(self.pid)
+        if start_time == "gone":
+            return False
+        if not self.started or not start_time:
+            return True
+        return start_time == self.started
 
 
 def this_process(doing: str) -> ProcessIdentity:
     """Return the identity of the current process."""
     pid = os.getpid()
-    return ProcessIdentity(pid, _terminal(), time.time(), doing, started(pid), machine(), platform.node())
+    return ProcessIdentity(pid, _find_terminal(), time.time(), doing, started(pid), machine(), platform.node())
 
 
 @cache
@@ -103,7 +107,7 @@ def machine() -> str:
         return f"{boot} {Path('/proc/self/ns/pid').readlink()}"
     except OSError:
         # macOS has no PID namespaces; kern.bootsessionuuid changes with each boot.
-        return f"{platform.node()} {_printed(['sysctl', '-n', 'kern.bootsessionuuid'])}"
+        return f"{platform.node()} {_read_output(['sysctl', '-n', 'kern.bootsessionuuid'])}"
 
 
 def started(pid: int) -> str:
@@ -113,20 +117,20 @@ def started(pid: int) -> str:
         fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
         return "gone" if fields[0] in (b"Z", b"X") else fields[19].decode("ascii")
     except (OSError, IndexError):
-        return _printed(["ps", "-o", "lstart=", "-p", str(pid)])
+        return _read_output(["ps", "-o", "lstart=", "-p", str(pid)])
 
 
-def _printed(command: list[str]) -> str:
+def _read_output(command: list[str]) -> str:
     try:
-        done = subprocess.run(
+        result = subprocess.run(
             command, capture_output=True, text=True, timeout=PS_TIMEOUT, check=False, env={**os.environ, "LC_ALL": "C"}
         )
     except (OSError, subprocess.SubprocessError):
         return ""
-    return done.stdout.strip()
+    return result.stdout.strip()
 
 
-def _terminal() -> str:
+def _find_terminal() -> str:
     for descriptor in (0, 1, 2):
         try:
             return os.ttyname(descriptor)

@@ -93,4 +93,6 @@ def read(text: str) -> UserSettings:
 def quote(text: str) -> str:
     """Quote a line of the file for a message."""
     text = one_line(text)
-    return f"`{text if len(text) <= SHOWN else text[:SHOWN] + '…'}`"
+    if len(text) > SHOWN:
+        text = text[:SHOWN] + "…"
+    return f"`{text}`"

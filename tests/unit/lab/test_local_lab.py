@@ -55,11 +55,12 @@ async def test_commands_report_their_progress(lab, docker):
     assert await sorted_lines(lab.stop) == ["pgha1 stopped\n", "pgha2 stopped\n", "pgha3 stopped\n"]
     assert {one.state for one in docker.held.values()} == {"exited"}
     assert await sorted_lines(lab.rm) == ["pgha1 removed\n", "pgha2 removed\n", "pgha3 removed\n"]
+    node_volumes = [f"pgha{number}-{kind}" for number in (1, 2, 3) for kind in ("pgdata", "pgha")]
     assert await sorted_lines(lab.down, volumes=True) == [
         "network pghanet removed\n",
-        *(f"volume {name} removed\n" for name in sorted(["pgha-keys", *(f"pgha{n}-{what}" for n in (1, 2, 3)
-          for what in ("pgdata", "pgha"))])),
-    ]  # fmt: skip
+        "volume pgha-keys removed\n",
+        *(f"volume {name} removed\n" for name in node_volumes),
+    ]
     assert (docker.held, docker.nets, docker.vols) == ({}, {}, {})
 
 
@@ -235,8 +236,9 @@ async def test_subscribers_receive_changes_only(lab, docker):
     again.id = f"{again.id}0"
     await lab.wait_for_connections()
     assert [(one.name, one.state) for one in heard if isinstance(one, Container)] == [
-        ("pgha2", "paused"), ("pgha3", "exited"),
-    ]  # fmt: skip
+        ("pgha2", "paused"),
+        ("pgha3", "exited"),
+    ]
     unsubscribe()
     unsubscribe()
     docker.named("pgha1").state = "paused"

@@ -62,9 +62,15 @@ def test_missing_file_means_defaults():
 
 def _stored(**changes):
     good = {
-        "name": "demo", "prefix": "demo", "network": "demonet", "subnet": "10.1.2", "image": "i:1", "nodes": 5,
-        "password": "x", "auth_method": "md5",
-    }  # fmt: skip
+        "name": "demo",
+        "prefix": "demo",
+        "network": "demonet",
+        "subnet": "10.1.2",
+        "image": "i:1",
+        "nodes": 5,
+        "password": "x",
+        "auth_method": "md5",
+    }
     return json.dumps({**good, **changes})
 
 

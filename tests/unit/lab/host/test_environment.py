@@ -34,9 +34,13 @@ SETTLED = "from pghalab.lab.host import environment; environment.remove_interfer
 def python(code, *words, **more):
     calm = {name: value for name, value in os.environ.items() if name not in environment.find_interfering(os.environ)}
     done = subprocess.run(
-        [sys.executable, "-c", code, *words], env=calm | HOSTILE | more,
-        capture_output=True, text=True, check=False, timeout=120,
-    )  # fmt: skip
+        [sys.executable, "-c", code, *words],
+        env=calm | HOSTILE | more,
+        capture_output=True,
+        text=True,
+        check=False,
+        timeout=120,
+    )
     assert done.returncode == 0, done.stderr
     return done.stdout
 
