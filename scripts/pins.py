@@ -15,8 +15,10 @@ ENGINE = "pyghostty=="
 
 def has_wheel() -> bool:
     """Return whether pyghostty has a wheel for this C library or macOS; a marker covers the processor."""
+    if "musl" in str(sysconfig.get_config_var("SOABI")):
+        return False
     macos = platform.mac_ver()[0]
-    return "musl" not in str(sysconfig.get_config_var("SOABI")) and not (macos and int(macos.split(".")[0]) < 13)
+    return not macos or int(macos.split(".")[0]) >= 13
 
 
 def without_engine(lock: str) -> str:

@@ -66,11 +66,12 @@ def fetch_tags(lock: Path, python: str) -> dict[str, str]:
     """Return the tag of each wheel that the index has for a lock file, by the wheel's hash."""
     command = ["uv", "pip", "compile", "--quiet", "--universal", "--no-deps", "--format", "pylock.toml"]
     listing = subprocess.check_output([*command, "--python-version", python, lock], encoding="utf-8")
-    return {
-        wheel["hashes"]["sha256"]: "-".join(unquote(wheel["url"]).removesuffix(".whl").split("-")[-3:])
-        for package in tomllib.loads(listing)["packages"]
-        for wheel in package.get("wheels", [])
-    }
+    tags = {}
+    for package in tomllib.loads(listing)["packages"]:
+        for wheel in package.get("wheels", []):
+            name_parts = unquote(wheel["url"]).removesuffix(".whl").split("-")
+            tags[wheel["hashes"]["sha256"]] = "-".join(name_parts[-3:])
+    return tags
 
 
 def write_record() -> None:
@@ -81,8 +82,11 @@ def write_record() -> None:
         for pin in read_pins(lock):
             locked = {tag for digest, tag in tags.items() if digest in pin.hashes and RECORDED_TAG.fullmatch(tag)}
             record.setdefault(pin.key, set()).update(locked)
-    # A wheel of pure Python fits everywhere, so the others do not matter.
-    lines = (" ".join([key, *({PURE} & record[key] or sorted(record[key]))]) for key in sorted(record))
+    lines = []
+    for key, locked in sorted(record.items()):
+        # A wheel of pure Python fits everywhere, so the others do not matter.
+        relevant = [PURE] if PURE in locked else sorted(locked)
+        lines.append(" ".join([key, *relevant]))
     RECORD.write_text(HEADER + "".join(f"{line}\n" for line in lines), encoding="utf-8")
 
 
