@@ -7,12 +7,11 @@ from typing import Final
 
 from pghalab.cluster.patroni import SCOPE
 from pghalab.cluster.polling import ServiceName, ServiceTracker
+from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import LabError, Node
 
 ETCD_MEMBER_DIR: Final = "/pgha/data/etcd/member"
 """Created by etcd at its first start."""
-PGDATA: Final = "/pgdata/17/data"
-"""The data directory of PostgreSQL."""
 PATRONI_MARKER: Final = "patroni.dynamic.json"
 """Patroni creates this file in every data directory that it manages."""
 PATRONI_MARKER_PATH: Final = f"{PGDATA}/{PATRONI_MARKER}"

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from pghalab.cluster.data_dirs import COMMAND_TIMEOUT, PGDATA
+from pghalab.cluster.data_dirs import COMMAND_TIMEOUT
+from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import LabError, Node
 
 SERVER_PATHS: Final = (f"{PGDATA}/base/", f"{PGDATA}/pg_wal/")

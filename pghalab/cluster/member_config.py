@@ -9,8 +9,9 @@ from functools import lru_cache
 from typing import Any, Final
 from urllib.parse import urlsplit
 
-from pghalab.cluster.data_dirs import PATRONI_CONFIG, PGDATA
+from pghalab.cluster.data_dirs import PATRONI_CONFIG
 from pghalab.cluster.postgres import DEFAULT_LISTENER, LOOPBACK_HOSTS, Listener
+from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import LabError, Node
 
 log = logging.getLogger(__name__)

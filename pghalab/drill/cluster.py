@@ -13,12 +13,12 @@ from typing import Any
 
 from pghalab.cluster.models import DATA_NODES
 from pghalab.failures import DRILL_FAILURES, build_undo_script
+from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import Lab, LabError, Node, User
 from pghalab.text import clean, one_line
 
 NAME = "drill"
 """The name of the program's database and of its user."""
-DATA = "/pgdata/17/data"
 HEALTHY_WITHIN = 240.0
 """Seconds that a repair may take, in addition to a few of Patroni's cycles."""
 POLL_EVERY = 0.5
@@ -99,7 +99,7 @@ class DrillCluster:
 
         async def is_applied() -> bool:
             # Patroni saves this file after it has applied the settings.
-            saved = await asyncio.gather(*(run(node, f"cat {DATA}/patroni.dynamic.json") for node in self.servers))
+            saved = await asyncio.gather(*(run(node, f"cat {PGDATA}/patroni.dynamic.json") for node in self.servers))
             return all(_omit_times(json.loads(text)) == _omit_times(self.config) for text in saved)
 
         await self.wait_for(is_applied, "Patroni to apply the settings")
@@ -123,7 +123,7 @@ class DrillCluster:
     async def revive_first(self, *, is_replaced: bool) -> None:
         """Start the first server after its failure. If another one leads, it gets a new copy of the data."""
         # A copy works with any settings, and a lab's data is small.
-        wipe = f"rm -rf {DATA}" if is_replaced else ""
+        wipe = f"rm -rf {PGDATA}" if is_replaced else ""
         await run(self.first, f"set -e\n{KILL}\n{wipe}\n{build_undo_script(DRILL_FAILURES)}", user="root")
 
     async def make_healthy(self, *, synchronous: bool) -> None:
@@ -160,7 +160,7 @@ class DrillCluster:
         start = datetime.fromtimestamp(since, UTC).isoformat(" ", "milliseconds").removesuffix("+00:00")
         # The drill itself refuses logins, when it checks the probe.
         command = (
-            f"cat {DATA}/log/*.log /tmp/pgbouncer.log 2> /dev/null | grep -aE {shlex.quote(pattern)}"
+            f"cat {PGDATA}/log/*.log /tmp/pgbouncer.log 2> /dev/null | grep -aE {shlex.quote(pattern)}"
             " | grep -av 'is not permitted to log in' | sort"
             f" | awk '$1 \" \" $2 >= \"{start}\"' | sed -E 's/.*(host=[0-9.]+|C-0x[^ ]+ [^ ]+) //' | uniq"
             f" | tail -n {SERVER_ERRORS}"

@@ -6,10 +6,10 @@ import time
 import pytest
 
 from pghalab.cluster.alerts import find_alerts
-from pghalab.cluster.data_dirs import PGDATA
 from pghalab.cluster.health import judge_health
 from pghalab.cluster.monitor import Monitor
 from pghalab.course.running.failure_causes import diagnose_lab_once
+from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.polling import rest_after
 from tests.live.cluster import start_cluster
 from tests.live.mistakes import CTL, HBA, ON_LEADER, WAL

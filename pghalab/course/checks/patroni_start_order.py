@@ -7,8 +7,9 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Literal
 
-from pghalab.cluster.data_dirs import PATRONI_MARKER, PGDATA
+from pghalab.cluster.data_dirs import PATRONI_MARKER
 from pghalab.cluster.tables import format_lsn
+from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import LabError, Node
 
 if TYPE_CHECKING:

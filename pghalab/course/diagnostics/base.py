@@ -12,13 +12,14 @@ from functools import partial
 from typing import Any, Final, NoReturn, TypeVar
 
 from pghalab.advice import complete_commands
-from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, PGDATA
+from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.models import Severity
 from pghalab.course.checks.node_files import parse_node_yaml
 from pghalab.course.checks.probe import ClusterProbe, Process
 from pghalab.course.checks.services import LOGS
 from pghalab.course.templating import LabNames
 from pghalab.course.yaml_lines import YamlError
+from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import LabError, Node
 from pghalab.text import join_words
 

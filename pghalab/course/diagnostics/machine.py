@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
-from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, PGDATA
+from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.disks import SERVER_PATHS, build_space_command, find_full_disk
 from pghalab.cluster.firewall import find_blocking_rule
 from pghalab.course.checks.probe import LABELS, ClusterProbe
@@ -25,6 +25,7 @@ from pghalab.course.diagnostics.base import (
     on_nodes,
     once_etcd_started,
 )
+from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab import firewall
 from pghalab.lab.types import Node
 from pghalab.text import join_words

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Literal
 
-from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, PGDATA
+from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.course.checks.node_files import get_value
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.services import LOGS
@@ -36,6 +36,7 @@ from pghalab.course.diagnostics.base import (
 )
 from pghalab.course.diagnostics.patroni_yaml import PATRONI_YAML, WRITE_PATRONI_YAML
 from pghalab.course.diagnostics.postgres import KEEP_DATABASE
+from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import ContainerState, Node
 from pghalab.text import join_words
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
-from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH, PGDATA
+from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
 from pghalab.cluster.patroni import get_role, get_state
 from pghalab.course.checks.patroni_start_order import decide_start_order, read_situation
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
@@ -39,6 +39,7 @@ from pghalab.course.diagnostics.postgres import (
     writes_beside_leader,
 )
 from pghalab.course.diagnostics.server_log import SERVER_LOGS, find_fatal_error
+from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import LabError, Node
 from pghalab.text import join_words
 

@@ -9,7 +9,6 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from pghalab.cluster.data_dirs import PGDATA
 from pghalab.cluster.postgres import ARCHIVING, find_archive_problem
 from pghalab.cluster.writers import find_writer_node
 from pghalab.course.checks.postgres import find_unused_slot, normalise_rule
@@ -33,6 +32,7 @@ from pghalab.course.diagnostics.base import (
 )
 from pghalab.course.diagnostics.patroni_yaml import PATRONICTL, RESTART_PATRONI, describe_other_cluster
 from pghalab.course.diagnostics.server_log import SERVER_LOGS, find_fatal_error
+from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import LabError, Node
 from pghalab.text import join_words
 

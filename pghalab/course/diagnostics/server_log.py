@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from pghalab.cluster.data_dirs import PGDATA
+from pghalab.image.node_programs.paths import PGDATA
 
 SERVER_LOGS = f"{PGDATA}/log/postgresql-*.log"
 _FATAL = re.compile(r"^(?!.*\buser=[^,]).*?\b(?:FATAL|PANIC):  (?!terminating |the database system is )(.*)$")

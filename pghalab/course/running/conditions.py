@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from pghalab.course.models import CheckSpec, ClusterCondition
+from pghalab.image.node_programs.paths import PGDATA
 
 
 def _check(check: str, /, **params: Any) -> CheckSpec:
@@ -18,7 +19,7 @@ _ETCD: Final = (*_NODES, _check("etcd", members=5, healthy=5))
 _PATRONI_CONFIG: Final = (
     *_ETCD,
     _check("path", on=["pgha1"], path="/pgha/config/patroni.yaml", type="file"),
-    _check("emptied", on=["pgha1"], path="/pgdata/17/data"),
+    _check("emptied", on=["pgha1"], path=PGDATA),
 )
 _LEADER: Final = (*_ETCD, _check("patroni", on="leader", role="leader", state="running"))
 _REPLICAS: Final = (*_ETCD, _check("cluster", streaming=2))

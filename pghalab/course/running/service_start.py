@@ -12,11 +12,12 @@ from collections.abc import Collection
 from contextlib import aclosing
 from typing import Final
 
-from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, PGDATA
+from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.patroni import SCOPE
 from pghalab.course.checks.patroni_start_order import read_situation
 from pghalab.course.running.evaluator import CONNECT_TIMEOUT, StepEvaluator
 from pghalab.course.running.start_order_guard import ANSWER_TIMEOUT, LEADER_TIMEOUT, RETRY_EVERY, StartOrderGuard
+from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import LabError, Node, Report, report_nothing
 from pghalab.text import join_words

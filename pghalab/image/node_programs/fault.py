@@ -21,6 +21,7 @@ from typing import Any
 
 import psycopg
 
+from .paths import PGDATA
 from .servers import Connection, list_servers, read_nodes
 
 FOLDER = Path("/var/lib/postgresql/fault")
@@ -336,7 +337,7 @@ def break_library(before: dict[str, Any]) -> None:
 def repair_library(before: dict[str, Any]) -> None:
     node = before["node"]
     if call_patroni("GET", "/config")["postgresql"]["parameters"].get("shared_preload_libraries") == LIBRARY:
-        logs = "$(ls -t /pgdata/17/data/log/*.log | head -n 1) /var/log/patroni/patroni.out"
+        logs = f"$(ls -t {PGDATA}/log/*.log | head -n 1) /var/log/patroni/patroni.out"
         show(node, f"grep -h FATAL {logs} | tail -n 1")
         show(node, f"{CTL} edit-config --force -p shared_preload_libraries=null")
     # The replica has to start before the next change, or it can keep a pending restart.
@@ -348,7 +349,7 @@ def repair_library(before: dict[str, Any]) -> None:
     line = f"shared_preload_libraries = '{running}'"
 
     def is_outdated(name: str) -> bool:
-        return "pending_restart" in read_member(name) and line not in run(name, "cat /pgdata/17/data/postgresql.conf")
+        return "pending_restart" in read_member(name) and line not in run(name, f"cat {PGDATA}/postgresql.conf")
 
     wait_for("the change of the setting", lambda: not any(map(is_outdated, DATA_NODES)))
     change_library(before["library"])
@@ -372,7 +373,7 @@ def override_setting(_: dict[str, Any]) -> None:
 
 def repair_override(before: dict[str, Any]) -> None:
     node = before["node"]
-    if SLOW in run(node, "cat /pgdata/17/data/postgresql.auto.conf"):
+    if SLOW in run(node, f"cat {PGDATA}/postgresql.auto.conf"):
         show(node, f"psql -Atc \"select sourcefile, name, setting from pg_file_settings where name = '{SLOW}'\"")
         show(node, f"psql -c 'alter system reset {SLOW}' -c 'select pg_reload_conf()'")
     wait_for("the old setting", lambda: query(f"show {SLOW}") != "-1")

@@ -22,9 +22,10 @@ from threading import Thread
 
 import psycopg
 
+from .paths import PGDATA
 from .servers import PASSFILE, Connection, fetch_row
 
-WAL = Path("/pgdata/17/data/pg_wal")
+WAL = Path(f"{PGDATA}/pg_wal")
 WALDUMP = "/usr/lib/postgresql/17/bin/pg_waldump"
 BEAT_EVERY = 0.2
 READ_EVERY = 0.5

@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from ipaddress import IPv4Network
 
+from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.deploy.own_machines.machines import Machine, parse_networks
 from pghalab.lab.deploy.own_machines.options import OPTIONS_FILE, ExportOptions, encode_options
 from pghalab.lab.deploy.own_machines.passwords import make_passwords, quote_passwords
@@ -107,7 +108,7 @@ def _backup_values(machine: Machine, machines: Sequence[Machine]) -> dict[str, s
     """
     store = next(host for host in machines if host.backups)
     others = [server for server in machines if server.database and server != machine]
-    local = ["pg1-path=/pgdata/17/data"] if machine.database else []
+    local = [f"pg1-path={PGDATA}"] if machine.database else []
     if machine != store:
         return {
             "purpose": f"the backups are on {store.name}.",
@@ -118,7 +119,7 @@ def _backup_values(machine: Machine, machines: Sequence[Machine]) -> dict[str, s
     servers = list(local)
     for number, server in enumerate(others, len(local) + 1):
         servers += [
-            f"pg{number}-path=/pgdata/17/data",
+            f"pg{number}-path={PGDATA}",
             f"pg{number}-host={server.address}",
             f"pg{number}-host-type=tls",
         ]
