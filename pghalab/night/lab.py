@@ -11,13 +11,11 @@ from pghalab.lab.types import LabError, Report
 from pghalab.night.night import Night, list_nights
 from pghalab.night.results import has_results_file, read_results, save_results
 from pghalab.session.lesson_start import LessonStart, explain_failed_start, return_to_start
-from pghalab.session.overall_progress import OverallProgress
+from pghalab.session.overall_progress import PARTS_AFTER_BUILD, PARTS_AFTER_RESTORE, OverallProgress
 
 SUBNET = "192.168.90"
 """The first subnets are for the user's own labs."""
 FIRST_START = "This is the first start of this night, so its lab has to be built. That takes some minutes."
-_LATER_PARTS = {True: 1, False: 15}
-"""A guess at the parts that follow any task, by whether the evening has a snapshot."""
 
 
 async def claim_lab(lab: LocalLab) -> None:
@@ -49,6 +47,7 @@ async def return_to_evening(
     The preparation uses the lab's cluster, unless `wipe` is set or a night has changed it. Then its data is deleted.
     """
     played = any(has_begun(runner.progress, other.lesson) for other in list_nights(runner.course))
-    progress = OverallProgress(report, _LATER_PARTS[await has_evening(lab, runner, night)])
+    has_snapshot = await has_evening(lab, runner, night)
+    progress = OverallProgress(report, PARTS_AFTER_RESTORE if has_snapshot else PARTS_AFTER_BUILD)
     with explain_failed_start("this night", "Start the night again."):
         await return_to_start(lab, runner, find_evening(runner, night), progress.report, wipe=wipe or played)

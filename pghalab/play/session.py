@@ -14,15 +14,11 @@ from pghalab.play.jobs import Jobs
 from pghalab.play.playground import Playground
 from pghalab.session.interruption import Interruption
 from pghalab.session.lesson_start import explain_failed_start
-from pghalab.session.overall_progress import OverallProgress
+from pghalab.session.overall_progress import PARTS_AFTER_BUILD, PARTS_AFTER_RESTORE, OverallProgress
 from pghalab.session.scratch_lab import PLAY
 
 OpenLab = Callable[[], AbstractAsyncContextManager[LocalLab]]
 """Opens and claims the lab, and stops its nodes at the exit."""
-
-PARTS_AFTER_RESTORE = 1
-PARTS_AFTER_BUILD = 15
-"""Guesses at the parts that follow any task, for the progress bar."""
 
 
 class PlaySession:

@@ -4,6 +4,10 @@ from __future__ import annotations
 
 from pghalab.lab.types import ProgressText, Report
 
+PARTS_AFTER_RESTORE = 1
+PARTS_AFTER_BUILD = 15
+"""Guesses at the parts that follow any task, for the progress bar."""
+
 
 class OverallProgress:
     """Turns the parts of several tasks into percent that only rise. Each task gets a share of what is left."""

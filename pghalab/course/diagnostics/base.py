@@ -135,11 +135,17 @@ class MistakeType:
     """The lessons that do this on purpose."""
 
 
-NO_ETCD = ("etcd-ended", "etcd-member", "etcd-waits", "patroni-no-majority", "quorum", "stopped")
+MISSING_ETCD_MEMBER = ("etcd-member", "etcd-waits", "patroni-no-majority", "quorum", "stopped")
+"""What follows if a node takes no part in etcd, even if its process is running."""
+NO_ETCD = ("etcd-ended", *MISSING_ETCD_MEMBER)
 """What follows if etcd does not run on a node."""
 NO_WAL = ("replica", "server-error")
 """What follows if a replica cannot stream."""
-NO_PATRONI = ("patroni-ended", "patroni-led-last", "hba-old", "member", "leader", "leader-silent", "no-writer", *NO_WAL)
+UNREACHABLE_SERVER = ("hba-old", "member", "leader", "leader-silent", "no-writer", *NO_WAL)
+"""What follows if the other nodes cannot reach a server."""
+NO_SERVER = ("patroni-led-last", *UNREACHABLE_SERVER)
+"""What follows if a server is not working, even if its Patroni is running."""
+NO_PATRONI = ("patroni-ended", *NO_SERVER)
 """What follows if Patroni or its server does not run on a node."""
 START_AGAIN = (
     "Press `B` in the console, or run `pghalab goto` with the number of your lesson. If a service stops again, the "

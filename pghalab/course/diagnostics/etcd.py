@@ -19,6 +19,7 @@ from pghalab.course.checks.probe import ClusterProbe, is_conclusive
 from pghalab.course.checks.services import LOGS
 from pghalab.course.diagnostics.base import (
     ETCD_YAML,
+    MISSING_ETCD_MEMBER,
     NO_ETCD,
     START_AGAIN,
     UNKNOWN,
@@ -326,7 +327,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         START_AGAIN,
         todo_in_step="Run `sudo systemctl start etcd` there. Or press `B` in the console. If it stops again, "
         "`journalctl -u etcd` shows why.",
-        explains=NO_ETCD[1:],
+        explains=MISSING_ETCD_MEMBER,
     ),
     "etcd-waits": MistakeType(
         no_quorum,

@@ -13,8 +13,10 @@ from pghalab.cluster.firewall import find_blocking_rule
 from pghalab.course.checks.probe import LABELS, ClusterProbe
 from pghalab.course.checks.services import describe_oom_kills
 from pghalab.course.diagnostics.base import (
+    MISSING_ETCD_MEMBER,
     NO_ETCD,
     NO_PATRONI,
+    UNREACHABLE_SERVER,
     DiagnosisContext,
     MistakeType,
     Symptom,
@@ -133,7 +135,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "A firewall rule blocks packets on {nodes}: {detail}",
         "Press `B` in the console, or run this as root on {nodes}: firewall-rules remove",
         scope=nodes_with_patroni,
-        explains=("firewall", "refusal", *NO_ETCD[1:], *NO_PATRONI[2:]),
+        explains=("firewall", "refusal", *MISSING_ETCD_MEMBER, *UNREACHABLE_SERVER),
         lessons=("lost-rows", "etcd-loss", "clients"),
     ),
     "filter-broken": MistakeType(

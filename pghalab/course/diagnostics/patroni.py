@@ -13,6 +13,7 @@ from pghalab.course.checks.patroni_start_order import decide_start_order, read_s
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
 from pghalab.course.diagnostics.base import (
     NO_PATRONI,
+    NO_SERVER,
     NO_WAL,
     START_AGAIN,
     UNKNOWN,
@@ -313,7 +314,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "Start etcd on the nodes where it has stopped.",
         severity="critical",
         scope=nodes_with_patroni,
-        explains=("nobody-writes", "leader-read-only", *NO_PATRONI[1:]),
+        explains=("nobody-writes", "leader-read-only", *NO_SERVER),
     ),
     "patroni-given-up": MistakeType(
         cluster_unfinished,
@@ -336,7 +337,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         START_AGAIN,
         todo_in_step="Run `sudo systemctl start patroni` there{command}. Or press `B` in the console. "
         "If it stops again, `journalctl -u patroni` shows why.",
-        explains=NO_PATRONI[1:],
+        explains=NO_SERVER,
     ),
     "patroni-led-last": MistakeType(
         last_leader_stopped,

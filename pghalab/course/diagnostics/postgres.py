@@ -14,7 +14,7 @@ from pghalab.cluster.writers import find_writer_node
 from pghalab.course.checks.postgres import find_unused_slot, normalise_rule
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics.base import (
-    NO_PATRONI,
+    NO_SERVER,
     NO_WAL,
     UNKNOWN,
     DiagnosisContext,
@@ -362,7 +362,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         not_starting,
         "PostgreSQL does not start on {nodes}: {detail}",
         "Patroni starts the server as soon as the cause is corrected. {command}",
-        explains=("superuser-password", *NO_PATRONI[1:]),
+        explains=("superuser-password", *NO_SERVER),
     ),
     "server-hangs": MistakeType(
         server_hangs,
@@ -386,7 +386,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "pg_hba has no rule for 127.0.0.1, so Patroni and pghalab cannot connect.",
         f"Add the rule `host all all 127.0.0.1/32 scram-sha-256`. {EDIT_CONFIG}",
         severity="critical",
-        explains=("application-refused", "hba-old", "refusal", *NO_PATRONI[1:]),
+        explains=("application-refused", "hba-old", "refusal", *NO_SERVER),
     ),
     "hba-error": MistakeType(
         on_nodes(rule_in_error, data_nodes),
