@@ -201,11 +201,12 @@ def unfinished(volumes: Iterable[FoundVolume], lab: str) -> dict[str, Mapping[st
         for name in (data_volume(lab, snapshot), about_volume(lab, snapshot))
     }
     labels_by_volume = {volume.name: dict(volume.labels) for volume in volumes if volume.lab == lab}
+    # The format of a newer pghalab is unknown, so its snapshots are never treated as unfinished.
+    newer = {labels.get(SNAPSHOT_LABEL) for labels in labels_by_volume.values() if _has_newer_format(labels)}
     return {
         name: labels
         for name, labels in labels_by_volume.items()
-        # The format of a newer pghalab is unknown, so its snapshots are never treated as unfinished.
-        if SNAPSHOT_LABEL in labels and name not in kept and not _has_newer_format(labels)
+        if SNAPSHOT_LABEL in labels and name not in kept and labels[SNAPSHOT_LABEL] not in newer
     }
 
 
@@ -266,8 +267,13 @@ async def prune(engine: Engine, lab: str, *, free: int) -> list[str]:
 
 
 def _has_newer_format(labels: Mapping[str, str]) -> bool:
-    snapshot = SnapshotInfo.from_json(labels.get(ABOUT_LABEL, ""))
-    return snapshot is not None and snapshot.format > FORMAT
+    """Read only the format, because a newer one may lack any other field."""
+    try:
+        about = json.loads(labels.get(ABOUT_LABEL, ""))
+    except (ValueError, RecursionError):
+        return False
+    version = about.get("format") if isinstance(about, dict) else None
+    return isinstance(version, int) and version > FORMAT
 
 
 def find_pausable_containers(volumes: Iterable[FoundVolume], lab: str) -> set[str]:

@@ -584,3 +584,13 @@ async def test_read_only_console_reports_unfinished_restore(lab, docker, monkeyp
 def test_scripts_have_valid_syntax(script):
     done = subprocess.run(["bash", "-n", "-c", getattr(scripts, script)], capture_output=True, text=True, check=False)
     assert (done.returncode, done.stderr) == (0, "")
+
+
+@pytest.mark.parametrize(("about", "is_kept"), [('{"format": 2}', True), ('{"format": 1}', False), ("[]", False)])
+def test_unreadable_snapshot_is_kept_if_a_newer_release_made_it(about, is_kept):
+    labels = store.snapshot_labels("pgha", "a")
+    volumes = [
+        FoundVolume(store.data_volume("pgha", "a"), "pgha", tuple(labels.items())),
+        FoundVolume(store.about_volume("pgha", "a"), "pgha", (*labels.items(), (ABOUT_LABEL, about))),
+    ]
+    assert len(store.unfinished(volumes, "pgha")) == (0 if is_kept else 2)
