@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import contextlib
-import importlib
 import sys
 
 from pghalab import __version__, advice, out
@@ -15,7 +14,6 @@ from pghalab.lab.host import environment
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
-    from typing import Any
 
     from pghalab.lab.types import LabError
 
@@ -51,18 +49,26 @@ def parser(argv: list[str] | None = None) -> CommandParser:
     for command in COMMANDS if argv is None else _find_commands(argv):
         summary = command.summary
         command_parser = commands.add_parser(command.name, help=summary, summary=f"{summary[0].upper()}{summary[1:]}.")
-        _load_function("arguments", f"define_{command.name}")(command_parser)
-        # `doctor`, `play`, `night` and `drill` have a --lab of their own.
-        with contextlib.suppress(argparse.ArgumentError):
-            # Without a default, it keeps the name given before the command.
-            command_parser.add_argument(
-                "--lab", default=argparse.SUPPRESS, metavar="NAME", help="lab to use (default: pgha)"
-            )
-        if command.takes_course:
-            command_parser.add_argument(
-                "--course", default=argparse.SUPPRESS, metavar="COURSE", help="folder or name of a course"
-            )
+        _define_arguments(command, command_parser)
     return root
+
+
+def _define_arguments(command: Command, command_parser: CommandParser) -> None:
+    # The console and `pghalab --help` start without this module.
+    from pghalab.commands.arguments import DEFINITIONS
+
+    define = DEFINITIONS[command.name]
+    define(command_parser)
+    # Some commands, such as `doctor`, have a --lab of their own.
+    with contextlib.suppress(argparse.ArgumentError):
+        # Without a default, it keeps the name given before the command.
+        command_parser.add_argument(
+            "--lab", default=argparse.SUPPRESS, metavar="NAME", help="lab to use (default: pgha)"
+        )
+    if command.takes_course:
+        command_parser.add_argument(
+            "--course", default=argparse.SUPPRESS, metavar="COURSE", help="folder or name of a course"
+        )
 
 
 def _find_commands(argv: list[str]) -> Sequence[Command]:
@@ -75,10 +81,79 @@ def _find_commands(argv: list[str]) -> Sequence[Command]:
     return [command for command in COMMANDS if command.name == name] or COMMANDS
 
 
-def _load_function(module: str, function: str) -> Callable[[Any], Any]:
-    """Import a module of the commands only now, because `--help` and the other commands would wait for it."""
-    loaded: Callable[[Any], Any] = getattr(importlib.import_module(f"pghalab.commands.{module}"), function)
-    return loaded
+def load_command(name: str) -> Callable[[argparse.Namespace], int]:
+    """Return the function of a command. It is imported only now, so that the other commands do not wait for it."""
+    function: Callable[[argparse.Namespace], int]
+    match name:
+        case "ask":
+            from pghalab.commands.ask import ask as function
+        case "build":
+            from pghalab.commands.lab import build as function
+        case "class":
+            from pghalab.commands.classroom import class_ as function
+        case "course":
+            from pghalab.commands.courses import course as function
+        case "demo":
+            from pghalab.commands.demo import demo as function
+        case "doctor":
+            from pghalab.commands.doctor import doctor as function
+        case "down":
+            from pghalab.commands.lab import down as function
+        case "drill":
+            from pghalab.commands.drill import drill as function
+        case "export":
+            from pghalab.commands.export import export as function
+        case "goto":
+            from pghalab.commands.run import goto as function
+        case "journal":
+            from pghalab.commands.journal import journal as function
+        case "keys":
+            from pghalab.commands.keys import keys as function
+        case "lint":
+            from pghalab.commands.lint import lint as function
+        case "ls":
+            from pghalab.commands.lab import ls as function
+        case "night":
+            from pghalab.commands.night import night as function
+        case "notes":
+            from pghalab.commands.notes import notes as function
+        case "play":
+            from pghalab.commands.play import play as function
+        case "rehearse":
+            from pghalab.commands.rehearse import rehearse as function
+        case "replay":
+            from pghalab.commands.console import replay as function
+        case "reset":
+            from pghalab.commands.run import reset as function
+        case "restart":
+            from pghalab.commands.lab import restart as function
+        case "restore":
+            from pghalab.commands.snapshots import restore as function
+        case "rm":
+            from pghalab.commands.lab import rm as function
+        case "rmvolumes":
+            from pghalab.commands.lab import rmvolumes as function
+        case "run":
+            from pghalab.commands.run import run as function
+        case "serve":
+            from pghalab.commands.serve import serve as function
+        case "shell":
+            from pghalab.commands.shell import shell as function
+        case "snapshot":
+            from pghalab.commands.snapshots import snapshot as function
+        case "snapshots":
+            from pghalab.commands.snapshots import snapshots as function
+        case "start":
+            from pghalab.commands.lab import start as function
+        case "status":
+            from pghalab.commands.status import status as function
+        case "stop":
+            from pghalab.commands.lab import stop as function
+        case "up":
+            from pghalab.commands.lab import up as function
+        case _:
+            raise KeyError(name)
+    return function
 
 
 def main(argv: list[str] | None = None) -> int:
@@ -114,10 +189,11 @@ def _run(argv: list[str]) -> int:
     lab = getattr(arguments, "lab_to_check", None) or arguments.lab
     with advice.use_lab(lab, advice.find_program(), arguments.course or ""), _use_course(arguments.course):
         if command is None:
-            status: int = _load_function("console", "console")(arguments.lab)
-        else:
-            status = _load_function(command.module, command.function)(arguments)
-        return status
+            from pghalab.commands.console import console
+
+            return console(arguments.lab)
+        run_command = load_command(command.name)
+        return run_command(arguments)
 
 
 def _use_course(name: str | None) -> contextlib.AbstractContextManager[None]:

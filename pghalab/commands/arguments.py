@@ -1,4 +1,4 @@
-"""`define_NAME` defines the arguments and the help of `pghalab NAME`.
+"""The arguments and the help of each command.
 
 This module imports little, so that the help appears at once.
 """
@@ -45,9 +45,6 @@ def define_up(parser: CommandParser) -> None:
         help="accept only nodes and pghalab (default)",
     )
     parser.add_force()
-
-
-define_start = define_stop = define_restart = CommandParser.add_force
 
 
 def define_rm(parser: CommandParser) -> None:
@@ -488,3 +485,41 @@ def _add_network_options(parser: CommandParser) -> None:
     )
     parser.add_argument("-s", dest="subnet", metavar="SUBNET", help="first three octets (default: 192.168.50)")
     parser.add_argument("--auto", action="store_true", help="use a free subnet and free names")
+
+
+DEFINITIONS = {
+    "ask": define_ask,
+    "build": define_build,
+    "class": define_class,
+    "course": define_course,
+    "demo": define_demo,
+    "doctor": define_doctor,
+    "down": define_down,
+    "drill": define_drill,
+    "export": define_export,
+    "goto": define_goto,
+    "journal": define_journal,
+    "keys": define_keys,
+    "lint": define_lint,
+    "ls": define_ls,
+    "night": define_night,
+    "notes": define_notes,
+    "play": define_play,
+    "rehearse": define_rehearse,
+    "replay": define_replay,
+    "reset": define_reset,
+    "restart": CommandParser.add_force,
+    "restore": define_restore,
+    "rm": define_rm,
+    "rmvolumes": define_rmvolumes,
+    "run": define_run,
+    "serve": define_serve,
+    "shell": define_shell,
+    "snapshot": define_snapshot,
+    "snapshots": define_snapshots,
+    "start": CommandParser.add_force,
+    "status": define_status,
+    "stop": CommandParser.add_force,
+    "up": define_up,
+}
+"""The function that defines the arguments of each command."""

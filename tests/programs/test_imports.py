@@ -3,6 +3,7 @@
 import subprocess
 import sys
 
+from pghalab.cli import load_command
 from pghalab.commands import COMMANDS
 
 HEAVY = {
@@ -44,8 +45,8 @@ def test_help_of_a_command_imports_only_the_arguments():
 
 
 def test_commands_import_only_the_libraries_that_they_need():
-    needs = {"notes", "shell", "keys", "night", "drill", "serve", "classroom"}
-    modules = sorted({f"pghalab.commands.{command.module}" for command in COMMANDS if command.module not in needs})
+    needs = {"notes", "shell", "keys", "night", "drill", "serve", "class"}
+    modules = sorted({load_command(command.name).__module__ for command in COMMANDS if command.name not in needs})
     assert HEAVY & loaded(f"import {', '.join(modules)}") == set()
     assert HEAVY & loaded("import pghalab.commands.classroom") == {"aiohttp"}
 

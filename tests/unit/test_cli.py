@@ -27,6 +27,11 @@ def state(tmp_path, monkeypatch):
     return tmp_path / "state"
 
 
+def test_every_command_runs_the_function_of_its_name():
+    for command in COMMANDS:
+        assert cli.load_command(command.name).__name__.rstrip("_") == command.name
+
+
 def test_help_lists_every_command(capsys):
     with pytest.raises(SystemExit):
         cli.main(["--help"])
