@@ -8,7 +8,7 @@ from typing import Final
 from pghalab.course.models import Answer, Course
 from pghalab.course.search.answers import AnswerIndex
 from pghalab.course.search.messages import KnownMessage, Recognition, recognize, to_words
-from pghalab.course.search.query import list_meanings
+from pghalab.course.search.query import list_terms
 from pghalab.course.search.steps import StepHit, StepIndex
 from pghalab.text import join_words, one_line, truncate
 
@@ -26,7 +26,7 @@ class Results:
     answers: tuple[Answer, ...] = ()
     steps: tuple[StepHit, ...] = ()
     unknown_words: tuple[str, ...] = ()
-    """The telling words of the question that are nowhere in the course."""
+    """The significant words of the question that are nowhere in the course."""
     guesses: tuple[Answer, ...] = ()
     """The answers that only share words with the text. It has the name, the title or a message of the others."""
     messages: tuple[KnownMessage, ...] = ()
@@ -68,21 +68,21 @@ class CourseSearch:
         messages = lines.faults or (() if lines.unknown or is_cut else lines.normal[-1:])
         named = self._find_named(text)
         exact = [named] if named else [message.answer for message in messages]
-        meanings = list_meanings("\n".join(lines.unknown) or text, self._course.definition.synonyms)
-        closest = self._answers.rank(meanings)
+        terms = list_terms("\n".join(lines.unknown) or text, self._course.definition.synonyms)
+        closest = self._answers.rank(terms)
         if lines.normal and not lines.has_unknown_alarm:
             closest.insert(0, lines.normal[0].answer)
         answers = tuple({answer.id: answer for answer in (*exact, *closest)}.values())
         answers = answers[: max(MAX_CLOSEST_ANSWERS, len(exact))]
         unknown_words = [
-            meaning.text
-            for meaning in meanings
-            if meaning.is_telling and not self._answers.mentions(meaning) and not self._steps.mentions(meaning)
+            term.text
+            for term in terms
+            if term.is_significant and not self._answers.mentions(term) and not self._steps.mentions(term)
         ]
         notes = [CUT_NOTE] if is_cut else []
         return Results(
             answers=answers,
-            steps=tuple(self._steps.rank(meanings)),
+            steps=tuple(self._steps.rank(terms)),
             # The other words of a known message do not matter.
             unknown_words=() if exact else tuple(unknown_words),
             guesses=answers[len(exact) :],

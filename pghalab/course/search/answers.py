@@ -8,10 +8,11 @@ from collections.abc import Sequence
 from typing import Final
 
 from pghalab.course.models import Answer
-from pghalab.course.search.query import Meaning, count_words
+from pghalab.course.search.query import Term, count_words
 from pghalab.course.search.table import TextTable
 
-_IN_QUESTION, _IN_TEXT = 0.2, 0.3
+_IN_QUESTION = 0.2
+_IN_TEXT = 0.3
 """What a word adds in an answer's title and in its text. In one of its ways of asking, it counts 1."""
 _SATURATION: Final = 2.5
 """Each further way of asking with the same word adds less, as with `k1` of BM25."""
@@ -44,47 +45,48 @@ class AnswerIndex:
         for table in (self._phrases, self._questions, self._texts):
             table.close()
 
-    def mentions(self, meaning: Meaning) -> bool:
+    def mentions(self, term: Term) -> bool:
         """Return whether an answer has a word."""
-        return bool(self._phrases.find(meaning.terms) or self._texts.find(meaning.terms))
+        return bool(self._phrases.find(term.patterns) or self._texts.find(term.patterns))
 
-    def rank(self, meanings: Sequence[Meaning]) -> list[Answer]:
-        """Return the answers that have a telling word of a query, the best one first.
+    def rank(self, terms: Sequence[Term]) -> list[Answer]:
+        """Return the answers that have a significant word of a query, the best one first.
 
         A score has two parts: the whole page, and its best way of asking, in which the words occur together.
         """
         scores: defaultdict[int, float] = defaultdict(float)
         phrase_scores: defaultdict[int, float] = defaultdict(float)
-        found_words: Counter[int] = Counter()
+        matched_words: Counter[int] = Counter()
         matching: set[int] = set()
-        for meaning in meanings:
-            rows = self._phrases.find(meaning.terms)
-            in_text = self._texts.find(meaning.terms)
+        for term in terms:
+            rows = self._phrases.find(term.patterns)
+            in_text = self._texts.find(term.patterns)
             asked = Counter(self._answer_of_phrase[row] for row in rows)
-            weight = self._weigh(meaning, len(asked), len(in_text - asked.keys()))
+            weight = self._weigh(term, len(asked), len(in_text - asked.keys()))
             for number, count in asked.items():
                 scores[number] += weight * count * (1 + _SATURATION) / (count + _SATURATION)
-            for numbers, share in ((self._questions.find(meaning.terms), _IN_QUESTION), (in_text, _IN_TEXT)):
-                for number in numbers:
-                    scores[number] += weight * share
+            for number in self._questions.find(term.patterns):
+                scores[number] += weight * _IN_QUESTION
+            for number in in_text:
+                scores[number] += weight * _IN_TEXT
             for row in rows:
                 phrase_scores[row] += weight
-            if not meaning.is_phrase:
-                found_words.update(rows)
-            if meaning.is_telling:
+            if not term.is_phrase:
+                matched_words.update(rows)
+            if term.is_significant:
                 matching.update(asked, in_text)
         best_phrases: defaultdict[int, float] = defaultdict(float)
         for row, score in phrase_scores.items():
             number = self._answer_of_phrase[row]
-            share = min(1, max(1, found_words[row]) / self._lengths[row])
+            share = min(1, max(1, matched_words[row]) / self._lengths[row])
             best_phrases[number] = max(score * share, best_phrases[number])
         ranked = sorted(matching, key=lambda number: (-scores[number] - best_phrases[number], number))
         return [self._answers[number] for number in ranked]
 
-    def _weigh(self, meaning: Meaning, asking: int, mentioning: int) -> float:
-        """Return the weight of a meaning, which is high if few answers have it.
+    def _weigh(self, term: Term, asking: int, mentioning: int) -> float:
+        """Return the weight of a term, which is high if few answers have it.
 
-        SQLite's BM25 weighs each term alone, so it would overrate a rare synonym of a common word.
+        SQLite's BM25 weighs each pattern alone, so it would overrate a rare synonym of a common word.
         """
         weight = math.log(1 + len(self._answers) / (asking + mentioning / _MENTIONS_PER_ANSWER + _SMOOTHING))
-        return weight * _PAIR_SHARE if meaning.is_phrase and not meaning.is_telling else weight
+        return weight * _PAIR_SHARE if term.is_phrase and not term.is_significant else weight

@@ -1,4 +1,4 @@
-"""Turn a user's question, or a pasted message, into the meanings to search for."""
+"""Turn a user's question, or a pasted message, into the terms to search for."""
 
 from __future__ import annotations
 
@@ -40,13 +40,13 @@ _VALUE: Final = re.compile(r"""(?<!\w)(?:"[^"]*"|'[^']*'|\([^)]*\))|\S*(?:\d|\w[
 
 
 @dataclass(frozen=True, slots=True)
-class Meaning:
+class Term:
     """A word or a phrase of a query."""
 
     text: str
-    terms: tuple[str, ...]
-    """What the full-text search looks for: the text itself, and its synonyms."""
-    is_telling: bool
+    patterns: tuple[str, ...]
+    """The patterns for the full-text search: the text itself, and its synonyms."""
+    is_significant: bool
     """It is a word that shows what the question is about."""
 
     @property
@@ -65,23 +65,23 @@ def count_words(phrase: str) -> int:
     return len(set(split_words(phrase)) - _SMALL_WORDS)
 
 
-def list_meanings(query: str, synonyms: Sequence[Sequence[str]]) -> list[Meaning]:
+def list_terms(query: str, synonyms: Sequence[Sequence[str]]) -> list[Term]:
     """Return each word, and each pair of words, with their synonyms."""
     words = split_words(query)[:MOST_WORDS]
     pairs = [" ".join(pair) for pair in pairwise(words) if _SMALL_WORDS.isdisjoint(pair)]
-    terms = {phrase: [f'"{phrase}"'] for phrase in [*words, *pairs] if phrase not in _SMALL_WORDS}
-    if words and words[-1] in terms:
+    patterns = {phrase: [f'"{phrase}"'] for phrase in [*words, *pairs] if phrase not in _SMALL_WORDS}
+    if words and words[-1] in patterns:
         # The user may still be typing it.
-        terms[words[-1]].append(f'"{words[-1]}"*')
-    telling = set(split_words(_VALUE.sub(" ", query[:LONGEST]))) - _SMALL_WORDS - _COMMON_WORDS
+        patterns[words[-1]].append(f'"{words[-1]}"*')
+    significant = set(split_words(_VALUE.sub(" ", query[:LONGEST]))) - _SMALL_WORDS - _COMMON_WORDS
     # "How do I set up Patroni?" and "2379" have no better words.
-    telling = telling or set(words)
+    significant = significant or set(words)
     for group in synonyms:
         names = [name for name in (" ".join(split_words(name)) for name in group) if name]
-        pattern = rf"\b(?:{'|'.join(names)})(?:s|es|e?d|ing|ion)?\b"
-        for typed in dict.fromkeys(re.findall(pattern, " ".join(words)) if names else ()):
-            terms.setdefault(typed, []).extend(f'"{name}"' for name in names)
+        any_name = rf"\b(?:{'|'.join(names)})(?:s|es|e?d|ing|ion)?\b"
+        for typed in dict.fromkeys(re.findall(any_name, " ".join(words)) if names else ()):
+            patterns.setdefault(typed, []).extend(f'"{name}"' for name in names)
             if " " in typed:
                 # The course may know the phrase only under another name.
-                telling = telling - set(typed.split()) | {typed}
-    return [Meaning(text, tuple(same), text in telling) for text, same in terms.items()]
+                significant = significant - set(typed.split()) | {typed}
+    return [Term(text, tuple(alternatives), text in significant) for text, alternatives in patterns.items()]

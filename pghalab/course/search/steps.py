@@ -9,7 +9,7 @@ from typing import Final
 
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.places import find_index_entries, find_question_places, get_first_step
-from pghalab.course.search.query import Meaning
+from pghalab.course.search.query import Term
 from pghalab.course.search.table import TextTable
 from pghalab.course.steps import QuestionStep
 
@@ -39,7 +39,7 @@ def list_questions(course: Course) -> Iterator[StepHit]:
     for question, place in find_question_places(course).items():
         step = get_first_step(place)
         if question not in answered:
-            yield StepHit(question, step, _name(course.lesson_of(step.id)))
+            yield StepHit(question, step, _format_title(course.lesson_of(step.id)))
 
 
 class StepIndex:
@@ -55,16 +55,16 @@ class StepIndex:
         """Free the index."""
         self._table.close()
 
-    def mentions(self, meaning: Meaning) -> bool:
+    def mentions(self, term: Term) -> bool:
         """Return whether a lesson has a word."""
-        return bool(self._table.find(meaning.terms))
+        return bool(self._table.find(term.patterns))
 
-    def rank(self, meanings: Sequence[Meaning]) -> list[StepHit]:
+    def rank(self, terms: Sequence[Term]) -> list[StepHit]:
         """Return the hits for any word of a query: the best one of each lesson first, then the others."""
-        if not meanings:
+        if not terms:
             return []
         by_title: dict[str, int] = {}
-        for number, _ in self._score(meanings).most_common():
+        for number, _ in self._score(terms).most_common():
             by_title.setdefault(self._hits[number].title, number)
         ranked = list(by_title.values())
         by_lesson: dict[str, int] = {}
@@ -72,20 +72,23 @@ class StepIndex:
             by_lesson.setdefault(self._course.lesson_of(self._hits[number].step.id).id, number)
         best = list(by_lesson.values())[:MOST_LESSONS]
         others = [number for number in ranked if number not in best]
-        excerpts = self._table.find_excerpts((term for meaning in meanings for term in meaning.terms), column=1)
+        excerpts = self._table.find_excerpts((pattern for term in terms for pattern in term.patterns), column=1)
         hits = ((self._hits[number], excerpts[number]) for number in [*best, *others][:MOST_HITS])
         return [replace(hit, description=hit.description or excerpt) for hit, excerpt in hits]
 
-    def _score(self, meanings: Sequence[Meaning]) -> Counter[int]:
+    def _score(self, terms: Sequence[Term]) -> Counter[int]:
         """Return the score of each matching row. A phrase counts half, because its words count too."""
         total: Counter[int] = Counter()
-        for meaning in meanings:
-            for row, score in self._table.score(meaning.terms).items():
-                total[row] += int(500 * score) if meaning.is_phrase else int(1000 * score) + WORD_BONUS
+        for term in terms:
+            for row, score in self._table.score(term.patterns).items():
+                if term.is_phrase:
+                    total[row] += int(500 * score)
+                else:
+                    total[row] += int(1000 * score) + WORD_BONUS
         return total
 
 
-def _name(lesson: Lesson) -> str:
+def _format_title(lesson: Lesson) -> str:
     return f"{lesson.number} {lesson.title}"
 
 
@@ -95,10 +98,10 @@ def _list_entries(course: Course) -> Iterator[tuple[StepHit, tuple[str, str, str
         yield hit, (hit.title, "", "")
     for phrase, place in find_index_entries(course).items():
         step = get_first_step(place)
-        name = _name(course.lesson_of(step.id))
+        name = _format_title(course.lesson_of(step.id))
         yield StepHit(f"{name} › {step.title}" if step is place else name, step, phrase), (phrase, "", "")
     for lesson in course.lessons:
-        hit = StepHit(_name(lesson), lesson.steps[0], f"Lesson, {lesson.minutes} min")
+        hit = StepHit(_format_title(lesson), lesson.steps[0], f"Lesson, {lesson.minutes} min")
         yield hit, (hit.title, f"{lesson.intro} {lesson.remember}", "")
         for step in lesson.steps:
             details = [step.expect, step.notes, *step.hints, "" if step.kind.stage_work else step.kind.target.command]
@@ -107,6 +110,7 @@ def _list_entries(course: Course) -> Iterator[tuple[StepHit, tuple[str, str, str
                 prose = f"{prose}\n{step.kind.text}"
                 details = [*details, *step.kind.explain]
             # The text after an exercise explains its solution.
-            shown, hidden = ("", step.after) if step.kind.exercise else (step.after, "")
+            shown = "" if step.kind.exercise else step.after
+            hidden = step.after if step.kind.exercise else ""
             texts = step.title, f"{prose} {shown}", " ".join((hidden, *details))
-            yield StepHit(f"{_name(lesson)} › {step.title}", step, ""), texts
+            yield StepHit(f"{_format_title(lesson)} › {step.title}", step, ""), texts

@@ -29,23 +29,23 @@ class TextTable:
         """Free the table."""
         self._database.close()
 
-    def find(self, terms: Iterable[str]) -> set[int]:
-        """Return the rows that have one of some terms."""
-        return {row for (row,) in self._database.execute("select rowid from texts(?)", (" OR ".join(terms),))}
+    def find(self, patterns: Iterable[str]) -> set[int]:
+        """Return the rows that have one of some patterns."""
+        return {row for (row,) in self._database.execute("select rowid from texts(?)", (" OR ".join(patterns),))}
 
-    def score(self, terms: Iterable[str]) -> dict[int, float]:
-        """Return the BM25 score of each row that has one of some terms with the same meaning."""
+    def score(self, patterns: Iterable[str]) -> dict[int, float]:
+        """Return the BM25 score of each row that has one of some patterns with the same meaning."""
         scores: dict[int, float] = {}
         query = f"select rowid, -bm25(texts, {self._weights}) from texts(?)"
-        for term in terms:
-            for row, score in self._database.execute(query, (term,)):
+        for pattern in patterns:
+            for row, score in self._database.execute(query, (pattern,)):
                 scores[row] = max(score, scores.get(row, 0.0))
         return scores
 
-    def find_excerpts(self, terms: Iterable[str], column: int) -> dict[int, str]:
-        """Return a few words of one column around the terms, for each row that has one of them."""
+    def find_excerpts(self, patterns: Iterable[str], column: int) -> dict[int, str]:
+        """Return a few words of one column around the patterns, for each row that has one of them."""
         query = "select rowid, snippet(texts, ?, '', '', '…', 16) from texts(?)"
-        return dict(self._database.execute(query, (column, " OR ".join(terms))))
+        return dict(self._database.execute(query, (column, " OR ".join(patterns))))
 
 
 def _flatten(text: str) -> str:
