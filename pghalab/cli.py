@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import argparse
+import atexit
 import contextlib
+import gc
 import sys
 
 from pghalab import __version__, advice, out
@@ -13,7 +15,7 @@ from pghalab.lab.host import environment
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from pghalab.lab.types import LabError
 
@@ -181,10 +183,30 @@ def main(argv: list[str] | None = None) -> int:
 
 
 def _run(argv: list[str]) -> int:
-    from pghalab.lab.host.log_file import setup_logging
-
     arguments = parser(argv).parse_args(argv)
     command = next((command for command in COMMANDS if command.name == arguments.command), None)
+    if command is not None and command.is_brief:
+        with _skip_garbage_collection():
+            return _run_command(command, arguments)
+    return _run_command(command, arguments)
+
+
+@contextlib.contextmanager
+def _skip_garbage_collection() -> Iterator[None]:
+    """Collect no garbage in this context or at the exit, which would take a tenth of a brief command's time."""
+    # The last collection skips frozen objects.
+    atexit.register(gc.freeze)
+    gc.disable()
+    try:
+        yield
+    finally:
+        gc.enable()
+
+
+def _run_command(command: Command | None, arguments: argparse.Namespace) -> int:
+    """Run a command, or open the console without one."""
+    from pghalab.lab.host.log_file import setup_logging
+
     setup_logging(read_only=command is not None and command.read_only)
     lab = getattr(arguments, "lab_to_check", None) or arguments.lab
     with advice.use_lab(lab, advice.find_program(), arguments.course or ""), _use_course(arguments.course):
@@ -192,8 +214,8 @@ def _run(argv: list[str]) -> int:
             from pghalab.commands.console import console
 
             return console(arguments.lab)
-        run_command = load_command(command.name)
-        return run_command(arguments)
+        function = load_command(command.name)
+        return function(arguments)
 
 
 def _use_course(name: str | None) -> contextlib.AbstractContextManager[None]:

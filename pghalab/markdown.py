@@ -36,6 +36,14 @@ def create_parser() -> MarkdownIt:
     return parser
 
 
+@cache
+def create_block_parser() -> MarkdownIt:
+    """Return a parser that finds the same blocks as `create_parser`, but is faster, because it skips their text."""
+    from markdown_it import MarkdownIt
+
+    return MarkdownIt("gfm-like").disable(["inline", "linkify"])
+
+
 def _convert_line_breaks(state: StateCore) -> None:
     """Turn `<br>` into a line break of Markdown. Other HTML is left out."""
     for token in state.tokens:

@@ -19,6 +19,8 @@ class Command(NamedTuple):
     """It creates no state folder, key or settings, and changes nothing on the nodes."""
     takes_course: bool = False
     """Its options include `--course`. Before the command, the option is always allowed."""
+    is_brief: bool = False
+    """It does so little that it can run without garbage collection."""
 
 
 COMMAND_GROUPS = {
@@ -42,7 +44,9 @@ COMMAND_GROUPS = {
         Command("restore", "restore the lab from a snapshot"),
     ),
     "The course": (
-        Command("ask", "answer a question, or explain an error message", read_only=True, takes_course=True),
+        Command(
+            "ask", "answer a question, or explain an error message", read_only=True, takes_course=True, is_brief=True
+        ),
         Command("run", "run the course without the console", takes_course=True),
         Command("goto", "prepare the lab for a lesson or step", takes_course=True),
         Command("reset", "restart a lesson or reset course progress", takes_course=True),

@@ -15,6 +15,8 @@ from pghalab.course.answers.pages import Part, format_page, split_page
 from pghalab.course.definition import to_local_id
 from pghalab.course.models import Answer, Course
 from pghalab.course.places import find_practice_lesson
+from pghalab.course.reading.outline import load_outline
+from pghalab.course.reading.selection import find_chosen_course
 from pghalab.course.search import MAX_TEXT_CHARACTERS, CourseSearch, Results, quote_line
 from pghalab.lab.host.files import decode_text
 from pghalab.lab.types import LabError
@@ -29,13 +31,21 @@ ALL_QUESTIONS: Final = "`pghalab ask` lists all questions."
 def ask(arguments: argparse.Namespace) -> int:
     """Print an answer, the closest questions, or all of them; raises LabError if the course cannot be used."""
     text = _read_question(arguments.question)
+    outline = load_outline() if find_chosen_course() is None else None
     # The linter's checks would take longer than the search.
-    course = open_course(strict=False)
+    course = outline or open_course(strict=False)
     if not arguments.question and not text.strip():
         _list_questions(course, as_json=arguments.json)
         return 0
-    with closing(CourseSearch(course)) as search:
+    with closing(CourseSearch(course, with_lessons=False)) as search:
         results = search.search(text)
+    prints_unknown_words = arguments.json or not results.answers
+    if results.unknown_words and prints_unknown_words:
+        # A lesson may have the words that no answer has.
+        if course is outline:
+            course = open_course(strict=False)
+        with closing(CourseSearch(course)) as search:
+            results = search.search(text)
     if arguments.json:
         _say_json(course, results.answers[: max(MAX_JSON_GUESSES, len(results.messages))], results)
     elif not results.answers:

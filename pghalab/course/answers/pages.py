@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
+from functools import lru_cache
 from typing import Final, Literal, NamedTuple
 
 from pghalab.course.models import Answer, Course
 from pghalab.course.places import find_practice_lesson
-from pghalab.markdown import create_parser
+from pghalab.markdown import create_block_parser
 
 WARNING: Final = "**Danger:**"
 """A paragraph that begins with this is shown in colour."""
@@ -36,7 +37,7 @@ def split_page(markdown: str) -> list[Part]:
     lines = markdown.split("\n")
     parts: list[Part] = []
     done = 0
-    for token in create_parser().parse(markdown):
+    for token in create_block_parser().parse(markdown):
         if token.map is None:
             continue
         start, end = token.map
@@ -57,6 +58,11 @@ def split_page(markdown: str) -> list[Part]:
 
 def to_pattern(placeholders: Iterable[str]) -> re.Pattern[str]:
     """Return the pattern that finds these names in a text."""
+    return _compile_names(tuple(placeholders))
+
+
+@lru_cache
+def _compile_names(placeholders: tuple[str, ...]) -> re.Pattern[str]:
     names = "|".join(map(re.escape, placeholders))
     return re.compile(rf"\b(?:{names})\b" if names else r"(?!)")
 

@@ -155,12 +155,13 @@ def find_course(name: str) -> Path | None:
 
 def read_setting() -> tuple[str, list[str]]:
     """Return the default course in the user's settings, and a message for each invalid line of its section."""
-    import tomllib
-
     settings, _ = user_settings.load("")
     settings.wrong.clear()
     default = ""
     for number, row in settings.rows.get("course", ()):
+        # Most users have no such section, and need not wait for this import.
+        import tomllib
+
         try:
             [(name, value)] = tomllib.loads(row).items()
         except (ValueError, RecursionError):

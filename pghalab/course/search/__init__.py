@@ -49,10 +49,11 @@ class Results:
 class CourseSearch:
     """Searches the answers and the lessons of a course."""
 
-    def __init__(self, course: Course) -> None:
+    def __init__(self, course: Course, *, with_lessons: bool = True) -> None:
+        """Without the lessons it is faster, but finds no steps, and words that only a lesson has count as unknown."""
         self._course = course
         self._answers = AnswerIndex(course.answers)
-        self._steps = StepIndex(course)
+        self._steps = StepIndex(course if with_lessons else Course((), ()))
 
     def close(self) -> None:
         """Free the indexes."""

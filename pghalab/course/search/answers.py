@@ -35,7 +35,7 @@ class AnswerIndex:
             for phrase in (answer.question, *answer.also, *answer.messages)
         ]
         self._answer_of_phrase = [number for number, _ in phrases]
-        self._lengths = [max(1, count_words(phrase)) for _, phrase in phrases]
+        self._phrase_texts = [phrase for _, phrase in phrases]
         self._phrases = TextTable((phrase,) for _, phrase in phrases)
         self._questions = TextTable((answer.question,) for answer in answers)
         self._texts = TextTable((answer.text,) for answer in answers)
@@ -78,7 +78,8 @@ class AnswerIndex:
         best_phrases: defaultdict[int, float] = defaultdict(float)
         for row, score in phrase_scores.items():
             number = self._answer_of_phrase[row]
-            share = min(1, max(1, matched_words[row]) / self._lengths[row])
+            length = max(1, count_words(self._phrase_texts[row]))
+            share = min(1, max(1, matched_words[row]) / length)
             best_phrases[number] = max(score * share, best_phrases[number])
         ranked = sorted(matching, key=lambda number: (-scores[number] - best_phrases[number], number))
         return [self._answers[number] for number in ranked]

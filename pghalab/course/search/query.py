@@ -76,10 +76,15 @@ def list_terms(query: str, synonyms: Sequence[Sequence[str]]) -> list[Term]:
     significant = set(split_words(_VALUE.sub(" ", query[:LONGEST]))) - _SMALL_WORDS - _COMMON_WORDS
     # "How do I set up Patroni?" and "2379" have no better words.
     significant = significant or set(words)
+    sentence = " ".join(words)
     for group in synonyms:
-        names = [name for name in (" ".join(split_words(name)) for name in group) if name]
+        phrases = (" ".join(split_words(name)) for name in group)
+        names = [phrase for phrase in phrases if phrase]
+        # Compiling a regular expression for every group would take longer than the search.
+        if not any(name in sentence for name in names):
+            continue
         any_name = rf"\b(?:{'|'.join(names)})(?:s|es|e?d|ing|ion)?\b"
-        for typed in dict.fromkeys(re.findall(any_name, " ".join(words)) if names else ()):
+        for typed in dict.fromkeys(re.findall(any_name, sentence)):
             patterns.setdefault(typed, []).extend(f'"{name}"' for name in names)
             if " " in typed:
                 # The course may know the phrase only under another name.

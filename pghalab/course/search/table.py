@@ -7,8 +7,6 @@ from collections.abc import Iterable, Sequence
 
 from pghalab.text import clean
 
-_MARKDOWN = str.maketrans("", "", "*`|")
-
 
 class TextTable:
     """Finds the rows of texts with a word or a phrase, whatever their endings. Rows are numbered from 0."""
@@ -49,4 +47,8 @@ class TextTable:
 
 
 def _flatten(text: str) -> str:
-    return " ".join(clean(text).translate(_MARKDOWN).split())
+    text = clean(text)
+    # `translate` is slow for text that is not ASCII.
+    for markup in "*`|":
+        text = text.replace(markup, "")
+    return " ".join(text.split())
