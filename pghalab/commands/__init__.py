@@ -24,7 +24,26 @@ class Command(NamedTuple):
 
 
 COMMAND_GROUPS = {
-    "Your application": (Command("drill", "test your program against five failures"),),
+    "The course": (
+        Command("play", "break a cluster and see how it reacts"),
+        Command("night", "practise handling an on-call incident", takes_course=True),
+        Command("goto", "prepare the lab for a lesson or step", takes_course=True),
+        Command("reset", "restart a lesson or reset course progress", takes_course=True),
+        Command("run", "run the course without the console", takes_course=True),
+        Command(
+            "ask", "answer a question, or explain an error message", read_only=True, takes_course=True, is_brief=True
+        ),
+        Command("course", "list, create or test courses", read_only=True, takes_course=True),
+        Command("lint", "check lesson files", read_only=True, takes_course=True),
+    ),
+    "Presenting": (
+        Command("demo", "present lessons on the live lab", takes_course=True),
+        Command("notes", "show the presenter's notes in a second terminal", read_only=True),
+        Command("rehearse", "time a presentation and check its setup", takes_course=True),
+        Command("serve", "let an audience follow in their browsers"),
+        Command("class", "run a class in the browser", takes_course=True),
+        Command("replay", "replay a recording of the course, without Docker"),
+    ),
     "The lab": (
         Command("build", "build the image for the nodes"),
         Command("up", "create and start the nodes"),
@@ -36,24 +55,12 @@ COMMAND_GROUPS = {
         Command("down", "remove the nodes and their network"),
         Command("ls", "list the lab's containers, networks and volumes", read_only=True),
         Command("shell", "open a shell on a node"),
-        Command("export", "write files for this lab or your machines", read_only=True),
+        Command("export", "export configuration for this lab or your machines", read_only=True),
     ),
     "Snapshots": (
         Command("snapshot", "save a snapshot of the lab"),
         Command("snapshots", "list the lab's snapshots", read_only=True),
         Command("restore", "restore the lab from a snapshot"),
-    ),
-    "The course": (
-        Command(
-            "ask", "answer a question, or explain an error message", read_only=True, takes_course=True, is_brief=True
-        ),
-        Command("run", "run the course without the console", takes_course=True),
-        Command("goto", "prepare the lab for a lesson or step", takes_course=True),
-        Command("reset", "restart a lesson or reset course progress", takes_course=True),
-        Command("course", "list courses or create one", read_only=True, takes_course=True),
-        Command("play", "break a cluster, and see why it reacts"),
-        Command("night", "play an incident at night", takes_course=True),
-        Command("lint", "check lesson files", read_only=True, takes_course=True),
     ),
     "Information": (
         Command("status", "show the nodes, etcd and Patroni", read_only=True),
@@ -61,14 +68,7 @@ COMMAND_GROUPS = {
         Command("journal", "show or export the lab's command history", read_only=True, takes_course=True),
         Command("keys", "list the console's actions and their keys", read_only=True),
     ),
-    "Presenting": (
-        Command("demo", "present lessons on the live lab", takes_course=True),
-        Command("notes", "show the presenter's notes in a second terminal", read_only=True),
-        Command("rehearse", "time a presentation and check its setup", takes_course=True),
-        Command("serve", "share the lesson with browsers"),
-        Command("class", "run a class in the browser", takes_course=True),
-        Command("replay", "replay a recording of the course, without Docker"),
-    ),
+    "Your application": (Command("drill", "test your application against five failures"),),
 }
 """The commands by subject, as the help and the manual list them."""
 COMMANDS = tuple(chain.from_iterable(COMMAND_GROUPS.values()))

@@ -23,8 +23,8 @@ def define_build(parser: CommandParser) -> None:
 
 def define_up(parser: CommandParser) -> None:
     parser.describe(
-        "Nodes that exist are only started. With `-p -`, pghalab asks for the password of the postgres superuser, or "
-        "reads it from standard input.",
+        "Existing nodes are started, not created again. With `-p -`, pghalab asks for the password of the postgres "
+        "superuser, or reads it from standard input.",
         example="pghalab up -n 5 -c pgha -w pghanet -s 192.168.50",
     )
     parser.add_argument("-n", dest="nodes", type=int, metavar="NUMBER", help="number of nodes (default: 5)")
@@ -68,7 +68,7 @@ def define_down(parser: CommandParser) -> None:
 
 
 def define_ls(parser: CommandParser) -> None:
-    parser.add_argument("--all", action="store_true", help="list those of every lab")
+    parser.add_argument("--all", action="store_true", help="list the resources of every lab")
 
 
 def define_shell(parser: CommandParser) -> None:
@@ -82,12 +82,12 @@ def define_shell(parser: CommandParser) -> None:
 
 def define_export(parser: CommandParser) -> None:
     parser.describe(
-        "To print to standard output, use `-` as FILE. `--real` needs no lab: it writes the course's configuration for "
-        "your own Debian 13 machines, with TLS, backups and alerts, and a README.md with the steps to install it. With "
-        "--force, it updates such a folder and names the machines that change. The passwords, the machine for backups "
-        "and the networks stay. So do files that you changed: their new versions are written beside them. The "
-        "options are stored in the folder's pghalab-export.json. If they cannot be read, the command changes nothing, "
-        "and asks for --backup-host and --applications.",
+        "To print to standard output, use `-` as FILE. `--real` does not need a lab. It writes the course's "
+        "configuration for your own Debian 13 machines, with TLS, backups and alerts. Its README.md lists the steps "
+        "to install it. With --force, it updates such a folder and names the machines that change. It keeps the "
+        "passwords, the backup host and the networks. It also keeps files that you changed, and their new versions "
+        "are written beside them. The options are stored in the folder's pghalab-export.json. If they cannot be read, "
+        "the command changes nothing, and asks for --backup-host and --applications.",
         example="pghalab export --real cluster --hosts db1=10.0.0.11,db2=10.0.0.12,db3=10.0.0.13",
     )
     parser.add_argument("--compose", metavar="FILE", help="write a Compose file")
@@ -104,8 +104,7 @@ def define_snapshot(parser: CommandParser) -> None:
     parser.describe(
         "Pauses all nodes for a moment and saves their data, configuration, logs and running services. Named "
         "snapshots are kept until you remove them. Of the others, the last 5 are kept, and the last one from the "
-        "start of each lesson while 5 GiB of disk space are free. `pghalab snapshot list` saves nothing, and lists the "
-        "snapshots.",
+        "start of each lesson while 5 GiB of disk space are free. `pghalab snapshot list` only lists the snapshots.",
         example="pghalab snapshot before-failover",
     )
     parser.add_argument("name", nargs="?", metavar="NAME", help="name of the snapshot (default: the time)")
@@ -131,7 +130,7 @@ def define_ask(parser: CommandParser) -> None:
     parser.describe(
         "Opens an answer by its name, its title or a known message. For other words, it offers the five closest "
         "questions. Without a question, it reads a log from a pipe, up to a million characters, or else lists all "
-        "questions. It needs no lab.",
+        "questions. It does not need a lab.",
         example='pghalab ask "pg_wal fills the disk"',
         exit_statuses={0: "an answer matches", 1: "no answer matches, or the course cannot be used"},
     )
@@ -144,14 +143,14 @@ def define_ask(parser: CommandParser) -> None:
 def define_run(parser: CommandParser) -> None:
     parser.describe(
         "Runs steps in order until one fails. Completed steps are skipped, and a cluster that has stopped is started "
-        "again. With `--prove`, it tests the course itself: the checks of each step have to fail before the step and "
+        "again. With `--prove`, it tests the course itself. The checks of each step have to fail before the step and "
         "pass after it, and a second run has to do nothing.",
         example="pghalab run --to etcd-status",
         exit_statuses={0: "every step passed", 1: "a step failed or was not reached"},
     )
     steps = parser.add_mutually_exclusive_group()
     steps.add_argument("--all", action="store_true", help="run every step (default)")
-    steps.add_argument("--to", metavar="STEP", help="run every step up to this one, or those of --lesson")
+    steps.add_argument("--to", metavar="STEP", help="stop after this step")
     parser.add_argument("--lesson", nargs="+", metavar="ID", help="run only the steps of these lessons")
     parser.add_argument("--no-optional", action="store_true", help="skip optional lessons and steps")
     parser.add_argument(
@@ -164,8 +163,8 @@ def define_run(parser: CommandParser) -> None:
 
 def define_goto(parser: CommandParser) -> None:
     parser.describe(
-        "Starts what has stopped, ends an unfinished lesson, and runs the missing steps that build the cluster. If you "
-        "interrupt it, completed steps are kept.",
+        "Starts stopped nodes and services, ends an unfinished lesson, and runs the missing steps that build the "
+        "cluster. If you interrupt it, completed steps are kept.",
         example="pghalab goto 12",
         exit_statuses={0: "the lesson or step is ready", 1: "a prerequisite failed"},
     )
@@ -175,8 +174,8 @@ def define_goto(parser: CommandParser) -> None:
 
 def define_reset(parser: CommandParser) -> None:
     parser.describe(
-        "`pghalab reset LESSON` puts back what the lesson has changed, after you confirm. A lesson that builds the "
-        "cluster restores the snapshot from its start; without one, only its progress is reset.",
+        "`pghalab reset LESSON` undoes the lesson's changes, after you confirm. A lesson that builds the cluster "
+        "restores the snapshot from its start; without one, only its progress is reset.",
         example="pghalab reset etcd-start",
         exit_statuses={0: "the lesson or the progress was reset", 1: "failed, or you did not confirm"},
     )
@@ -191,14 +190,14 @@ def define_reset(parser: CommandParser) -> None:
 
 def define_course(parser: CommandParser) -> None:
     parser.describe(
-        "Without an action, it lists the installed courses. `pghalab course new FOLDER` creates a small course that "
-        "works, to change. `pghalab course try LESSON` runs a lesson from its start until a step fails, and writes the "
-        "outputs into its file. The lab is kept, so the next try begins at once. `pghalab course test FOLDER` checks "
-        "the files, then creates a lab of its own and proves each step on it (TAP): its checks fail before the step "
-        "and pass after it, a second run does nothing, and the output is as expected. To open a course: "
-        "pghalab --course FOLDER",
+        "Without an action, it lists the installed courses. `pghalab course new FOLDER` creates a small working "
+        "course for you to edit. `pghalab course try LESSON` runs a lesson from its start until a step fails, and "
+        "writes the outputs into its file. The lab is kept, so the next try begins at once. `pghalab course test "
+        "FOLDER` checks the files, then creates a lab of its own and proves each step on it (TAP). The checks must "
+        "fail before the step and pass after it. The output must be as expected, and a second run must do nothing. To "
+        "open a course: pghalab --course FOLDER",
         example="pghalab course test ./acme --junit report.xml",
-        exit_statuses={0: "success", 1: "failed, or the course has a fault"},
+        exit_statuses={0: "success", 1: "failed, or the course has an error"},
     )
     parser.add_argument(
         "action",
@@ -222,13 +221,13 @@ def define_drill(parser: CommandParser) -> None:
     parser.usage = "pghalab drill [OPTION ...] [--image IMAGE] [-- COMMAND ...]"
     parser.describe(
         "Runs your program, unchanged, against a real Patroni cluster, and causes a switchover, a crash, a power cut, "
-        "a freeze and the loss of etcd. After each, it has to do its earlier work again. The report has the outage and "
-        "the lost transactions, with cause and remedy. The program finds its database in PGHOST, PGPORT, PGDATABASE, "
-        "PGUSER and PGPASSWORD, or in DATABASE_URL. Commands and --env can contain {hosts}, {hostports}, {host}, "
-        "{port}, {database}, {user}, {password}, {url} and {jdbc_url}. Without a program, only the cluster is "
+        "a freeze and the loss of etcd. After each failure, the program has to resume its work. The report shows the "
+        "outage and the lost transactions, with cause and remedy. The program finds its database in PGHOST, PGPORT, "
+        "PGDATABASE, PGUSER and PGPASSWORD, or in DATABASE_URL. Commands and --env can contain {hosts}, {hostports}, "
+        "{host}, {port}, {database}, {user}, {password}, {url} and {jdbc_url}. Without a program, only the cluster is "
         f"measured. Drills have a lab of their own, `{DRILL_LAB}`, unless --lab names another.",
         example="pghalab drill --max-outage 45 -- python manage.py worker",
-        exit_statuses={0: "each failure is passed", 1: "a failure is not passed, or was not tested"},
+        exit_statuses={0: "every failure test passed", 1: "a failure test did not pass, or did not run"},
     )
     failures = ("switchover", "crash", "power-cut", "freeze", "etcd-loss", "replica-lag")
     add = parser.add_argument
@@ -239,14 +238,32 @@ def define_drill(parser: CommandParser) -> None:
     add("--via", choices=("direct", "haproxy", "pgbouncer"), default="direct", help="connect through a proxy")
     add("--init", metavar="FILE", help="run this SQL file before the program starts")
     add("--setup", default="", metavar="COMMAND", help="run this once before the first failure")
-    add("--restart", action="store_true", help="start the program again when it ends")
+    add("--restart", action="store_true", help="restart the program when it exits")
     probes = parser.add_mutually_exclusive_group()
-    probes.add_argument("--probe", default="", metavar="URL", help="request this URL, and measure its answers")
+    probes.add_argument("--probe", default="", metavar="URL", help="request this URL, and measure its responses")
     probes.add_argument("--probe-command", default="", metavar="COMMAND", help="use this shell command as the probe")
-    add("--start-timeout", type=_parse_limit, default=90, metavar="SECONDS", help="limit the start (default: 90)")
-    add("--answer-timeout", type=_parse_timeout, default=10, metavar="SECONDS", help="limit an answer (default: 10)")
+    add(
+        "--start-timeout",
+        type=_parse_limit,
+        default=90,
+        metavar="SECONDS",
+        help="wait this long for startup (default: 90)",
+    )
+    add(
+        "--answer-timeout",
+        type=_parse_timeout,
+        default=10,
+        metavar="SECONDS",
+        help="wait this long for each response (default: 10)",
+    )
     add("--config", metavar="FILE", help="apply your Patroni settings; - reads standard input")
-    add("--only", action="append", choices=failures, metavar="NAME", help=f"try only this: {', '.join(failures)}")
+    add(
+        "--only",
+        action="append",
+        choices=failures,
+        metavar="NAME",
+        help=f"test only this: {', '.join(failures)}",
+    )
     add("--max-outage", type=_parse_limit, metavar="SECONDS", help="fail if an outage is longer")
     add("--max-lost", type=_parse_limit, metavar="N", help="fail if more transactions are lost")
     add("--check", metavar="FILE", help="fail if this SQL file returns a row")
@@ -271,10 +288,10 @@ def _parse_limit(text: str) -> int:
 def define_play(parser: CommandParser) -> None:
     parser.describe(
         "Opens the map of a real cluster, with the shop running. Select a machine, cause a failure, and read why each "
-        f"node acts as it does. It always uses a lab of its own, `{PLAY_LAB}`, and stops its nodes at the end. "
-        "The first start builds the cluster.",
+        f"node acts as it does. It always uses a lab of its own, `{PLAY_LAB}`, and stops its nodes when you leave. The "
+        "first start builds the cluster.",
         example="pghalab play",
-        exit_statuses={0: "you have left it", 1: "it could not begin, or its lab has failed"},
+        exit_statuses={0: "you quit", 1: "it could not start, or its lab failed"},
     )
     # Accepted as by every command, but without an effect.
     parser.add_argument("--lab", default=argparse.SUPPRESS, help=argparse.SUPPRESS)
@@ -285,16 +302,16 @@ def define_play(parser: CommandParser) -> None:
 
 def define_night(parser: CommandParser) -> None:
     parser.describe(
-        "Without a name, it lists the nights and your best results. A night begins with an alert, a shell and a clock. "
-        "Type `exit` when you think the cluster is safe. The night is then counted, in most nights after a second "
-        f"failure. The nights always use a lab of their own, `{NIGHT_LAB}`. "
-        "Commands can come from standard input, so that a program can play.",
+        "A night is an incident that you handle on call. Without a name, it lists the nights and your best results. A "
+        "night begins with an alert, a shell and a clock. Type `exit` when you think the cluster is safe. Most nights "
+        "then test the cluster with a second failure before you get your result. The nights always use a lab of their "
+        f"own, `{NIGHT_LAB}`. Commands can come from standard input, so that a program can play.",
         example="pghalab night gitlab",
-        exit_statuses={0: "the night was won", 1: "the night was lost or left, or it could not begin"},
+        exit_statuses={0: "you won the night", 1: "you lost or quit, or the night could not start"},
     )
-    parser.add_argument("name", nargs="?", metavar="NAME", help="the night to play; `random` draws a short one")
+    parser.add_argument("name", nargs="?", metavar="NAME", help="the night to play; `random` picks a short one")
     parser.add_argument("--present", action="store_true", help="show the night to an audience")
-    parser.add_argument("--prove", action="store_true", help="test the night: doing nothing loses, its solution wins")
+    parser.add_argument("--prove", action="store_true", help="verify that waiting loses and the solution wins")
     parser.add_argument("--json", action="store_true", help="print JSON")
     # Accepted as by every command, but without an effect.
     parser.add_argument("--lab", default=argparse.SUPPRESS, help=argparse.SUPPRESS)
@@ -316,15 +333,15 @@ def define_lint(parser: CommandParser) -> None:
 def define_status(parser: CommandParser) -> None:
     parser.describe(
         "Also lists common mistakes that may explain a problem. `pghalab doctor --lab` shows how to fix them. While a "
-        "`writer` runs, also shows its last minute: `█` all rows accepted, `▄` fewer, `×` none.",
+        "`writer` is running, also shows its last minute: `█` all rows accepted, `▄` fewer, `×` none.",
         example="pghalab status --watch",
         exit_statuses={
-            0: "healthy: clients can write, all members work, and a replica could take over",
+            0: "healthy: clients can write, all members are working, and a replica could take over",
             1: "pghalab could not check the lab",
             2: "unknown or missing argument",
             DEGRADED: "degraded: a node, member or replica is not working, no failover is possible, or archiving fails",
             BROKEN: "broken: no quorum, no leader, no writes or several writers",
-            UNKNOWN: "unknown: the engine, the nodes or a service do not answer",
+            UNKNOWN: "unknown: the engine, the nodes or a service are not responding",
             EMPTY: "empty: no running node, or no cluster",
             70: "internal error in pghalab",
         },
@@ -343,11 +360,11 @@ def define_doctor(parser: CommandParser) -> None:
 
 def define_journal(parser: CommandParser) -> None:
     parser.describe(
-        "Shows the journal's folder, size and age. `pghalab journal export` writes the commands, outputs and checks of "
-        "the current nodes, without passwords, tokens and keys. The format `md` is a runbook, `html` is a handout with "
-        "the lessons' texts, `cast` is for asciinema and `recording` is for `pghalab replay`. `failures` is a table "
-        "of the outage and the loss that you have measured for each failure. `sheet` is one page to print, with the "
-        "commands of your lessons.",
+        "Shows the journal's folder, size and age. `pghalab journal export` writes the commands, outputs and checks "
+        "of the current nodes, without passwords, tokens and keys. The format `md` is a runbook, `html` is a handout "
+        "with the lessons' texts, `cast` is for asciinema and `recording` is for `pghalab replay`. `failures` is a "
+        "table of the outage and the data loss that you have measured for each failure. `sheet` is one page to print, "
+        "with the commands of your lessons.",
         example="pghalab journal export --from etcd-config --to replicas runbook.md",
         exit_statuses={0: "success", 1: "failed, or the listed parts are missing"},
     )
@@ -370,10 +387,10 @@ def define_keys(parser: CommandParser) -> None:
 
 def define_demo(parser: CommandParser) -> None:
     parser.describe(
-        "Shows each step, then types and runs its command. Press Right or PageDown to continue and ? for help. Missing "
-        "prerequisites run first. Errors appear only in the presenter's view, `pghalab notes`. The same lessons "
-        "continue at the step where their last presentation ended. Set the typing speed and the background under "
-        "[demo] in the settings file.",
+        "Shows each step, then types and runs its command. Press Right or PageDown to continue and ? for help. "
+        "Missing prerequisites run first. Errors appear only in the presenter's view, `pghalab notes`. If you present "
+        "the same lessons again, it continues where you stopped. Set the typing speed and the background under [demo] "
+        "in the settings file.",
         example="pghalab demo etcd-config etcd-start",
     )
     parser.add_argument(
@@ -397,8 +414,8 @@ def define_notes(parser: CommandParser) -> None:
 def define_rehearse(parser: CommandParser) -> None:
     parser.describe(
         "Checks the engine, image, disk, subnet and terminal. Then it runs the lessons and adds the time for typing "
-        "and reading. Steps that are already done are not measured. Afterwards it restores the lab and your progress, "
-        "even if a step fails or you interrupt it.",
+        "and reading. Steps that you have done before are measured too, except for building steps whose effect is "
+        "still there. Afterwards it restores the lab and your progress, even if a step fails or you interrupt it.",
         example="pghalab rehearse etcd-config etcd-start",
         exit_statuses={0: "the setup is ready and every step passed", 1: "a check or a step failed"},
     )
@@ -425,9 +442,9 @@ def define_serve(parser: CommandParser) -> None:
         help="address to listen on, 0.0.0.0 for all (default: 127.0.0.1)",
     )
     parser.add_argument(
-        "--port", type=int, default=0, metavar="NUMBER", help="port (default: the last one, or any free)"
+        "--port", type=int, default=0, metavar="NUMBER", help="port (default: the last one, or any free port)"
     )
-    parser.add_argument("--new-address", action="store_true", help="use a new address and block the old")
+    parser.add_argument("--new-address", action="store_true", help="replace the address and block the old one")
     parser.add_argument("--until-eof", action="store_true", help=argparse.SUPPRESS)
 
 
@@ -436,10 +453,10 @@ def define_class(parser: CommandParser) -> None:
         "`pghalab class start N` prepares N labs and prints the address that participants open. The server runs in "
         "the background. `pghalab class` shows the board: who needs help, who is stuck, and keys to move all labs to "
         "a lesson. `pghalab class add N` creates N more labs. `pghalab class watch N` opens the console of "
-        "participant N read-only. `pghalab class stop` ends the class and deletes its labs. "
-        "`pghalab class prepare 15 18` prepares lessons, before the class or during it, so that labs move there "
-        "within seconds. `pghalab class plan` prints the lessons of a day with breaks. Anyone on the network who "
-        "has the address can take a free place. Without `--cert` or a proxy, the connection is not encrypted.",
+        "participant N read-only. `pghalab class stop` ends the class and deletes its labs. `pghalab class prepare 15 "
+        "18` prepares lessons, before the class or during it, so that labs move there within seconds. `pghalab class "
+        "plan` prints a day's timetable with breaks. Anyone on the network who has the address can take a free place. "
+        "Without `--cert` or a proxy, the connection is not encrypted.",
         example="pghalab class start 15 --lesson 8",
     )
     # Only `prepare` has lessons instead of a number, which argparse cannot check.
@@ -454,12 +471,12 @@ def define_class(parser: CommandParser) -> None:
     parser.add_argument("number", nargs="?", metavar="N", help="number of labs, of the participant, or of a lesson")
     parser.add_argument("lessons", nargs="*", metavar="LESSON", help="more lessons to prepare")
     parser.add_argument("--lesson", metavar="LESSON", help="lesson to begin with (default: the first)")
-    parser.add_argument("--start", metavar="TIME", help="time at which the day of `plan` begins (default: 9:00)")
+    parser.add_argument("--start", metavar="TIME", help="start time for `plan` (default: 9:00)")
     parser.add_argument("--route", metavar="NAME", help="route whose lessons `plan` prints (default: all lessons)")
     parser.add_argument(
         "--listen", metavar="ADDRESS", help="address to listen on (default: all, or 127.0.0.1 behind a proxy)"
     )
-    parser.add_argument("--port", type=int, metavar="NUMBER", help="port (default: any free)")
+    parser.add_argument("--port", type=int, metavar="NUMBER", help="port (default: any free port)")
     parser.add_argument("--cert", metavar="FILE", help="certificate for HTTPS")
     parser.add_argument("--key", metavar="FILE", help="private key of the certificate")
     parser.add_argument("--public-url", metavar="URL", help="address of a proxy that participants use")

@@ -141,7 +141,7 @@ def find_course(name: str) -> Path | None:
     if installed:
         raise LabError(
             f"The package {installed[0].package} does not have the lessons of the course {name}.",
-            todo="Its author includes them with `package-data`: see “Share a course” in docs/lessons.md",
+            todo='Ask its author to include them. With setuptools, `package-data` needs `"*" = ["**/*"]`.',
             kind="bad-value",
         )
     if folder.is_dir():
