@@ -60,8 +60,13 @@ def _section(parser):
         if action.dest not in ("help", "lab", "course") and action.help != argparse.SUPPRESS
     ]
     positional = [action for action in arguments if not action.option_strings]
-    usage = [parser.prog, *(["[options]"] if len(positional) < len(arguments) else []), *map(_usage, positional)]
-    lines = [parser.summary, *(["", parser.details] if parser.details else [])]
+    usage = [parser.prog]
+    if len(positional) < len(arguments):
+        usage.append("[options]")
+    usage.extend(map(_usage, positional))
+    lines = [parser.summary]
+    if parser.details:
+        lines += ["", parser.details]
     lines += ["", f"    {parser.usage or ' '.join(usage)}"]
     if listed := [action for action in arguments if action.help != FORCE]:
         lines += ["", "| Option | Description |", "|---|---|"]
@@ -80,10 +85,13 @@ def _exit_statuses(parser):
 
 def _name(action):
     """Return an option with its value, or the name of an argument, for a cell of a table."""
-    flag = "".join(f"{flag} " for flag in action.option_strings[:1])
-    return (
-        (flag + ("" if action.nargs == 0 else _usage(action) if flag else _value(action))).strip().replace("|", "\\|")
-    )
+    if not action.option_strings:
+        name = _value(action)
+    elif action.nargs == 0:
+        name = action.option_strings[0]
+    else:
+        name = f"{action.option_strings[0]} {_usage(action)}"
+    return name.replace("|", "\\|")
 
 
 def _usage(action):

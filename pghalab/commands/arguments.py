@@ -10,8 +10,12 @@ import argparse
 from pghalab.advice import DRILL_LAB, NIGHT_LAB, PLAY_LAB
 from pghalab.commands.parser import CommandParser
 
-DEGRADED, BROKEN, UNKNOWN, EMPTY = 3, 4, 5, 6
-"""The exit statuses of `pghalab status`."""
+# The exit statuses of `pghalab status`.
+DEGRADED = 3
+BROKEN = 4
+UNKNOWN = 5
+EMPTY = 6
+
 JOURNAL_FORMATS = ("md", "html", "json", "cast", "recording", "failures", "sheet")
 _COURSE_ACTIONS = ("new", "try", "test")
 _CLASS_ACTIONS = ("plan", "prepare", "start", "add", "watch", "stop")

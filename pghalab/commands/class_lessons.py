@@ -8,6 +8,7 @@ from itertools import dropwhile
 
 from pghalab.classroom.labs.engine_labs import choose_group
 from pghalab.classroom.labs.lesson_snapshots import prepare_lesson
+from pghalab.classroom.models import Classroom
 from pghalab.classroom.store import load_classroom
 from pghalab.classroom.timetable import build_timetable, format_time
 from pghalab.commands.course_access import open_course
@@ -21,7 +22,7 @@ from pghalab.out import ProgressBar, can_draw, say, say_table
 async def prepare_lessons(names: Sequence[str]) -> int:
     """Prepare the start of some lessons, so that labs move there within seconds; raises LabError."""
     classroom = load_classroom()
-    with use_course(classroom.course or None if classroom is not None else None):
+    with use_course(_get_course_name(classroom)):
         course = open_course()
         lessons = [find_lesson(course, name) for name in names]
         group = classroom.group if classroom is not None else await choose_group()
@@ -49,7 +50,7 @@ def print_plan(start: str, first: str, route: str) -> int:
             f"`{start}` is not a time.", todo="For example: pghalab class plan --start 9:00", kind="bad-value"
         )
     classroom = load_classroom()
-    with use_course(classroom.course or None if classroom is not None else None):
+    with use_course(_get_course_name(classroom)):
         course = open_course()
     lessons = _list_lessons(course, route)
     if first:
@@ -64,22 +65,26 @@ def print_plan(start: str, first: str, route: str) -> int:
         lessons = lessons[lessons.index(lesson) :]
     elif classroom is not None:
         order = [lesson.id for lesson in course.teaching_order]
-        behind = order[: order.index(classroom.lesson)] if classroom.lesson in order else []
-        lessons = tuple(dropwhile(lambda lesson: lesson.id in behind, lessons))
+        finished = order[: order.index(classroom.lesson)] if classroom.lesson in order else []
+        lessons = tuple(dropwhile(lambda lesson: lesson.id in finished, lessons))
     if not lessons:
         say("The class is past all these lessons. To plan from an earlier one, add `--lesson`.")
         return 0
     entries = tuple(build_timetable(lessons, 60 * int(begin[1]) + int(begin[2] or 0)))
-    rows = [
-        (
-            format_time(entry.begin), str(entry.minutes), str(entry.lesson.number) if entry.lesson else "",
-            f"{entry.title} (optional)" if entry.lesson and entry.lesson.optional else entry.title,
-        )
-        for entry in entries
-    ]  # fmt: skip
+    rows = []
+    for entry in entries:
+        number = str(entry.lesson.number) if entry.lesson else ""
+        title = f"{entry.title} (optional)" if entry.lesson and entry.lesson.optional else entry.title
+        rows.append((format_time(entry.begin), str(entry.minutes), number, title))
     say_table([("TIME", "MIN", "", "LESSON"), *rows])
     say(f"End: {format_time(entries[-1].end)}, if each lesson takes the minutes that it plans")
     return 0
+
+
+def _get_course_name(classroom: Classroom | None) -> str | None:
+    if classroom is None or not classroom.course:
+        return None
+    return classroom.course
 
 
 def _list_lessons(course: Course, route: str) -> tuple[Lesson, ...]:

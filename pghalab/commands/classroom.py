@@ -97,9 +97,10 @@ def _check_arguments(arguments: argparse.Namespace) -> None:
     action = arguments.action
     number = arguments.number
     if action in ("start", "add", "watch", "prepare") and number is None:
-        what, example = ("lesson", "15 18") if action == "prepare" else ("number", "1")
+        missing = "lesson" if action == "prepare" else "number"
+        example = "15 18" if action == "prepare" else "1"
         raise LabError(
-            f"The {what} is missing.", todo=f"For example: pghalab class {action} {example}", kind="bad-value"
+            f"The {missing} is missing.", todo=f"For example: pghalab class {action} {example}", kind="bad-value"
         )
     if action != "prepare" and number is not None:
         if not number.isdecimal():
@@ -167,11 +168,10 @@ def _plan_classroom(arguments: argparse.Namespace) -> Classroom:
         raise LabError(
             f"A class cannot have {arguments.number} labs.", todo=f"Choose 1 to {MOST_PARTICIPANTS}.", kind="bad-value"
         )
-    if arguments.swarm and (
-        option := next((option for option in ("cert", "public_url") if getattr(arguments, option)), "")
-    ):
+    if arguments.swarm and (arguments.cert or arguments.public_url):
+        option = "--cert" if arguments.cert else "--public-url"
         raise LabError(
-            f"--{option.replace('_', '-')} does not work with `--swarm`: it is for one machine.",
+            f"{option} does not work with `--swarm`: it is for one machine.",
             todo=f"Omit it: pghalab class start {arguments.number} --swarm",
             kind="bad-value",
         )
@@ -184,12 +184,21 @@ def _plan_classroom(arguments: argparse.Namespace) -> Classroom:
     listen = arguments.listen or ("127.0.0.1" if public_url else "0.0.0.0")
     with open_socket(listen, arguments.port or 0) as listening:
         port = listening.getsockname()[1]
+    folder = find_chosen_course()
     return Classroom(
         participants=tuple(map(create_participant, range(1, arguments.number + 1))),
-        lesson=lesson.id, port=port, listen=listen, join_code=new_code(), board_code=new_code(),
-        public_url=public_url or read_certificate_url(cert, port), started=time.time(), cert=cert, key=key,
-        course=str(folder.absolute()) if (folder := find_chosen_course()) else BUILTIN, instructor_lab=arguments.lab,
-    )  # fmt: skip
+        lesson=lesson.id,
+        port=port,
+        listen=listen,
+        join_code=new_code(),
+        board_code=new_code(),
+        public_url=public_url or read_certificate_url(cert, port),
+        started=time.time(),
+        cert=cert,
+        key=key,
+        course=str(folder.absolute()) if folder else BUILTIN,
+        instructor_lab=arguments.lab,
+    )
 
 
 async def _add(arguments: argparse.Namespace) -> int:
@@ -301,14 +310,18 @@ def _print_board(board: Board) -> None:
     """Print a line for each participant."""
     say(f"participants: {len(board.rows)}, free places: {board.free}, address: {board.address}")
     if board.rows:
-        rows = [
-            (
-                str(row.number), row.name, row.lesson, row.place, str(row.minutes), row.health,
-                str(row.undone or ""),
-                "needs help" if row.waiting is not None else "late" if row.late else row.activity,
+        rows = []
+        for row in board.rows:
+            if row.waiting is not None:
+                remark = "needs help"
+            elif row.late:
+                remark = "late"
+            else:
+                remark = row.activity
+            undone = str(row.undone or "")
+            rows.append(
+                (str(row.number), row.name, row.lesson, row.place, str(row.minutes), row.health, undone, remark)
             )
-            for row in board.rows
-        ]  # fmt: skip
         say_table([("N", "NAME", "LESSON", "STEP", "MIN", "CLUSTER", "UNDONE", ""), *rows])
     for row in board.rows:
         if row.undone:
@@ -335,10 +348,8 @@ def _watch(number: int) -> int:
             f"The lab of participant {number} is on {machine.name}.",
             todo=f"Watch it in a browser: {page}watch?number={number}",
         )
-    participant = next(
-        (participant for participant in (classroom.participants if classroom else ()) if participant.number == number),
-        None,
-    )
+    participants = classroom.participants if classroom else ()
+    participant = next((participant for participant in participants if participant.number == number), None)
     if classroom is None or participant is None:
         raise LabError(
             f"The class has no participant {number}.", todo="Their numbers: pghalab class --json", kind="not-found"
@@ -367,7 +378,8 @@ async def _stop(arguments: argparse.Namespace) -> int:
     question = "End the class? The handouts are saved first, then all labs of the class are deleted."
     if classroom is None:
         question = f"There is no class. Delete what remains of it, or was prepared: {', '.join(labs)}?"
-    if not (arguments.yes or not sys.stdin.isatty() or not is_terminal() or confirm(question)):
+    should_ask = not arguments.yes and sys.stdin.isatty() and is_terminal()
+    if should_ask and not confirm(question):
         say("The class continues.")
         return 1
     handouts = name_folder(classroom)

@@ -87,9 +87,11 @@ def describe_leaving(cluster: ClusterState, demo: str = "") -> str:
         lines = [f"To continue the presentation: {demo}"]
     else:
         lines = [f"To continue where you left off: {advice.get_console_command()}"]
-    nodes = cluster.nodes.value or () if cluster.nodes.error is None else ()
-    if running := sum(node.container == "running" for node in nodes):
-        count, them = ("1 node is", "it") if running == 1 else (f"{running} nodes are", "them")
+    nodes = cluster.nodes.value or ()
+    running = sum(node.container == "running" for node in nodes)
+    if running and cluster.nodes.error is None:
+        count = "1 node is" if running == 1 else f"{running} nodes are"
+        them = "it" if running == 1 else "them"
         lines += [
             f"{count} still running.",
             advice.complete_commands(f"  Stop {them}:   pghalab stop"),

@@ -59,5 +59,8 @@ def print_findings(findings: list[Finding]) -> None:
     width = max(len(finding.check) for finding in findings)
     for finding in findings:
         say(f"{'ok ' if finding.ok else 'NO '} {finding.check.ljust(width)}  {finding.found}")
-        for line in filter(None, (finding.todo, finding.command and f"  {finding.command}")):
-            say(f"    {' ' * width}  {line}")
+        indent = " " * (width + 6)
+        if finding.todo:
+            say(f"{indent}{finding.todo}")
+        if finding.command:
+            say(f"{indent}  {finding.command}")

@@ -141,8 +141,10 @@ def _read_program(arguments: argparse.Namespace) -> ProgramSpec | None:
         return ProgramSpec(
             arguments.image, tuple(command), tuple(arguments.env), tuple(dict.fromkeys(arguments.network))
         )
-    given = [name for name in _PROGRAM_OPTIONS if getattr(arguments, name.replace("-", "_"))]
-    if options := given + (["via"] if arguments.via != "direct" else []):
+    options = [name for name in _PROGRAM_OPTIONS if getattr(arguments, name.replace("-", "_"))]
+    if arguments.via != "direct":
+        options.append("via")
+    if options:
         todo = "Add `--image IMAGE`, or `-- COMMAND`."
         raise LabError(f"--{options[0]} needs a program.", todo=todo, kind="bad-value")
     return None

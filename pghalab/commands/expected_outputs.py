@@ -22,13 +22,13 @@ from pghalab.out import say
 
 def compare_outputs(lab: str, course: Course) -> tuple[list[Problem], str]:
     """Return the differences between the expected outputs and the lab's last ones, and a summary."""
-    recordings = _recordings(lab, course)
+    recordings = _read_last_outputs(lab, course)
     return find_outdated_outputs(recordings), f"; {len(recordings)} outputs match"
 
 
 def record_outputs(lab: str, course: Course) -> str:
     """Update the expected outputs that differ from the lab, print the differences, and return a summary."""
-    recordings = _recordings(lab, course, to_write=True)
+    recordings = _read_last_outputs(lab, course, to_write=True)
     updated = update_lessons(recordings, course.definition.node_prefix)
     for recording in updated:
         say(f"{recording.path}: {recording.step.id} updated")
@@ -37,7 +37,7 @@ def record_outputs(lab: str, course: Course) -> str:
     return f"; {len(updated)} of {len(recordings)} outputs updated"
 
 
-def _recordings(lab: str, course: Course, *, to_write: bool = False) -> list[RecordedOutput]:
+def _read_last_outputs(lab: str, course: Course, *, to_write: bool = False) -> list[RecordedOutput]:
     """Return the last output of each of the course's own steps on a lab; raises LabError if there is none.
 
     Outputs `to_write` into lessons need a lab whose names are as long as theirs.

@@ -60,8 +60,10 @@ def _show_info(lab: str) -> int:
     )
     if info.since:
         since = format_time(info.since)
-        say(f"since {since}. Entries are deleted after {MAX_AGE / 86_400:.0f} days, and the oldest outputs above "
-            f"{format_size(LOGS_SIZE)}")  # fmt: skip
+        say(
+            f"since {since}. Entries are deleted after {MAX_AGE / 86_400:.0f} days, and the oldest outputs above "
+            f"{format_size(LOGS_SIZE)}"
+        )
     say(complete_commands(f"To export it: pghalab journal export [--format {'|'.join(JOURNAL_FORMATS)}] [FILE]"))
     return 0
 
@@ -106,9 +108,8 @@ def _export(arguments: argparse.Namespace) -> int:
                 file.writelines(piece.encode() if isinstance(piece, str) else piece for piece in pieces)
     except OSError as error:
         raise LabError(f"{path} cannot be written: {error.strerror}.") from error
-    say(
-        f"{path}: open it in a browser to print it"
-        if arguments.format == "sheet"
-        else f"{path}: {len(selected.commands)} commands"
-    )
+    if arguments.format == "sheet":
+        say(f"{path}: open it in a browser to print it")
+    else:
+        say(f"{path}: {len(selected.commands)} commands")
     return 1 if selected.missing else 0

@@ -141,11 +141,10 @@ def ls(arguments: argparse.Namespace) -> int:
 
     rows = asyncio.run(list_resources())
     if not rows:
-        say(
-            "There are no labs."
-            if arguments.all
-            else f"The lab {arguments.lab} has no containers, networks or volumes."
-        )
+        if arguments.all:
+            say("There are no labs.")
+        else:
+            say(f"The lab {arguments.lab} has no containers, networks or volumes.")
         return 0
     say_table([("LAB", "KIND", "NAME", "STATE", "ADDRESS", "ACCESS"), *rows])
     return 0

@@ -146,11 +146,16 @@ def run_on_lab(
                 async with bar.show_activity() if activity else nullcontext():
                     command = action(lab, report)
                     folder = lab_folder(arguments.lab) / "journal"
-                    await (record_lab_command(Journal(folder), title, command) if title else command)
+                    if title:
+                        await record_lab_command(Journal(folder), title, command)
+                    else:
+                        await command
         return 0
 
+    if force or not changes:
+        return run_until_signal(run())
     todo = "Close that console, wait until it is done, or add `--force`."
-    with nullcontext() if force or not changes else LabLock(arguments.lab, doing="changes it", todo=todo):
+    with LabLock(arguments.lab, doing="changes it", todo=todo):
         return run_until_signal(run())
 
 

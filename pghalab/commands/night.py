@@ -50,19 +50,19 @@ def night(arguments: argparse.Namespace) -> int:
 def _list(nights: list[Night], *, as_json: bool) -> int:
     results = read_results()
     rows = [
-        {"night": night.name, "title": night.lesson.title, "minutes": night.lesson.minutes,
-         "best": describe_best(results, night.lesson)}
+        {
+            "night": night.name,
+            "title": night.lesson.title,
+            "minutes": night.lesson.minutes,
+            "best": describe_best(results, night.lesson),
+        }
         for night in nights
-    ]  # fmt: skip
+    ]
     if as_json:
         say_json(rows, indent=2)
     else:
-        say_table(
-            [
-                ("NIGHT", "ALERT", "YOUR BEST RESULT"),
-                *((str(r["night"]), str(r["title"]), str(r["best"])) for r in rows),
-            ]
-        )
+        cells = [(str(row["night"]), str(row["title"]), str(row["best"])) for row in rows]
+        say_table([("NIGHT", "ALERT", "YOUR BEST RESULT"), *cells])
     return 0
 
 
@@ -110,7 +110,9 @@ def _play_on_screen(course: Course, night: Night, arguments: argparse.Namespace)
         raise app.error
     if session is None:
         say_error("The night has ended without a result, and its nodes are stopped.")
-    return app.return_code or (0 if session is not None and session.attempt.safe else 1)
+    if app.return_code:
+        return app.return_code
+    return 0 if session is not None and session.attempt.safe else 1
 
 
 def _present(course: Course, night: Night) -> int:
@@ -143,13 +145,18 @@ def _print_json(names: LabNames, attempt: Attempt) -> None:
     timeline = build_timeline(attempt, names.adapt_text)
     say_json(
         {
-            "night": attempt.night.name, "safe": attempt.safe, "summary": attempt.summary,
-            "rang_again": attempt.rang_again, "report": format_report(attempt),
-            "still_broken": attempt.still_broken, "unchecked": attempt.unchecked, "error": attempt.error,
+            "night": attempt.night.name,
+            "safe": attempt.safe,
+            "summary": attempt.summary,
+            "rang_again": attempt.rang_again,
+            "report": format_report(attempt),
+            "still_broken": attempt.still_broken,
+            "unchecked": attempt.unchecked,
+            "error": attempt.error,
             "timeline": [{"seconds": entry.seconds, "text": entry.text} for entry in timeline],
         },
         indent=2,
-    )  # fmt: skip
+    )
 
 
 def _print_debrief(names: LabNames, attempt: Attempt) -> None:

@@ -50,20 +50,23 @@ class CommandParser(argparse.ArgumentParser):
         if self.first_steps:
             steps = (f"\n  {line:<25} {purpose}" for line, purpose in self.first_steps.items())
             self.description += f"\n\nstart here:{''.join(steps)}"
-        parts = [f"Example: {self.example}"]
+        parts = []
+        for subject, commands in self.commands.items():
+            lines = (f"  {command.name:<10} {command.summary}\n" for command in commands)
+            parts.append(f"{subject.lower()}:\n{''.join(lines)}")
         if self.exit_statuses:
             statuses = (f"  {number:<4} {meaning}\n" for number, meaning in self.exit_statuses.items())
-            parts.insert(0, f"exit status:\n{''.join(statuses)}")
-        for index, (subject, commands) in enumerate(self.commands.items()):
-            lines = (f"  {command.name:<10} {command.summary}\n" for command in commands)
-            parts.insert(index, f"{subject.lower()}:\n{''.join(lines)}")
+            parts.append(f"exit status:\n{''.join(statuses)}")
+        parts.append(f"Example: {self.example}")
         self.epilog = "\n".join(parts)
         return super().format_help()
 
     def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
         """Parse the arguments; unknown ones end the program with the usage of their command."""
         parsed, unknown = super().parse_known_args(args, namespace)
-        if unknown and (unknown := self._assign_late_arguments(parsed, unknown)):
+        if unknown:
+            unknown = self._assign_late_arguments(parsed, unknown)
+        if unknown:
             self.error(f"unrecognized arguments: {' '.join(unknown)}; see {self.prog} --help")
         return parsed, unknown
 
@@ -79,7 +82,7 @@ class CommandParser(argparse.ArgumentParser):
         ]
         # `-` is standard output, and after `--` no word is an option.
         only_arguments = unknown[0] == "--"
-        words = unknown[only_arguments:]
+        words = unknown[1:] if only_arguments else unknown
         options = [word for word in words if word.startswith("-") and word != "-"]
         if len(words) > len(missing) or (options and not only_arguments):
             return unknown

@@ -64,7 +64,8 @@ async def _rehearse(arguments: argparse.Namespace) -> int:
         say()
         for line in summary(done, len(lessons)):
             say(line)
-    return 0 if ready and len(done) == len(lessons) and not any(result.failed for result in done) else 1
+    all_passed = len(done) == len(lessons) and not any(result.failed for result in done)
+    return 0 if ready and all_passed else 1
 
 
 async def _run(

@@ -72,7 +72,9 @@ async def _run_steps(arguments: argparse.Namespace) -> int:
             if arguments.prove:
                 printer = ProofPrinter(len(steps), reports)
                 await printer.print_proofs(prove_steps(runner, steps, reporting.SilentReporter()))
-                return printer.finish() or (1 if course.problems else 0)
+                if status := printer.finish():
+                    return status
+                return 1 if course.problems else 0
             async with record_cluster(lab, runner.journal, runner.course.definition.data_nodes):
                 if arguments.json:
                     await reporting.run_steps(runner, steps, reporting.JsonReporter(), reports, arguments.without)
@@ -94,17 +96,20 @@ async def _open_with_activity(name: str) -> AsyncIterator[LocalLab]:
 
 
 def _summary(course: Course, steps: list[Step], reports: list[StepReport], seconds: float, *, quiet: bool) -> int:
-    bad = [report for report in reports if not report.ok]
-    left = len(steps) - len({report.step.id for report in reports} & {step.id for step in steps})
+    failed = [report for report in reports if not report.ok]
+    unreached = len(steps) - len({report.step.id for report in reports} & {step.id for step in steps})
     if not quiet:
         # A step may run early as a prerequisite, and is then reported again in its turn. The first report counts.
         first = {report.step.id: report.outcome for report in reversed(reports)}
         count = Counter(first.values())
         parts = [f"{count['done']} done", f"{count['already']} already done"]
-        parts += [f"{count['past']} superseded"] if count["past"] else []
-        parts += [f"{len(bad)} failed"] + ([f"{left} not reached"] if left else [])
+        if count["past"]:
+            parts.append(f"{count['past']} superseded")
+        parts.append(f"{len(failed)} failed")
+        if unreached:
+            parts.append(f"{unreached} not reached")
         say(f"{', '.join(parts)} in {seconds:.1f} s")
-    return 1 if bad or left or course.problems else 0
+    return 1 if failed or unreached or course.problems else 0
 
 
 def goto(arguments: argparse.Namespace) -> int:
@@ -151,7 +156,8 @@ async def _goto(arguments: argparse.Namespace) -> int:
         seconds = time.monotonic() - started
     if not ready:
         failed = ", ".join(report.step.id for report in reports if not report.ok)
-        say(f"stopped{f' at {failed}' if failed else ''} after {seconds:.1f} s; completed steps are kept")
+        where = f" at {failed}" if failed else ""
+        say(f"stopped{where} after {seconds:.1f} s; completed steps are kept")
         return 1
     say(f"ready in {seconds:.1f} s: continue with {goal.id} in the console")
     return 0

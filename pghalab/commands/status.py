@@ -112,18 +112,20 @@ async def _follow(lab: LocalLab, *, as_json: bool) -> None:
 
 def format_tables(cluster: ClusterState) -> str:
     """Return the tables of the nodes, etcd and Patroni, the writers, then the alerts, the most severe first."""
-    parts: list[str] = []
+    blocks = []
     for title, reading, table in build_tables(cluster):
-        parts += ["", f"{title}{_age(reading)}", *format_table(table)]
+        blocks.append([f"{title}{_age(reading)}", *format_table(table)])
     alerts = [f"{alert.severity}: {one_line(alert.text)}" for alert in find_alerts(cluster)]
-    return "\n".join([*parts[1:], *(["", *alerts] if alerts else [])])
+    if alerts:
+        blocks.append(alerts)
+    return "\n\n".join("\n".join(lines) for lines in blocks)
 
 
 def format_diagnosis(diagnosis: LabDiagnosis) -> list[str]:
     """Return a line for each mistake, the most severe first, then for each failed check."""
-    return [f"why: {one_line(mistake.problem)}" for mistake in diagnosis.diagnoses] + [
-        f"not checked: {one_line(reason)}" for reason in diagnosis.unchecked
-    ]
+    mistakes = [f"why: {one_line(mistake.problem)}" for mistake in diagnosis.diagnoses]
+    unchecked = [f"not checked: {one_line(reason)}" for reason in diagnosis.unchecked]
+    return mistakes + unchecked
 
 
 async def _describe_unfinished_lesson(lab: LocalLab) -> list[str]:

@@ -34,9 +34,9 @@ def find_listed(by_heart: Collection[str], step: Step, command: str) -> str:
 
 def _is_use_of(listed: str, command: str) -> bool:
     """Return whether a command runs the same program, with all arguments of the listed one and any others."""
-    wanted = _list_words(listed)
+    required = _list_words(listed)
     words = _list_words(command)
-    return bool(words) and words[:1] == wanted[:1] and set(wanted) <= set(words) and "--help" not in words
+    return bool(words) and words[:1] == required[:1] and set(required) <= set(words) and "--help" not in words
 
 
 def _list_words(command: str) -> list[str]:

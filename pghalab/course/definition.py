@@ -394,12 +394,30 @@ def _read_packages(block: LocatedMapping, key: str) -> tuple[str, ...]:
 
 
 _READERS = {
-    "id": _read_id, "title": _read_text, "credit": _read_text, "extends": _read_extends, "parts": _read_parts,
-    "hide": _read_names, "order": _read_names, "widgets": _read_widgets, "links": _read_links,
-    "diagnoses": _read_diagnoses, "nodes": _read_nodes, "data_nodes": _read_nodes, "node_prefix": _read_prefix,
-    "packages": _read_packages, "routes": _read_routes, "questions": _read_questions, "at_work": _read_links,
-    "synonyms": _read_synonyms, "index": _read_index, "failures": _read_failures, "by_heart": _read_by_heart,
-    "recipes": _read_recipes, "answer_names": _read_answer_names, "placeholders": _read_placeholders,
+    "id": _read_id,
+    "title": _read_text,
+    "credit": _read_text,
+    "extends": _read_extends,
+    "parts": _read_parts,
+    "hide": _read_names,
+    "order": _read_names,
+    "widgets": _read_widgets,
+    "links": _read_links,
+    "diagnoses": _read_diagnoses,
+    "nodes": _read_nodes,
+    "data_nodes": _read_nodes,
+    "node_prefix": _read_prefix,
+    "packages": _read_packages,
+    "routes": _read_routes,
+    "questions": _read_questions,
+    "at_work": _read_links,
+    "synonyms": _read_synonyms,
+    "index": _read_index,
+    "failures": _read_failures,
+    "by_heart": _read_by_heart,
+    "recipes": _read_recipes,
+    "answer_names": _read_answer_names,
+    "placeholders": _read_placeholders,
     "sheet": _read_sheet,
-}  # fmt: skip
+}
 """The keys of `course.yaml` with the functions that read them."""

@@ -57,7 +57,9 @@ class CheckResult:
     @property
     def verdict(self) -> Verdict:
         """The result in one word."""
-        return "holds" if self.ok else "fails" if self.known else "unknown"
+        if self.ok:
+            return "holds"
+        return "fails" if self.known else "unknown"
 
     @property
     def is_reworded(self) -> bool:

@@ -25,15 +25,18 @@ def list_goals(step: Step, status: StepStatus) -> tuple[Goal, ...]:
 
     All goals of a done step are reached, also if its results are missing or come from an earlier release.
     """
-    numbers: dict[str, set[int]] = {}
+    checks_by_goal: dict[str, set[int]] = {}
     for number, spec in enumerate(step.checks, 1):
         if spec.goal:
-            numbers.setdefault(spec.goal, set()).add(number)
-    passed = {result.number for result in status.results} - {result.number for result in _list_failures(status)}
-    return tuple(
-        Goal(text, status.done or own <= passed, tuple(r for r in _list_failures(status) if r.number in own))
-        for text, own in numbers.items()
-    )
+            checks_by_goal.setdefault(spec.goal, set()).add(number)
+    failures = _list_failures(status)
+    passed = {result.number for result in status.results} - {result.number for result in failures}
+    goals = []
+    for text, check_numbers in checks_by_goal.items():
+        reached = status.done or check_numbers <= passed
+        own_failures = tuple(result for result in failures if result.number in check_numbers)
+        goals.append(Goal(text, reached, own_failures))
+    return tuple(goals)
 
 
 def list_other_failures(step: Step, status: StepStatus) -> tuple[CheckResult, ...]:

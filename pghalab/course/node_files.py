@@ -86,15 +86,15 @@ class NodeFiles:
 
     def __init__(self, course: Course, lab: Lab) -> None:
         self._lab = lab
-        self._files = (list_programs() if course.definition.has_builtin_lessons else {}) | list_course_files(course)
-        self._ready: set[str] = set()
-        """The nodes that have the files."""
+        programs = list_programs() if course.definition.has_builtin_lessons else {}
+        self._files = programs | list_course_files(course)
+        self._nodes_with_files: set[str] = set()
         self._copying = asyncio.Lock()
         self._unsubscribe = lab.subscribe(self._on_change) if self._files else lambda: None
 
     def _on_change(self, change: LinkChanged | Container) -> None:
         if isinstance(change, LinkChanged) and change.link != "up":
-            self._ready.discard(change.node)
+            self._nodes_with_files.discard(change.node)
 
     def close(self) -> None:
         """Stop following the nodes."""
@@ -102,7 +102,7 @@ class NodeFiles:
 
     async def copy(self, names: LabNames) -> None:
         """Copy the files to the connected nodes that lack them; errors are logged, and the next call tries again."""
-        if not self._files or not self._missing():
+        if not self._files or not self._list_nodes_without_files():
             return
         async with self._copying:
             try:
@@ -110,10 +110,12 @@ class NodeFiles:
             except (LabError, OSError) as error:
                 _log.warning("cannot read the files of the course: %s", error)
                 return
-            await asyncio.gather(*(self._copy_to(node, packed) for node in self._missing()))
+            await asyncio.gather(*(self._copy_to(node, packed) for node in self._list_nodes_without_files()))
 
-    def _missing(self) -> list[Node]:
-        return [node for name, node in self._lab.nodes.items() if node.link == "up" and name not in self._ready]
+    def _list_nodes_without_files(self) -> list[Node]:
+        return [
+            node for name, node in self._lab.nodes.items() if node.link == "up" and name not in self._nodes_with_files
+        ]
 
     async def _copy_to(self, node: Node, packed: str) -> None:
         try:
@@ -123,4 +125,4 @@ class NodeFiles:
             return
         if result.exit_status:
             _log.warning("cannot copy the files of the course to %s: %s", node.name, result.stderr)
-        self._ready.add(node.name)
+        self._nodes_with_files.add(node.name)

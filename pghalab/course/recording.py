@@ -106,7 +106,7 @@ def read_recording(path: Path) -> CourseRecording:
         if first.get("version") != VERSION:
             raise UnusableFile(f"its version is {first.get('version')!r:.20}, but this pghalab reads version {VERSION}")
         head: RecordingHeader = from_json(RecordingHeader, first, _LONGEST)
-        steps = {step.step: step for step in _steps(lines[1:])}
+        steps = {step.step: step for step in _read_runs(lines[1:])}
     except FileNotFoundError:
         raise LabError(f"The recording {path} does not exist.", kind="bad-value") from None
     except (OSError, ValueError, zlib.error, RecursionError) as error:
@@ -128,7 +128,7 @@ def _read_first_line(line: bytes) -> dict[str, Any]:
     return header if isinstance(header, dict) else {}
 
 
-def _steps(lines: Iterable[bytes]) -> Iterator[Run]:
+def _read_runs(lines: Iterable[bytes]) -> Iterator[Run]:
     for line in takewhile(lambda line: line.startswith(_PLAYED), lines):
         yield from_played(json.loads(line))
 

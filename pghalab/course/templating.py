@@ -104,9 +104,9 @@ def use_lesson_names(text: str, names: LabNames) -> str:
         text = re.sub(rf"(?<![\d.]){re.escape(names.subnet)}(?=\.\d{{1,3}}(?!\d))", ours.subnet, text)
         for number in range(len(LESSON_NODES)):
             # etcd derives the member ids from the addresses.
-            theirs, our = (compute_member_id(f"http://{subnet}.{10 + number}:2380", TOKEN)
-                           for subnet in (names.subnet, ours.subnet))  # fmt: skip
-            text = text.replace(theirs, f"\0{our}")
+            lab_id = compute_member_id(f"http://{names.subnet}.{10 + number}:2380", TOKEN)
+            lesson_id = compute_member_id(f"http://{ours.subnet}.{10 + number}:2380", TOKEN)
+            text = text.replace(lab_id, f"\0{lesson_id}")
         text = text.replace("\0", "")
     return text
 

@@ -136,7 +136,8 @@ def parse_yaml(text: str, first_line: int) -> LocatedMapping:
             with suppress(yaml.YAMLError, ValueError, TypeError):
                 return _parse(declared, first_line)
         problem = getattr(error, "problem", None) or str(error).splitlines()[0]
-        problem, index = _EXPLAINED.get(problem, problem), _find_line(error, text)
+        problem = _EXPLAINED.get(problem, problem)
+        index = _find_line(error, text)
         if tabs := _find_misread_tabs(written):
             # The parser may notice a wrong indentation only in another line.
             index = min(tabs, key=lambda tab: abs(tab - index))
@@ -152,7 +153,9 @@ def _find_misread_tabs(text: str) -> list[int]:
 
     lines = text.split("\n")
     tabs = {index: match[0] for index, line in enumerate(lines) if (match := _WITH_TAB.match(line))}
-    for width in (0, 2, 4, 8) if tabs else ():
+    if not tabs:
+        return []
+    for width in (0, 2, 4, 8):
         spaced = (
             tabs[index].expandtabs(width) + line.lstrip(" \t") if index in tabs else line
             for index, line in enumerate(lines)
@@ -185,7 +188,8 @@ def _declare_indentation(text: str) -> str:
         indents = []
         end = number + 1
         while end < len(lines) and (not lines[end].strip() or _count_spaces(lines[end]) > key):
-            indents += [_count_spaces(lines[end])] if lines[end].strip() else []
+            if lines[end].strip():
+                indents.append(_count_spaces(lines[end]))
             end += 1
         if indents and indents[0] > min(indents):
             lines[number] = f"{line[: match.end()]}{min(indents) - key}{line[match.end() :]}"
@@ -296,4 +300,4 @@ class _Reader:
             raise YamlError("these quotes are part of the text; use straight ones", self._line)
         if kind not in ("int", "float", "bool", "null"):
             return event.value
-        return getattr(self._loader, f"construct_yaml_{kind}")(yaml.ScalarNode(tag, event.value))
+        return self._loader.construct_object(yaml.ScalarNode(tag, event.value))

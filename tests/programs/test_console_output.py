@@ -180,9 +180,12 @@ def test_output_is_ascii_on_a_plain_terminal(plain, line, tmp_path):
     kept = {name: value for name, value in os.environ.items() if not name.startswith(("LC_", "LANG", "PYTHON"))}
     nowhere = {"DOCKER_HOST": "unix:///nowhere/é…", "PYTHONPATH": str(PACKAGE.parent)}
     done = subprocess.run(
-        [sys.executable, "-m", "pghalab", *line], capture_output=True, check=False, cwd=tmp_path,
+        [sys.executable, "-m", "pghalab", *line],
+        capture_output=True,
+        check=False,
+        cwd=tmp_path,
         env=kept | nowhere | plain | {"PGHALAB_STATE_DIR": str(tmp_path / "zustände…")},
-    )  # fmt: skip
+    )
     printed = done.stdout + done.stderr
     assert done.returncode in ((5,) if line == ["status"] else (0, 1)), printed
     assert b"Traceback" not in printed and b"Error:" not in printed
@@ -208,9 +211,13 @@ def test_full_disk_is_reported_once(monkeypatch):
 def program(*words, given="", **more):
     """The program with some arguments, without a terminal and without an engine."""
     return subprocess.run(
-        [sys.executable, "-m", "pghalab", *words], input=given, capture_output=True, text=True, check=False,
+        [sys.executable, "-m", "pghalab", *words],
+        input=given,
+        capture_output=True,
+        text=True,
+        check=False,
         env={**os.environ, "DOCKER_HOST": "unix:///nowhere", **more},
-    )  # fmt: skip
+    )
 
 
 def test_console_without_a_terminal_is_an_error():
@@ -280,9 +287,12 @@ def test_full_disk_causes_no_traceback(line, began, tmp_path):
     if began:
         assert cli.main(["reset", "--all"]) == 0
     done = subprocess.run(
-        [*limited("-f 0"), sys.executable, "-m", "pghalab", *line], capture_output=True, text=True, check=False,
+        [*limited("-f 0"), sys.executable, "-m", "pghalab", *line],
+        capture_output=True,
+        text=True,
+        check=False,
         env={**os.environ, "PGHALAB_STATE_DIR": str(state), "DOCKER_HOST": "unix:///nowhere"},
-    )  # fmt: skip
+    )
     printed = done.stderr + done.stdout
     assert "Traceback" not in printed and "Logging error" not in printed and "Error:" not in printed
     assert done.returncode in (0, 1, 5)

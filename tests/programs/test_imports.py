@@ -63,9 +63,14 @@ def test_lint_imports_neither_the_journal_nor_lab_access():
 
 def test_models_import_no_large_library():
     modules = (
-        "lab.types", "lab.settings", "lab.host.paths", "course.models", "course.events", "course.progress.progress",
+        "lab.types",
+        "lab.settings",
+        "lab.host.paths",
+        "course.models",
+        "course.events",
+        "course.progress.progress",
         "cluster.models",
-    )  # fmt: skip
+    )
     assert HEAVY & loaded(f"import {', '.join(f'pghalab.{module}' for module in modules)}") == set()
 
 

@@ -103,19 +103,20 @@ def test_lock_files_are_complete():
 def test_imported_libraries_are_declared():
     with (ROOT / "pyproject.toml").open("rb") as file:
         declared = {re.split(r"[^a-z0-9_]", line)[0] for line in tomllib.load(file)["project"]["dependencies"]}
-    imported = {
-        name.partition(".")[0]
-        for path in MODULES
-        for node in ast.walk(ast.parse(path.read_text(encoding="utf-8")))
-        for name in (
-            [alias.name for alias in node.names]
-            if isinstance(node, ast.Import)
-            else [node.module or ""]
-            if isinstance(node, ast.ImportFrom)
-            else []
-        )
+    modules = set()
+    for path in MODULES:
+        for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
+            if isinstance(node, ast.Import):
+                modules.update(alias.name for alias in node.names)
+            elif isinstance(node, ast.ImportFrom):
+                modules.add(node.module or "")
+    imported = {name.partition(".")[0] for name in modules}
+    called = {
+        "yaml": "pyyaml",
+        "grpc": "grpcio",
+        "google": "protobuf",
+        "markdown_it": "markdown",
+        "textual_serve": "textual",
     }
-    called = {"yaml": "pyyaml", "grpc": "grpcio", "google": "protobuf", "markdown_it": "markdown",
-              "textual_serve": "textual"}  # fmt: skip
     ours = {called.get(name, name) for name in imported - sys.stdlib_module_names - {"pghalab"}}
     assert declared == ours

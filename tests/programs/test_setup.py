@@ -60,8 +60,11 @@ class Place:
         return subprocess.run(
             ["sh", str(self.folder / "scripts" / script), *words],
             env={"PATH": str(self.bin), "PYTHON": "python3", **env},
-            capture_output=True, text=True, check=False, timeout=120,
-        )  # fmt: skip
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=120,
+        )
 
     def called(self, start):
         return [line for line in self.calls.read_text().splitlines() if line.startswith(start)]
@@ -273,8 +276,13 @@ def test_first_suitable_python_is_used(place):
     def found(*candidates):
         done = subprocess.run(
             ["sh", "-c", '. scripts/common.sh; find_python "$@"', "sh", *candidates],
-            cwd=place.folder, env={"PATH": str(place.bin)}, capture_output=True, text=True, check=False, timeout=20,
-        )  # fmt: skip
+            cwd=place.folder,
+            env={"PATH": str(place.bin)},
+            capture_output=True,
+            text=True,
+            check=False,
+            timeout=20,
+        )
         assert (done.returncode == 0, done.stderr) == (done.stdout != "", "")
         return Path(done.stdout.strip()).name
 

@@ -65,9 +65,12 @@ def test_console_ends_when_its_terminal_is_closed_without_a_signal(tmp_path):
     master, slave = pty.openpty()
     process = subprocess.Popen(
         console_with(tmp_path, PAINTS_WHILE_CLOSING),
-        stdin=slave, stdout=slave, stderr=slave, start_new_session=True,
+        stdin=slave,
+        stdout=slave,
+        stderr=slave,
+        start_new_session=True,
         env={**os.environ, "TERM": "xterm-256color", "PYTHONPATH": str(ROOT)},
-    )  # fmt: skip
+    )
     os.close(slave)
     try:
         printed = b""

@@ -178,8 +178,12 @@ def test_closed_pipe_is_no_internal_error():
     try:
         result = subprocess.run(
             [sys.executable, "-m", "pghalab", "keys"],
-            stdout=writing, stderr=subprocess.PIPE, text=True, check=False, env=held,
-        )  # fmt: skip
+            stdout=writing,
+            stderr=subprocess.PIPE,
+            text=True,
+            check=False,
+            env=held,
+        )
     finally:
         os.close(writing)
     assert (result.returncode, result.stderr) == (1, "")

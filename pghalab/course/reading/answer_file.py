@@ -95,7 +95,12 @@ def _check_keys(front: LocatedMapping) -> None:
         if key not in _KEYS:
             raise LessonError(front.line(key), f"unknown key `{key}` in the front matter{suggest(key, _KEYS)}")
         check_type(front, key, _KEYS[key])
-        texts = [*value, *value.values()] if isinstance(value, dict) else value if isinstance(value, list) else []
+        if isinstance(value, dict):
+            texts = [*value, *value.values()]
+        elif isinstance(value, list):
+            texts = value
+        else:
+            continue
         if not all(isinstance(text, str) and text.strip() for text in texts):
             raise LessonError(front.line(key), f"`{key}` must have only texts; quote numbers, and texts with a colon")
     if not front.data.get("question", "").strip():
@@ -117,9 +122,11 @@ def add_answers_to_steps(course: Course) -> Course:
     """Return the course in which the text of each of its own steps ends with the answers that the step names."""
 
     def add(step: Step) -> Step:
+        if not step.answers:
+            return step
         answers = filter(None, map(course.find_answer, step.answers))
         texts = (f"**{answer.question}**\n\n{explain_placeholders(answer)}" for answer in answers)
-        return replace(step, prose="\n\n".join(filter(None, (step.prose, *texts)))) if step.answers else step
+        return replace(step, prose="\n\n".join(filter(None, (step.prose, *texts))))
 
     own = {lesson.id for lesson in course.own_lessons}
     lessons = (

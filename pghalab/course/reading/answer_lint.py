@@ -116,12 +116,14 @@ def _find_line(answer: Answer, text: str) -> int:
 
 def _check_steps(course: Course) -> Iterator[Problem]:
     # An answer with a mistake is reported already.
-    known = [to_local_id(answer.id) for answer in course.answers] + [problem.path.stem for problem in course.problems]
+    answer_names = [to_local_id(answer.id) for answer in course.answers] + [
+        problem.path.stem for problem in course.problems
+    ]
     for lesson in course.own_lessons:
         for step in lesson.steps:
             for name in step.answers:
-                if name not in known:
-                    message = f"`answers`: the course has no answer `{name}`{suggest(name, known)}"
+                if name not in answer_names:
+                    message = f"`answers`: the course has no answer `{name}`{suggest(name, answer_names)}"
                     yield Problem(lesson.path, step.line_of("answers"), message)
 
 

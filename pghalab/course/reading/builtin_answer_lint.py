@@ -86,7 +86,9 @@ def _check_prose(course: Course, parts: Sequence[Part]) -> Iterator[Finding]:
 
 def _check_warnings(parts: Sequence[Part]) -> Iterator[Finding]:
     blocks = [number for number, part in enumerate(parts) if part.language == "sh"]
-    for part in parts[blocks[-1] :] if blocks else ():
+    if not blocks:
+        return
+    for part in parts[blocks[-1] :]:
         if part.kind == "warning":
             yield part.text, "a warning must come before the commands that it is about"
 

@@ -90,14 +90,36 @@ _LESSON_KEYS = (
 _EARLIER_KEYS: Mapping[str, Types] = {"by_hand": LIST, "until": TEXTS, "undone_by": TEXTS, "needless_if": LIST}
 """The keys of earlier releases. Only `until` still has an effect, see `_find_old_end`."""
 _STEP_KEYS: Mapping[str, Types] = {
-    "id": TEXT, "aliases": TEXTS, "kind": TEXT, "expect": TEXT, "match": LIST, "silent": FLAG, "checks": LIST,
-    "drill": FLAG, "guard": LIST, "guard_reason": TEXT, "needs": TEXTS, "correction": TEXT, "errata": LIST,
-    "hints": LIST, "diagnoses": TEXTS, "notes": TEXT, "pause": WHOLE, "optional": FLAG, "widget": TEXT, "watch": TEXTS,
-    "keeps": MAPPING, "needed_until": TEXT, "added": FLAG, "page": FLAG, "answers": TEXTS,
-    "only_if": LIST, "mark": TEXTS,
+    "id": TEXT,
+    "aliases": TEXTS,
+    "kind": TEXT,
+    "expect": TEXT,
+    "match": LIST,
+    "silent": FLAG,
+    "checks": LIST,
+    "drill": FLAG,
+    "guard": LIST,
+    "guard_reason": TEXT,
+    "needs": TEXTS,
+    "correction": TEXT,
+    "errata": LIST,
+    "hints": LIST,
+    "diagnoses": TEXTS,
+    "notes": TEXT,
+    "pause": WHOLE,
+    "optional": FLAG,
+    "widget": TEXT,
+    "watch": TEXTS,
+    "keeps": MAPPING,
+    "needed_until": TEXT,
+    "added": FLAG,
+    "page": FLAG,
+    "answers": TEXTS,
+    "only_if": LIST,
+    "mark": TEXTS,
     **{key: types for kind in KINDS.values() for key, types in kind.keys.items()},
     **_EARLIER_KEYS,
-}  # fmt: skip
+}
 
 
 def find_key_line(path: Path, key: str) -> int:
@@ -166,14 +188,24 @@ def _build_lesson(path: Path, front: LocatedMapping, intro: str, sections: list[
         raise LessonError(front.line("end"), f"`end` must be the id of one of the lesson's steps; found `{end}`")
     begins_with = read_choice(front, "begins_with", get_args(ClusterCondition)) or None
     return Lesson(
-        id=lesson_id, number=read_number(path), title=front.data["title"].strip(), minutes=minutes,
-        credit=credit.strip(), optional=optional, needs=tuple(needs), intro=intro,
-        steps=steps, path=path,
+        id=lesson_id,
+        number=read_number(path),
+        title=front.data["title"].strip(),
+        minutes=minutes,
+        credit=credit.strip(),
+        optional=optional,
+        needs=tuple(needs),
+        intro=intro,
+        steps=steps,
+        path=path,
         part=str(front.data.get("part") or ""),
-        begins_with=cast(ClusterCondition | None, begins_with), end=end,
-        remember=remember.strip(), moments=_read_moments(front, steps),
-        marks=_read_findings(front, "marks"), still_broken=_read_findings(front, "still_broken"),
-    )  # fmt: skip
+        begins_with=cast(ClusterCondition | None, begins_with),
+        end=end,
+        remember=remember.strip(),
+        moments=_read_moments(front, steps),
+        marks=_read_findings(front, "marks"),
+        still_broken=_read_findings(front, "still_broken"),
+    )
 
 
 def _read_moments(front: LocatedMapping, steps: Sequence[Step]) -> Mapping[str, str]:
@@ -181,15 +213,17 @@ def _read_moments(front: LocatedMapping, steps: Sequence[Step]) -> Mapping[str, 
     moments = front.data.get("moments") or {}
     if not isinstance(moments, dict) or not all(isinstance(text, str) for text in (*moments, *moments.values())):
         raise LessonError(front.line("moments"), "`moments` must have lines `pattern: what the debrief says`")
-    if moments:
-        # Imported here because only nights need it.
-        from pghalab.course.checks.output import PatternError, check_pattern
+    if not moments:
+        return moments
+    # Imported here because only nights need it.
+    from pghalab.course.checks.output import PatternError, check_pattern
+
     for index, pattern in enumerate(moments):
         try:
             check_pattern(pattern)
         except PatternError as error:
             raise LessonError(front.entry("moments", index), f"`moments`: {error}") from error
-    if moments and len(steps) != STEPS_OF_A_NIGHT:
+    if len(steps) != STEPS_OF_A_NIGHT:
         raise LessonError(front.line("moments"), "a night has five steps: prepare, begin, solve, prove and count")
     return moments
 
@@ -253,21 +287,39 @@ def _build_step(lesson_id: str, section: Section) -> Step:
         raise LessonError(block.line("errata"), "`errata` must be a list of errors in the tutorial, such as T7")
     checks = tuple(_read_checks(block, "checks"))
     return Step(
-        id=step_id, title=section.title, kind=kind, prose=section.prose, after=section.after,
-        aliases=_read_names(block, "aliases"), answers=_read_names(block, "answers", "the name of an answer"),
-        optional=data.get("optional", False), expect=data.get("expect", "").rstrip("\n"),
-        match=_read_match_rules(block), silent=data.get("silent", False),
-        checks=checks, disrupts=data.get("drill", any(check.name == "etcd_key" for check in checks)),
-        needs=_read_names(block, "needs"), guard=tuple(_read_checks(block, "guard")),
-        guard_reason=data.get("guard_reason", "").strip(), only_if=tuple(_read_conditions(block)),
+        id=step_id,
+        title=section.title,
+        kind=kind,
+        prose=section.prose,
+        after=section.after,
+        aliases=_read_names(block, "aliases"),
+        answers=_read_names(block, "answers", "the name of an answer"),
+        optional=data.get("optional", False),
+        expect=data.get("expect", "").rstrip("\n"),
+        match=_read_match_rules(block),
+        silent=data.get("silent", False),
+        checks=checks,
+        disrupts=data.get("drill", any(check.name == "etcd_key" for check in checks)),
+        needs=_read_names(block, "needs"),
+        guard=tuple(_read_checks(block, "guard")),
+        guard_reason=data.get("guard_reason", "").strip(),
+        only_if=tuple(_read_conditions(block)),
         mark=_read_names(block, "mark", "a text"),
         widget=cast(WidgetName | None, read_choice(block, "widget", WIDGETS) or None),
-        watch=_read_panes(block), keeps=_read_keeps(block), needed_until=data.get("needed_until", ""),
-        added=data.get("added", False), page=data.get("page", True),
-        hints=tuple(hint.strip() for hint in hints), diagnoses=_read_names(block, "diagnoses", "a name"),
-        notes=data.get("notes", "").strip(), pause=_read_pause(block),
-        correction=data.get("correction", "").strip(), errata=tuple(errata), line=block.start, key_lines=block.lines,
-    )  # fmt: skip
+        watch=_read_panes(block),
+        keeps=_read_keeps(block),
+        needed_until=data.get("needed_until", ""),
+        added=data.get("added", False),
+        page=data.get("page", True),
+        hints=tuple(hint.strip() for hint in hints),
+        diagnoses=_read_names(block, "diagnoses", "a name"),
+        notes=data.get("notes", "").strip(),
+        pause=_read_pause(block),
+        correction=data.get("correction", "").strip(),
+        errata=tuple(errata),
+        line=block.start,
+        key_lines=block.lines,
+    )
 
 
 def _read_keeps(block: LocatedMapping) -> Mapping[str, str]:
@@ -340,6 +392,10 @@ def _read_check(entry: object, line: int, optional_keys: Sequence[str]) -> Check
         if not isinstance(text, str):
             raise LessonError(line, f"`{key}` must be text")
     return CheckSpec(
-        str(names[0]), {str(name): value for name, value in params.items()},
-        parse_seconds("within", entry.get("within", DEFAULT_WITHIN), line), line, otherwise.strip(), goal.strip(),
-    )  # fmt: skip
+        name=str(names[0]),
+        params={str(name): value for name, value in params.items()},
+        within=parse_seconds("within", entry.get("within", DEFAULT_WITHIN), line),
+        line=line,
+        otherwise=otherwise.strip(),
+        goal=goal.strip(),
+    )

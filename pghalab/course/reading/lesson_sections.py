@@ -47,12 +47,14 @@ def _find_code_blocks(lines: list[str], start: int) -> list[_CodeBlock]:
     blocks: list[_CodeBlock] = []
     opening = None
     first = start
-    comment = 0
+    open_comment_line = 0
     for index in range(start, len(lines)):
         if opening is None:
-            was_open = bool(comment)
-            lines[index], is_open = _remove_comments(lines[index], is_open=was_open)
-            comment = (comment or index + 1) if is_open else 0
+            lines[index], is_open = _remove_comments(lines[index], is_open=bool(open_comment_line))
+            if not is_open:
+                open_comment_line = 0
+            elif not open_comment_line:
+                open_comment_line = index + 1
         fence = _FENCE.match(lines[index])
         if fence is None:
             continue
@@ -66,8 +68,8 @@ def _find_code_blocks(lines: list[str], start: int) -> list[_CodeBlock]:
             raise LessonError(first + 1, f"this block is not closed before the next one, in line {index + 1}")
     if opening is not None:
         raise LessonError(first + 1, "this code fence is not closed")
-    if comment:
-        raise LessonError(comment, "this comment is not closed with `-->`")
+    if open_comment_line:
+        raise LessonError(open_comment_line, "this comment is not closed with `-->`")
     return blocks
 
 
@@ -94,7 +96,9 @@ def split_sections(lines: list[str], start: int) -> tuple[str, list[Section]]:
     code = {index for block in blocks for index in range(block.first, block.last)}
     titles: dict[int, str] = {}
     for index in range(start, len(lines)):
-        level, title = (0, "") if index in code else _read_heading(lines[index])
+        if index in code:
+            continue
+        level, title = _read_heading(lines[index])
         if level == 1 and titles:
             raise LessonError(index + 1, f"begin the heading of a step with `##`: `## {title}`")
         if level == 2 and not title:
@@ -104,9 +108,9 @@ def split_sections(lines: list[str], start: int) -> tuple[str, list[Section]]:
     heads = list(titles)
     _reject_lost_steps(lines, start, heads, [block for block in blocks if block.defines_step])
     intro = "\n".join(lines[start : heads[0] if heads else len(lines)]).strip()
-    return intro, [
-        _read_section(lines, titles[head], head, end, blocks) for head, end in pairwise([*heads, len(lines)])
-    ]
+    bounds = pairwise([*heads, len(lines)])
+    sections = [_read_section(lines, titles[head], head, end, blocks) for head, end in bounds]
+    return intro, sections
 
 
 def _read_heading(line: str) -> tuple[int, str]:
@@ -148,8 +152,12 @@ def _read_section(lines: list[str], title: str, head: int, end: int, blocks: lis
 
     block = next((block for block in blocks if head < block.first < end and block.defines_step), None)
     if block is None:
-        return Section(title, head + 1, text(head + 1, end), None, head + 1, "")
+        return Section(title, line=head + 1, prose=text(head + 1, end), block=None, block_line=head + 1, after="")
     return Section(
-        title, head + 1, text(head + 1, block.first), "\n".join(lines[block.first + 1 : block.last]), block.first + 2,
-        text(block.last + 1, end),
-    )  # fmt: skip
+        title,
+        line=head + 1,
+        prose=text(head + 1, block.first),
+        block="\n".join(lines[block.first + 1 : block.last]),
+        block_line=block.first + 2,
+        after=text(block.last + 1, end),
+    )

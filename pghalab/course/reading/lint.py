@@ -35,7 +35,8 @@ LONGEST_COMMAND = 1800.0
 """Seconds."""
 LONGEST_CHECK = 600.0
 MISTAKES_OF_A_STEP = 2
-LONG_LESSON, NOTED_STEPS = 6, 3
+LONG_LESSON = 6
+NOTED_STEPS = 3
 """A lesson with at least `LONG_LESSON` steps needs presenter's notes in at least `NOTED_STEPS` of them."""
 ASKED = "Asked: "
 """The start of a paragraph in the notes with a question that audiences often ask, and its answer."""
@@ -76,7 +77,8 @@ def lint(course: Course) -> list[Problem]:
         ]
         messages += [*_check_aliases(lesson, ids, aliases), *_check_estimates(lesson)]
         messages += _check_kept_values(lesson, course)
-        messages += _check_repeats(lesson, course) if ids_known else ()
+        if ids_known:
+            messages += _check_repeats(lesson, course)
         messages += _check_condition(lesson, definition)
         for step in lesson.steps:
             messages += [(step.line, message) for message in _check_output(step)]
@@ -241,13 +243,19 @@ def _check_needs(
     lesson: Lesson, before: list[str], lessons: list[str], definition: CourseDefinition, *, ids_known: bool
 ) -> Iterator[tuple[int, str]]:
     for need in lesson.needs:
-        if need not in before and (need in lessons or ids_known):
-            fault = "must come before this one" if need in lessons else f"does not exist{_suggest_id(need, before)}"
-            if need not in lessons and to_local_id(need) in _list_builtin_lessons(lesson):
-                fault = f"is a built-in one: add `extends: {BUILTIN}` to {FILE_NAME}"
-                if definition.extends:
-                    fault = "is hidden by `hide`"
-            yield find_key_line(lesson.path, "needs"), f"`needs`: lesson `{need}` {fault}"
+        if need in before:
+            continue
+        if need in lessons:
+            fault = "must come before this one"
+        elif not ids_known:
+            continue
+        elif to_local_id(need) not in _list_builtin_lessons(lesson):
+            fault = f"does not exist{_suggest_id(need, before)}"
+        elif definition.extends:
+            fault = "is hidden by `hide`"
+        else:
+            fault = f"is a built-in one: add `extends: {BUILTIN}` to {FILE_NAME}"
+        yield find_key_line(lesson.path, "needs"), f"`needs`: lesson `{need}` {fault}"
 
 
 def _suggest_id(name: str, ids: Collection[str]) -> str:
@@ -396,16 +404,21 @@ def _check_step(
             yield spec.line, message
 
 
-def _check_placeholders(step: Step, known: Sequence[str]) -> Iterator[tuple[int, str]]:
+def _check_placeholders(step: Step, placeholders: Sequence[str]) -> Iterator[tuple[int, str]]:
     """Report placeholders that are spelled almost like a known one. Others belong to programs such as Ansible."""
     target = step.kind.target
     texts = {
-        "title": step.title, "node": target.node, "command": target.command, "expect": step.expect,
-        "notes": step.notes, "hints": "\n".join(step.hints), "prose": step.prose + step.after,
-    }  # fmt: skip
+        "title": step.title,
+        "node": target.node,
+        "command": target.command,
+        "expect": step.expect,
+        "notes": step.notes,
+        "hints": "\n".join(step.hints),
+        "prose": step.prose + step.after,
+    }
     for key, text in texts.items():
-        for word in sorted(find_placeholders(text) - set(known)):
-            if similar := get_close_matches(word, known):
+        for word in sorted(find_placeholders(text) - set(placeholders)):
+            if similar := get_close_matches(word, placeholders):
                 yield step.line_of(key), f"unknown placeholder `{{{{{word}}}}}`; did you mean `{{{{{similar[0]}}}}}`?"
 
 
@@ -423,9 +436,9 @@ def _check_spec(spec: CheckSpec, nodes: Sequence[str], values: Sequence[str] = (
             yield f"`goal` must not contain `{{{{{word}}}}}`, which changes while the step runs; use a kept value"
         else:
             yield f"`goal`: unknown placeholder `{{{{{word}}}}}`{suggest(word, values)}"
-    known = (*_IN_CHECKS, *values)
-    for word in sorted(find_placeholders(repr(dict(spec.params))) - set(known)):
-        yield f"check `{spec.name}`: unknown placeholder `{{{{{word}}}}}`; known are {', '.join(known)}"
+    placeholders = (*_IN_CHECKS, *values)
+    for word in sorted(find_placeholders(repr(dict(spec.params))) - set(placeholders)):
+        yield f"check `{spec.name}`: unknown placeholder `{{{{{word}}}}}`; known are {', '.join(placeholders)}"
     if ("matches" in spec.params) != ("words" in spec.params) and "matches" in kind.params:
         yield f"check `{spec.name}`: `matches` and `words` must be used together; `words` describes the pattern"
     pattern = spec.params.get("matches")

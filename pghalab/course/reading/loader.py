@@ -65,7 +65,10 @@ def read_titles(folder: Path | None = None) -> Course:
             lines = read_lines(path)
         except (OSError, UnusableFile):
             continue
-        if lines and lines[0].strip() == "---" and (lesson := _read_lesson_title(path, lines[1:], parts)) is not None:
+        if not lines or lines[0].strip() != "---":
+            continue
+        lesson = _read_lesson_title(path, lines[1:], parts)
+        if lesson is not None:
             lessons.append(lesson)
     return Course(tuple(lessons), (), CourseDefinition(parts=parts))
 
@@ -79,16 +82,30 @@ def _read_plain_parts(path: Path) -> dict[str, str]:
 
 def _read_lesson_title(path: Path, lines: Iterable[str], parts: Collection[str]) -> Lesson | None:
     front = takewhile(lambda line: line.strip() != "---", lines)
-    values = {m[1]: (m[2] or m[3]).strip() for line in front if (m := _PLAIN.fullmatch(line.rstrip()))}
+    values = {}
+    for line in front:
+        if match := _PLAIN.fullmatch(line.rstrip()):
+            key, plain, quoted = match.groups()
+            values[key] = (plain or quoted).strip()
     if not {"id", "title"} <= values.keys() or not values.get("minutes", "5").isdecimal():
         return None
-    if (part := values.get("part", next(iter(parts), ""))) not in parts:
+    first_part = next(iter(parts), "")
+    part = values.get("part", first_part)
+    if part not in parts:
         return None
     return Lesson(
-        id=values["id"], number=read_number(path), title=values["title"], minutes=int(values.get("minutes", "5")),
-        credit="", optional=values.get("optional") == "true", needs=(), intro="", steps=(), path=path,
+        id=values["id"],
+        number=read_number(path),
+        title=values["title"],
+        minutes=int(values.get("minutes", "5")),
+        credit="",
+        optional=values.get("optional") == "true",
+        needs=(),
+        intro="",
+        steps=(),
+        path=path,
         part=part,
-    )  # fmt: skip
+    )
 
 
 def load_course(folder: Path | None = None, *, strict: bool = True) -> Course:
@@ -210,7 +227,8 @@ def _apply_definition(lesson: Lesson, definition: CourseDefinition) -> Lesson:
             raise LessonError(step.line, f"add the widget `{step.widget}` to `widgets` in {FILE_NAME}")
     if part == lesson.part and lesson.credit:
         return lesson
-    return replace(lesson, part=part, credit=lesson.credit or (definition.credit if definition.id != BUILTIN else ""))
+    default_credit = "" if definition.id == BUILTIN else definition.credit
+    return replace(lesson, part=part, credit=lesson.credit or default_credit)
 
 
 def _add_to_base(base: Course, lessons: list[Lesson], problems: list[Problem], definition: CourseDefinition) -> Course:
@@ -282,8 +300,8 @@ def _arrange(lessons: Sequence[Lesson], definition: CourseDefinition, problems: 
         problems.append(Problem(definition.path, definition.lines.get(key, 1), message))
 
     by_id = {lesson.id: lesson for lesson in lessons}
-    for key in ("hide", "order"):
-        for name in getattr(definition, key):
+    for key, names in (("hide", definition.hide), ("order", definition.order)):
+        for name in names:
             if name not in by_id:
                 report(key, f"`{key}`: there is no built-in lesson `{name}`{suggest(name, by_id)}")
     order = dict.fromkeys([*definition.order, *by_id])
@@ -310,15 +328,23 @@ def _qualify_lesson(lesson: Lesson, definition: CourseDefinition, qualify: Calla
         if isinstance(kind, EstimateStep):
             kind = replace(kind, measured_by=qualify(kind.measured_by))
         return replace(
-            step, id=qualify(step.id), kind=kind, aliases=tuple(map(definition.qualify, step.aliases)),
-            needs=qualify_all(step.needs), needed_until=step.needed_until and qualify(step.needed_until),
-        )  # fmt: skip
+            step,
+            id=qualify(step.id),
+            kind=kind,
+            aliases=tuple(map(definition.qualify, step.aliases)),
+            needs=qualify_all(step.needs),
+            needed_until=qualify(step.needed_until) if step.needed_until else "",
+        )
 
     return replace(
-        lesson, id=qualify(lesson.id), number=lesson.number + offset, part=definition.qualify(lesson.part),
-        needs=qualify_all(lesson.needs), steps=tuple(map(qualify_step, lesson.steps)),
-        end=lesson.end and qualify(lesson.end),
-    )  # fmt: skip
+        lesson,
+        id=qualify(lesson.id),
+        number=lesson.number + offset,
+        part=definition.qualify(lesson.part),
+        needs=qualify_all(lesson.needs),
+        steps=tuple(map(qualify_step, lesson.steps)),
+        end=qualify(lesson.end) if lesson.end else "",
+    )
 
 
 def _find_misnamed(folder: Path) -> Iterator[Path]:

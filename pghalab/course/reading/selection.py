@@ -201,10 +201,13 @@ def list_installed_courses() -> list[InstalledCourse]:
         about: Any = package.metadata if package is not None else {}
         courses.append(
             InstalledCourse(
-                entry.name, _find_package(entry.value), about.get("Name", ""), about.get("Version", ""),
-                about.get("Author") or about.get("Author-email") or "",
+                name=entry.name,
+                folder=_find_package(entry.value),
+                package=about.get("Name", ""),
+                version=about.get("Version", ""),
+                author=about.get("Author") or about.get("Author-email") or "",
             )
-        )  # fmt: skip
+        )
     return sorted(courses, key=lambda course: course.name)
 
 
@@ -217,5 +220,7 @@ def _find_package(name: str) -> Path | None:
         spec = find_spec(package)
     except (ImportError, ValueError):
         return None
-    folders = [Path(folder, *rest) for folder in (spec.submodule_search_locations or ())] if spec else []
+    if spec is None:
+        return None
+    folders = [Path(folder, *rest) for folder in spec.submodule_search_locations or ()]
     return next((folder for folder in folders if folder.is_dir() and find_definition(folder) is not None), None)

@@ -10,7 +10,8 @@ from pghalab.course.steps import EstimateStep, QuestionStep
 
 WORDS_A_SECOND = 3.0
 """Reading speed of an audience: 180 words a minute."""
-SHORTEST, LONGEST = 3, 600
+SHORTEST = 3
+LONGEST = 600
 """The limits of a pause, in seconds."""
 READ_OF_OUTPUT = 60
 """The most words of an output that an audience reads."""

@@ -65,8 +65,10 @@ class CourseSearch:
         text = query[:MAX_TEXT_CHARACTERS]
         is_cut = len(query) > len(text)
         lines = recognize(self._course.answers, text)
+        messages = lines.faults
         # One line that is not known to be normal is enough to withhold that verdict.
-        messages = lines.faults or (() if lines.unknown or is_cut else lines.normal[-1:])
+        if not messages and not lines.unknown and not is_cut:
+            messages = lines.normal[-1:]
         named = self._find_named(text)
         exact = [named] if named else [message.answer for message in messages]
         terms = list_terms("\n".join(lines.unknown) or text, self._course.definition.synonyms)

@@ -35,7 +35,7 @@ __all__ = [
     "WaitStep",
     "is_page",
     "read_kind",
-]  # fmt: skip
+]
 
 KINDS: dict[str, type[StepType]] = {
     kind.name: kind

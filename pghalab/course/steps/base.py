@@ -26,9 +26,14 @@ DEFAULT_TIMEOUT = 60.0
 """The most seconds that a command may run."""
 
 _WORDS: Mapping[Types, str] = {
-    TEXT: "text", LIST: "a list", MAPPING: "a mapping", FLAG: "true or false", NUMBER: "a number",
-    TEXTS: "a step id or a list of them", WHOLE: "a whole number",
-}  # fmt: skip
+    TEXT: "text",
+    LIST: "a list",
+    MAPPING: "a mapping",
+    FLAG: "true or false",
+    NUMBER: "a number",
+    TEXTS: "a step id or a list of them",
+    WHOLE: "a whole number",
+}
 
 
 def check_type(block: LocatedMapping, key: str, types: Types) -> None:

@@ -129,9 +129,12 @@ class QuestionStep(StepType):
             counts = f"found {len(choices)}, {len(right)} correct"
             raise LessonError(line, f"a question needs 2 to {MOST_CHOICES} choices, one of them correct; {counts}")
         return cls(
-            data["text"].strip(), tuple(str(choice["text"]).strip() for choice in choices), right[0],
-            tuple(str(choice["explain"]).strip() for choice in choices), block.data.get("repeats", ""),
-        )  # fmt: skip
+            text=data["text"].strip(),
+            choices=tuple(str(choice["text"]).strip() for choice in choices),
+            right=right[0],
+            explain=tuple(str(choice["explain"]).strip() for choice in choices),
+            repeats=block.data.get("repeats", ""),
+        )
 
     def is_completed(self, record: Record) -> bool:
         """Return whether the question was answered correctly."""
@@ -219,9 +222,14 @@ class CommandStep(StepType):
 
     name: ClassVar[str] = "command"
     keys: ClassVar[dict[str, Types]] = {
-        "node": TEXT, "user": TEXT, "command": TEXT, "timeout": NUMBER, "fails": FLAG, "no_check": TEXT,
+        "node": TEXT,
+        "user": TEXT,
+        "command": TEXT,
+        "timeout": NUMBER,
+        "fails": FLAG,
+        "no_check": TEXT,
         "starts": MAPPING,
-    }  # fmt: skip
+    }
     required_keys: ClassVar[tuple[str, ...]] = ("command", "node")
 
     @classmethod
@@ -229,13 +237,13 @@ class CommandStep(StepType):
         """Read the settings from a step's block; raises LessonError."""
         data = block.data
         return cls(
-            data["node"],
-            cast(User, read_choice(block, "user", USERS, "postgres")),
-            data["command"].rstrip("\n"),
-            read_timeout(block),
-            data.get("fails", False),
-            data.get("no_check", "").strip(),
-            _starts(block),
+            node=data["node"],
+            user=cast(User, read_choice(block, "user", USERS, "postgres")),
+            command=data["command"].rstrip("\n"),
+            timeout=read_timeout(block),
+            fails=data.get("fails", False),
+            no_check=data.get("no_check", "").strip(),
+            starts_patroni_on=_read_started_nodes(block),
         )
 
     def find_problems(self, step: Step) -> Iterator[str]:
@@ -306,7 +314,7 @@ def _starts_patroni(line: str) -> bool:
     return bool(_PATRONI.search(line)) and not _FINDS.search(line)
 
 
-def _starts(block: LocatedMapping) -> tuple[str, ...]:
+def _read_started_nodes(block: LocatedMapping) -> tuple[str, ...]:
     starts = block.data.get("starts", {})
     nodes = starts.get("patroni", [])
     nodes = [nodes] if isinstance(nodes, str) else nodes

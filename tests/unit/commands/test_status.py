@@ -75,8 +75,13 @@ def test_empty_lab():
         ClusterState(nodes=Reading((), None, 0.0), etcd=Reading(None, None, 0.0), patroni=Reading(None, None, 0.0))
     )
     assert [line.split(".")[0] for line in text.splitlines() if line] == [
-        "Nodes", "No nodes yet", "etcd", "No etcd member answers", "Patroni", "No Patroni cluster found",
-    ]  # fmt: skip
+        "Nodes",
+        "No nodes yet",
+        "etcd",
+        "No etcd member answers",
+        "Patroni",
+        "No Patroni cluster found",
+    ]
 
 
 def test_outdated_state_shows_its_age_and_the_reason(monkeypatch):
@@ -165,7 +170,8 @@ def lab(tmp_path, monkeypatch):
 @pytest.mark.parametrize("as_json", [False, True])
 @pytest.mark.usefixtures("no_garbage")
 def test_status_with_diagnoses(lab, as_json, capsys, tmp_path):
-    assert cli.main(["status", "--lab", "demo", *(["--json"] if as_json else [])]) == 0
+    options = ["--json"] if as_json else []
+    assert cli.main(["status", "--lab", "demo", *options]) == 0
     assert not (tmp_path / "state").exists()
     shown = capsys.readouterr()
     assert shown.err == "settings.json was damaged\n"
@@ -213,7 +219,8 @@ async def _fails(_):
 
 @pytest.mark.parametrize("as_json", [False, True])
 def test_watch_ends_with_a_failed_monitor(lab, as_json, capsys):
-    assert cli.main(["status", "--watch", *(["--json"] if as_json else [])]) == 70
+    options = ["--json"] if as_json else []
+    assert cli.main(["status", "--watch", *options]) == 70
     shown = capsys.readouterr()
     assert "the monitor is broken" in shown.err
     if as_json:

@@ -9,7 +9,10 @@ from pghalab.course.reading.loader import load_course
 from tests.fake_lab.course import write_course
 from tests.shipped import shipped_course
 
-LIST, START, KILL = LISTED = ("patronictl list", "sudo systemctl start patroni", "killall -9 patroni postgres")
+LIST = "patronictl list"
+START = "sudo systemctl start patroni"
+KILL = "killall -9 patroni postgres"
+LISTED = (LIST, START, KILL)
 STEP = "id: some\nkind: command\nnode: pgha1\ncommand: patronictl list\nno_check: it only prints\nsilent: true"
 DEFINITION = "id: acme\ntitle: Ours\ncredit: Acme\n"
 

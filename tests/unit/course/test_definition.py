@@ -80,8 +80,10 @@ def test_nodes_have_names_of_their_own(folder):
     assert course.problems == () and lint(course) == []
     step = course.steps[0]
     assert (step.title, step.kind.node, step.kind.command) == (
-        "Look at pgha2", "pgha2", 'psql -h pgha1 -Atc "select 1"'
-    )  # fmt: skip
+        "Look at pgha2",
+        "pgha2",
+        'psql -h pgha1 -Atc "select 1"',
+    )
     (folder / "01-one.md").write_text(LESSON.replace("node: db2", "node: db3"))
     assert "unknown node `db3`" in str(load_course(folder).problems[0])
 
@@ -92,9 +94,7 @@ async def test_diagnosis_from_the_definition(folder, lab, sources):
     mistakes = create_mistakes(load_course(folder).definition)
     (found,) = await diagnose(["old-backup"], probe, list(lab.nodes.values()), LabNames(), mistakes)
     await probe.aclose()
-    assert (found.problem, found.todo) == (
-        "The last backup of pgha2 is old. {Really}", "Run `backup --on pgha2`."
-    )  # fmt: skip
+    assert (found.problem, found.todo) == ("The last backup of pgha2 is old. {Really}", "Run `backup --on pgha2`.")
 
 
 @pytest.mark.parametrize(

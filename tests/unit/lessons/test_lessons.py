@@ -238,8 +238,11 @@ def test_correct_answers_cannot_be_guessed(course):
     assert max(places.count(place) for place in places) <= len(asked) * 0.4
     # Nor is it usually the longest or the shortest answer.
     for extreme, share in ((max, 1 / 3), (min, 1 / 2)):
-        found = [step.id for step, question in asked
-                 if len(question.choices[question.right]) == extreme(map(len, question.choices))]  # fmt: skip
+        found = [
+            step.id
+            for step, question in asked
+            if len(question.choices[question.right]) == extreme(map(len, question.choices))
+        ]
         assert len(found) <= len(asked) * share, found
     told = re.compile(r"\b(first|second|third|fourth|last)\b.*\banswer", re.IGNORECASE)
     assert [step.id for step, _ in asked if any(told.search(hint) for hint in step.hints)] == []
