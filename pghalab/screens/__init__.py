@@ -1,1 +1,1 @@
-"""One Textual screen per file."""
+"""The screens and dialogs of the console, and the base classes of its apps."""

@@ -12,14 +12,10 @@ if TYPE_CHECKING:
 
 
 class LessonController:
-    """Handles some keys of the lesson screen, each in a method `action_<name>`."""
+    """Carries out a group of the lesson screen's actions."""
 
     def __init__(self, screen: LessonScreen) -> None:
         self._screen = screen
-        # Textual looks for an action only on the node that has its binding.
-        for name in dir(type(self)):
-            if name.startswith("action_"):
-                setattr(screen, name, getattr(self, name))
 
     @property
     def _session(self) -> Session:

@@ -15,19 +15,19 @@ from pghalab.widgets.lesson.why import find_reasons
 class DetailController(LessonController):
     """Shows and hides the details of the open step, or explains why there are none."""
 
-    def action_expected(self) -> None:
+    def toggle_expected(self) -> None:
         """Open or close the expected output."""
         if not self._screen.step_view.toggle_expected():
             self._screen.show_notice("This step has no expected output.")
 
-    def action_checks(self) -> None:
+    def toggle_checks(self) -> None:
         """Show all checks of the step, or only its goals again."""
         self._screen.focus_manager.reveal_step()
         if self._screen.step_view.toggle_checks():
             self._screen.show_notice("Steps now show their checks. Press {lesson.checks} to see the goals again.")
         self._screen.show_state()
 
-    def action_why(self) -> None:
+    def toggle_why(self) -> None:
         """Open or fold the answers to common questions about the step."""
         self._screen.focus_manager.reveal_step()
         if self._screen.step_view.toggle_why():
@@ -39,7 +39,7 @@ class DetailController(LessonController):
         else:
             self._screen.show_notice("“Why?” appears when the step is done.")
 
-    def action_notes(self) -> None:
+    def toggle_notes(self) -> None:
         """Show or hide the presenter's notes."""
         visible = self._screen.step_view.toggle_notes()
         if visible and not self._step.notes:
@@ -47,7 +47,7 @@ class DetailController(LessonController):
         elif not visible:
             self._screen.notify("Presenter's notes are hidden.", markup=False, timeout=2)
 
-    def action_source_text(self) -> None:
+    def toggle_corrections(self) -> None:
         """Show or hide where the tutorial is wrong, in every lesson."""
         layout = self._screen.console.pane_layout
         layout.show_source_text(not layout.source_text)
@@ -55,11 +55,7 @@ class DetailController(LessonController):
         state = "shown" if layout.source_text else "hidden"
         self._screen.show_notice(f"Errors in the tutorial are {state}. Press {{lesson.source-text}} to change this.")
 
-    def action_sideways(self, by: int) -> None:
-        """Scroll wide output sideways."""
-        self._screen.step_view.scroll_sideways(by)
-
-    def action_wide(self) -> None:
+    def open_wide_view(self) -> None:
         """Show the actual and the expected output on the whole screen."""
         session = self._session
         step = self._step
@@ -69,7 +65,7 @@ class DetailController(LessonController):
         else:
             self._screen.show_notice("This step has no output.")
 
-    def action_full_log(self) -> None:
+    def open_log(self) -> None:
         """Open the full log of the step's last run."""
         run = self._session.task_runner.runs.get(self._step.id)
         if run is None or run.log is None:
@@ -77,7 +73,7 @@ class DetailController(LessonController):
             return
         self._screen.console.push_screen(LogScreen(run.log))
 
-    def action_copy_output(self) -> None:
+    def copy_output(self) -> None:
         """Copy the output of the command."""
         run = self._session.task_runner.runs.get(self._step.id)
         self._screen.console.copy("\n".join(run.buffer.lines) if run else "", "the output")

@@ -31,7 +31,7 @@ class HintController(LessonController):
         self._repeat = False
         """Whether the lab changed during the diagnosis."""
 
-    def action_hint(self) -> None:
+    def show_next(self) -> None:
         """Show the next hint. From the second hint on, diagnose the lab too."""
         screen = self._screen
         view = self._screen.step_view

@@ -9,27 +9,27 @@ from pghalab.screens.lesson.controller import LessonController
 class Navigator(LessonController):
     """Chooses the page to show, and lets the user's place follow."""
 
-    def action_next_step(self) -> None:
+    def show_next_page(self) -> None:
         """Go to the next page without running anything."""
         self._session.progress_actions.pass_page(self._step)
-        self._show_next(self._session.stage_work.find_page(self._step, 1))
+        self._move_on_to(self._session.stage_work.find_page(self._step, 1))
 
-    def action_previous_step(self) -> None:
+    def show_previous_page(self) -> None:
         """Go to the previous page."""
         if (page := self._session.stage_work.find_page(self._step, -1)) is not None:
             self._screen.go_to(page.id)
         else:
             self._screen.notify("This is the first step.", markup=False)
 
-    def action_skip(self) -> None:
+    def skip_step(self) -> None:
         """Skip an optional step."""
         if self._step.optional or self._screen.lesson.optional:
             self._session.progress_actions.skip(self._step.id)
-            self._show_next(self._session.stage_work.find_page(self._step, 1))
+            self._move_on_to(self._session.stage_work.find_page(self._step, 1))
         else:
             self._screen.show_notice("Only optional steps can be skipped. Press {lesson.next} to see the next step.")
 
-    def action_lesson(self, by: int) -> None:
+    def change_lesson(self, by: int) -> None:
         """Go to the first step of another lesson, in the order of the user's route."""
         route = self._screen.course.find_route(self._session.state.route)
         lessons = route if self._screen.lesson in route else self._screen.course.teaching_order
@@ -37,7 +37,7 @@ class Navigator(LessonController):
         if 0 <= index < len(lessons):
             self._screen.go_to(lessons[index].steps[0].id)
 
-    def action_return_to_place(self) -> None:
+    def return_to_place(self) -> None:
         """Return from a lesson that the user only looks at."""
         if (place := self._session.state.find_way_back(self._step.id)) is None:
             self._screen.show_notice("You are already in your current lesson.")
@@ -49,9 +49,9 @@ class Navigator(LessonController):
     def go_on(self) -> None:
         """Go to the next page, and run the stage work on the way."""
         self._session.progress_actions.pass_page(self._step)
-        self._show_next(self._session.stage_work.go_on(self._step, self._screen.console.prepare_lesson))
+        self._move_on_to(self._session.stage_work.go_on(self._step, self._screen.console.prepare_lesson))
 
-    def _show_next(self, page: Step | None) -> None:
+    def _move_on_to(self, page: Step | None) -> None:
         """Show the next page. After the last one, open the end of the course."""
         from pghalab.screens.course_end import CourseEndScreen
 

@@ -398,6 +398,108 @@ class LessonScreen(PaneScreen):
         """Report that no step is visible."""
         self.console.session.state.shown = ""
 
+    # Navigation
+
+    def action_next_step(self) -> None:
+        """Go to the next page."""
+        self.navigator.show_next_page()
+
+    def action_previous_step(self) -> None:
+        """Go to the previous page."""
+        self.navigator.show_previous_page()
+
+    def action_skip(self) -> None:
+        """Skip an optional step."""
+        self.navigator.skip_step()
+
+    def action_lesson(self, by: int) -> None:
+        """Go to the next or the previous lesson."""
+        self.navigator.change_lesson(by)
+
+    def action_return_to_place(self) -> None:
+        """Return to the user's current lesson."""
+        self.navigator.return_to_place()
+
+    def action_go_on_typing(self) -> None:
+        """Continue without leaving the shell."""
+        self._typing_controller.advance()
+
+    # The step's command
+
+    def action_onward(self) -> None:
+        """Run the step, or continue to the next page."""
+        self.step_controller.advance()
+
+    def action_run_step(self) -> None:
+        """Run the step."""
+        self.step_controller.run_step()
+
+    def action_run_elsewhere(self) -> None:
+        """Run the step on another subnet."""
+        self.step_controller.run_on_free_subnet()
+
+    def action_edit_step(self) -> None:
+        """Edit the command."""
+        self.step_controller.edit_command()
+
+    def action_copy_command(self) -> None:
+        """Copy the command."""
+        self.step_controller.copy_command()
+
+    def action_type_here(self) -> None:
+        """Insert the command in a shell."""
+        self.step_controller.insert_command()
+
+    def action_shell(self) -> None:
+        """Focus the step's shell."""
+        self.step_controller.enter_shell()
+
+    def action_look(self) -> None:
+        """Run the checks now."""
+        self.step_controller.run_checks()
+
+    # Hints and details
+
+    def action_hint(self) -> None:
+        """Show the next hint."""
+        self.hint_controller.show_next()
+
+    def action_expected(self) -> None:
+        """Show or hide the expected output."""
+        self._detail_controller.toggle_expected()
+
+    def action_checks(self) -> None:
+        """Switch between the checks and the goals."""
+        self._detail_controller.toggle_checks()
+
+    def action_why(self) -> None:
+        """Show or hide “Why?”."""
+        self._detail_controller.toggle_why()
+
+    def action_notes(self) -> None:
+        """Show or hide the presenter's notes."""
+        self._detail_controller.toggle_notes()
+
+    def action_source_text(self) -> None:
+        """Show or hide the errors in the tutorial."""
+        self._detail_controller.toggle_corrections()
+
+    def action_sideways(self, by: int) -> None:
+        """Scroll wide output sideways."""
+        self.step_view.scroll_sideways(by)
+
+    def action_wide(self) -> None:
+        """Show the output on the whole screen."""
+        self._detail_controller.open_wide_view()
+
+    def action_full_log(self) -> None:
+        """Open the full log."""
+        self._detail_controller.open_log()
+
+    def action_copy_output(self) -> None:
+        """Copy the output."""
+        self._detail_controller.copy_output()
+
     # Answers
 
     @on(QuestionCard.Answered)
@@ -421,7 +523,7 @@ class LessonScreen(PaneScreen):
     def action_zoom(self) -> None:
         """Enlarge the current area to the whole screen, or restore it."""
         if not self.focus_manager.toggle_zoom():
-            self._detail_controller.action_wide()
+            self._detail_controller.open_wide_view()
 
     def action_home(self) -> None:
         """Return to the home screen. A running step continues."""

@@ -43,7 +43,7 @@ class StepController(LessonController):
                 return None if busy or session.state.read_only else True
         return True
 
-    def action_run_step(self) -> None:
+    def run_step(self) -> None:
         """Run the step, or open the pending question of its last run."""
         screen = self._screen
         state = self._session.state
@@ -123,7 +123,7 @@ class StepController(LessonController):
             )
         return True
 
-    def action_run_elsewhere(self) -> None:
+    def run_on_free_subnet(self) -> None:
         """Create the nodes on the next free subnet."""
         if not self._screen.focus_manager.reveal_step():
             self._run(free_subnet=True)
@@ -134,7 +134,7 @@ class StepController(LessonController):
             self._screen.show_state()
             self._screen.step_view.show_results()
 
-    def action_onward(self) -> None:
+    def advance(self) -> None:
         """Run the page's command, once it is visible. If none is left, show the rest of the page, then the next."""
         if self._screen.focus_manager.is_shell_focused or self._screen.focus_manager.reveal_step():
             return
@@ -165,9 +165,9 @@ class StepController(LessonController):
             self._screen.reveal_command()
             self._screen.call_after_refresh(self._screen.step_view.scroll_to_command)
         else:
-            self.action_run_step()
+            self.run_step()
 
-    def action_edit_step(self) -> None:
+    def edit_command(self) -> None:
         """Edit the command, then run it."""
         self._start_worker(self._edit_command, "edit")
 
@@ -186,7 +186,7 @@ class StepController(LessonController):
         if edited is not None and self._session.task_runner.run_step(self._step.id, command=edited):
             self._screen.show_state()
 
-    def action_copy_command(self) -> None:
+    def copy_command(self) -> None:
         """Copy the command with the current leader; copy nothing if the leader is unknown."""
         self._start_worker(self._copy_command, "copy")
 
@@ -201,7 +201,7 @@ class StepController(LessonController):
         else:
             self._screen.console.copy(step.kind.to_shell_command(target.command), "the command")
 
-    def action_look(self) -> None:
+    def run_checks(self) -> None:
         """Refresh the cluster's state and run the step's checks now."""
         if self._session.state.backend is not None:
             self._session.cluster_watcher.refresh()
@@ -210,12 +210,12 @@ class StepController(LessonController):
             words = "The checks run after the current command." if busy else "Running the checks…"
             self._screen.notify(words, markup=False, timeout=2)
 
-    def action_shell(self) -> None:
+    def enter_shell(self) -> None:
         """Focus a shell on the node of the step."""
         self._catch_up()
         self._screen.query_one(ShellArea).enter()
 
-    def action_type_here(self) -> None:
+    def insert_command(self) -> None:
         """Insert the step's command at the prompt of a shell."""
         self._catch_up()
         self._screen.reveal_command()

@@ -22,7 +22,7 @@ class TypingController(LessonController):
         shell = self._shells.shell
         return shell is not None and shell.is_idle
 
-    def action_go_on_typing(self) -> None:
+    def advance(self) -> None:
         """Show the rest of the page. Then go to the next one if the step is done, or else to the step's shell."""
         screen = self._screen
         is_in_shell = screen.focus_manager.is_shell_focused
@@ -37,7 +37,7 @@ class TypingController(LessonController):
         elif self._is_finished:
             self._open_next_page()
         elif self._has_command and not is_in_shell:
-            screen.step_controller.action_shell()
+            screen.step_controller.enter_shell()
         elif is_in_shell:
             self._look_for_mistakes()
         elif self._step.kind.acts:
