@@ -167,7 +167,7 @@ class PghalabApp(PresentingApp):
         # The shell shows the result of a typed command, and a user who has left its step has seen it.
         if not self._shows_step(step) and not (run is not None and run.typed):
             course = self.session.state.course
-            title = self.session.state.text(course.step(step).title) if course is not None else step
+            title = self.session.state.text(course.step(step).title)
             bad = outcome in ("failed", "refused")
             self.notify(f"{title}: {outcome}", severity="error" if bad else "information", markup=False)
 
@@ -208,7 +208,7 @@ class PghalabApp(PresentingApp):
         state = self.session.state
         if (build := find_early_build(state)) is not None:
             self.session.task_runner.run_step(build.id)
-        elif find_obstacle(state) and state.course is not None:
+        elif find_obstacle(state):
             self.prepare_lesson(state.course.lesson_of(state.shown))
         else:
             self.session.start_services()

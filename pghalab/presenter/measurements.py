@@ -103,7 +103,7 @@ def build_measurement(
     `estimates` and `votes` are the audience's, by the step that asked for them.
     """
     course = state.course
-    assert course is not None and state.backend is not None
+    assert state.backend is not None
     record = state.backend.runner.progress.record(step.id)
     output = (record.output or "") if state.is_done(step.id) else ""
     saved = Figures(record.outage, record.lost) if state.is_done(step.id) else Figures()
@@ -153,7 +153,7 @@ def _build_choice_guess(
     votes: Sequence[int],
 ) -> Guess:
     """Return a question with its votes, and with the answers to the estimate that it repeats."""
-    assert state.course is not None and isinstance(asked.kind, QuestionStep)
+    assert isinstance(asked.kind, QuestionStep)
     guess = Guess(asked.kind.text, choices=asked.kind.choices, right=asked.kind.right, votes=tuple(votes))
     repeated = find_repeated_estimate(state.course, asked)
     if repeated is None:

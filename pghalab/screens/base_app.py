@@ -247,7 +247,7 @@ class BaseApp(RootApp):
     def offers_recording(self) -> bool:
         """Whether the lessons cannot run for lack of an engine, and the user can open their recording instead."""
         state = self.session.state
-        is_recorded = state.course is not None and state.course.definition.id == BUILTIN
+        is_recorded = state.course.definition.id == BUILTIN
         return state.without_engine and is_recorded and self.policy.allows("home.recorded")
 
     def offer_recording(self, lesson: Lesson) -> None:

@@ -70,7 +70,7 @@ class CourseEndScreen(ConsoleScreen):
     @property
     def _route(self) -> Route | None:
         state = self.console.session.state
-        return state.course.definition.routes.get(state.route) if state.course is not None else None
+        return state.course.definition.routes.get(state.route)
 
     def compose(self) -> ComposeResult:
         """Create the parts."""
@@ -87,10 +87,10 @@ class CourseEndScreen(ConsoleScreen):
             yield Static("", id="measured", classes="part")
             if self.console.policy.own_machine and self._route is None:
                 yield Static(_describe_nights(read_results()), classes="part")
-            if course is not None and course.definition.sheet and self.console.policy.own_machine:
+            if course.definition.sheet and self.console.policy.own_machine:
                 title = "One sheet to keep, with the commands of your lessons"
                 yield _create_list(title, [(format_keys(self, _SHEET), "")], id="sheet")
-            if course is not None and course.definition.at_work:
+            if course.definition.at_work:
                 tasks = [*course.definition.at_work.items()]
                 yield _create_list("On Monday, on your own cluster", tasks, id="at-work")
             yield _create_list("Next steps", self._choose_next_steps(), id="next")
@@ -105,7 +105,7 @@ class CourseEndScreen(ConsoleScreen):
             for key, words in (*everywhere, *(at_home if policy.own_machine else ()))
             if all(map(policy.allows, find_named_actions(key)))
         ]
-        steps += course.definition.links.items() if course is not None else ()
+        steps += course.definition.links.items()
         return steps if self._route is None else steps[:MOST_STEPS_AFTER_ROUTE]
 
     def on_mount(self) -> None:
@@ -115,7 +115,7 @@ class CourseEndScreen(ConsoleScreen):
         course = self.console.session.state.course
         route = self._route
         can_play = self.console.recorded is None and self.console.policy.allows("end.night")
-        if course is not None and route is not None and route.night and can_play:
+        if route is not None and route.night and can_play:
             self._find_night(course, route.night)
 
     @work(group="night", exit_on_error=False)
@@ -127,7 +127,7 @@ class CourseEndScreen(ConsoleScreen):
     @property
     def _has_finished_route(self) -> bool:
         state = self.console.session.state
-        if state.course is None or self._route is None:
+        if self._route is None:
             return False
         return next_step(state.course, state.steps, "", state.skipped, state.route) is None
 
@@ -182,8 +182,6 @@ class CourseEndScreen(ConsoleScreen):
     @on_session_event(StatesChanged, TaskStarted, RunFinished)
     def _show(self) -> None:
         state = self.console.session.state
-        if state.course is None:
-            return
         course_summary = summary(state.course, state.steps, state.cluster.events, state.skipped)
         self._show_lessons(state.course, course_summary)
         if state.backend is not None:
@@ -208,7 +206,7 @@ class CourseEndScreen(ConsoleScreen):
 
 def _describe_rest(state: SessionState) -> str:
     """Return what finishes the course. The screen opens while the last lesson still puts everything back."""
-    if state.course is not None and state.running_step:
+    if state.running_step:
         return f"Still running: {state.text(state.course.step(state.running_step).title)}."
     return "Go home to continue."
 

@@ -249,8 +249,7 @@ class HistoryScreen(ConsoleScreen):
     def _title(self, step: str) -> str:
         """Return the title of a step with the lab's names; empty for a step that is not in the course."""
         state = self.console.session.state
-        steps = state.course.steps if state.course is not None else ()
-        titles = {course_step.id: course_step.title for course_step in steps}
+        titles = {course_step.id: course_step.title for course_step in state.course.steps}
         return state.text(titles[step]) if step in titles else ""
 
     def on_resize(self) -> None:

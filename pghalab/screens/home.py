@@ -145,9 +145,14 @@ class HomeScreen(ConsoleScreen):
         self._postponed = None
         self._show()
 
+    @property
+    def _listed_course(self) -> Course:
+        state = self.console.session.state
+        return state.course if state.is_course_loaded else self._titles
+
     def _show(self) -> None:
         state = self.console.session.state
-        course = state.course or self._titles
+        course = self._listed_course
         self._repair = find_repair(state)
         self._without_engine = state.without_engine
         self._show_condition()
@@ -204,9 +209,8 @@ class HomeScreen(ConsoleScreen):
         """List the nights, once the lessons are shown."""
         from pghalab.night.listing import list_playable_nights
 
-        if (course := self.console.session.state.course) is not None:
-            self._nights = list_playable_nights(course)
-            self.app.call_from_thread(self._show)
+        self._nights = list_playable_nights(self.console.session.state.course)
+        self.app.call_from_thread(self._show)
 
     def _show_condition(self) -> None:
         self.query_one(Headline).show(self.build_headline())
@@ -214,10 +218,10 @@ class HomeScreen(ConsoleScreen):
     def action_go_on(self) -> None:
         """Open the next step."""
         session = self.console.session
-        if session.state.course is not None and not session.state.course.lessons:
+        if session.state.is_course_loaded and not session.state.course.lessons:
             self.call_later(self.run_action, "app.doctor")
             return
-        if session.state.course is None or session.state.opening:
+        if session.state.opening:
             self._postponed = self.action_go_on
             return
         place = session.state.next_step()
@@ -236,7 +240,7 @@ class HomeScreen(ConsoleScreen):
         state = self.console.session.state
         self.console.session.progress_actions.set_place(step.id)
         self._open_step(step)
-        first = state.course.first_failure if state.course is not None else None
+        first = state.course.first_failure
         if first is None or step is not first.steps[0] or state.is_done(first.steps[-1].id):
             return
         if state.backend is not None and not state.read_only and self.console.policy.allows("home.first-failure"):
@@ -246,7 +250,7 @@ class HomeScreen(ConsoleScreen):
     def _is_new(self) -> bool:
         """Whether the user has not chosen a way into the course yet."""
         state = self.console.session.state
-        if self._has_chosen or state.route in (state.course or self._titles).definition.routes:
+        if self._has_chosen or state.route in self._listed_course.definition.routes:
             return False
         if state.opening:
             # A guess, so that the first screen seldom changes when the progress is read.
@@ -256,7 +260,7 @@ class HomeScreen(ConsoleScreen):
     def _start(self) -> None:
         """Do what the first line offers, once the progress is known."""
         state = self.console.session.state
-        if state.course is None or (state.opening and state.course.lessons):
+        if not state.is_course_loaded or (state.opening and state.course.lessons):
             self._postponed = self._start
         elif self._is_new and self.console.policy.allows("home.route") and begins_with_failure(state.course):
             self.action_first_failure()
@@ -267,7 +271,7 @@ class HomeScreen(ConsoleScreen):
         """Open the lesson in which the user kills a leader, and build its cluster meanwhile."""
         session = self.console.session
         course = session.state.course
-        if course is None or session.state.opening:
+        if session.state.opening:
             self._postponed = self.action_first_failure
             return
         if (lesson := course.first_failure) is None:
@@ -283,7 +287,7 @@ class HomeScreen(ConsoleScreen):
         from pghalab.screens.dialogs import Choose
 
         state = self.console.session.state
-        if state.course is None:
+        if not state.is_course_loaded:
             self._postponed = self.action_route
             return
         course = state.course
@@ -308,7 +312,7 @@ class HomeScreen(ConsoleScreen):
     def _take_route(self, name: str) -> None:
         """Follow a route, and open its first step that is not done."""
         state = self.console.session.state
-        if state.course is None or state.opening:
+        if state.opening:
             self._postponed = partial(self._take_route, name)
             return
         self._follow_route(name)
@@ -317,7 +321,7 @@ class HomeScreen(ConsoleScreen):
 
     def action_find(self) -> None:
         """Search the answers and the lessons."""
-        if self.console.session.state.course is None:
+        if not self.console.session.state.is_course_loaded:
             self._postponed = self.action_find
             return
         self.console.open_search()
@@ -368,7 +372,6 @@ class HomeScreen(ConsoleScreen):
     def _ask_to_retake(self, step_id: str) -> None:
         session = self.console.session
         course = session.state.course
-        assert course is not None
         step = course.step(step_id)
         lesson = course.lesson_of(step_id)
 
@@ -384,7 +387,7 @@ class HomeScreen(ConsoleScreen):
 
     def _open_lesson(self, key: str) -> None:
         state = self.console.session.state
-        if state.course is None:
+        if not state.is_course_loaded:
             self._postponed = partial(self._open_lesson, key)
             return
         lesson = next((lesson for lesson in state.course.lessons if lesson.id == key), None)

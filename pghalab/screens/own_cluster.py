@@ -24,7 +24,7 @@ def offer_own_cluster(console: BaseApp, step: Step, *, again: bool = False) -> b
     state = console.session.state
     if (state.keeps_cluster and not again) or not console.policy.own_machine or console.session.task_runner.busy:
         return False
-    if state.course is None or state.lab_error is not None or not is_built_beyond(state, step):
+    if state.lab_error is not None or not is_built_beyond(state, step):
         return False
     question = _ask(console, state.course.lesson_of(step.id), console.last_press)
     console.run_worker(question, group="own cluster", exclusive=True, exit_on_error=False)
@@ -34,7 +34,7 @@ def offer_own_cluster(console: BaseApp, step: Step, *, again: bool = False) -> b
 async def _ask(console: BaseApp, lesson: Lesson, press: KeyPress) -> None:
     session = console.session
     state = console.session.state
-    assert state.course is not None and state.backend is not None
+    assert state.backend is not None
     try:
         snapshot = find_snapshot(state.course, lesson, await state.backend.lab.snapshots())
     except LabError as error:

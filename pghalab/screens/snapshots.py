@@ -117,7 +117,7 @@ async def save_snapshot(console: BaseApp) -> bool:
 async def manage_snapshots(console: BaseApp) -> bool:
     controller = console.session.snapshot_controller
     course = console.session.state.course
-    if not _is_allowed(console, console.session.task_runner.refusal()) or course is None:
+    if not _is_allowed(console, console.session.task_runner.refusal()):
         return False
     press = console.last_press
     snapshots = await controller.snapshots()

@@ -82,7 +82,7 @@ class ClusterWatcher:
             cluster = hide_story(cluster)
         course = self._state.course
         step = self._state.current_step
-        if course is not None and step:
+        if step:
             cluster = hide_other_writers(cluster, course, backend.runner.progress, course.step(step))
         self._state.cluster = cluster
 

@@ -56,7 +56,7 @@ def _is_building(state: SessionState) -> bool:
 
     A missing quorum or leader is normal then. If a start fails, its step names the cause.
     """
-    if state.course is None or not state.shown:
+    if not state.shown:
         return False
     lesson = state.course.lesson_of(state.shown)
     if lesson not in find_building_lessons(state.course):
@@ -71,7 +71,7 @@ def _is_building(state: SessionState) -> bool:
 
 def find_early_build(state: SessionState) -> Step | None:
     """Return the step that builds the missing image, if it can run while the user reads a lesson before it."""
-    if not state.lacks_image or state.course is None or not state.shown or state.running_step:
+    if not state.lacks_image or not state.shown or state.running_step:
         return None
     build = find_later_build(state.course, state.course.lesson_of(state.shown))
     return None if build is None or state.is_done(build.id) else build
@@ -86,7 +86,7 @@ def find_later_build(course: Course, lesson: Lesson) -> Step | None:
 
 def find_obstacle(state: SessionState) -> str:
     """Return why the open lesson cannot begin yet; empty if it can, or if it has nothing left to run."""
-    if not (state.shown and state.obstacle) or state.course is None:
+    if not (state.shown and state.obstacle):
         return ""
     lesson = state.course.lesson_of(state.shown)
     if not any(step.kind.acts and not state.is_done(step.id) for step in lesson.steps):

@@ -86,7 +86,7 @@ class Session:
 
     async def open(self) -> None:
         """Read the course and connect to the lab, retrying until it succeeds."""
-        if self.state.course is None:
+        if not self.state.is_course_loaded:
             await self.read_course()
         while self.state.backend is None:
             try:
@@ -116,7 +116,6 @@ class Session:
         """
         state = self.state
         before = state.course
-        assert before is not None
         course = await asyncio.to_thread(load_course, self._lessons)
         if problems := [problem for problem in course.problems if problem not in before.problems]:
             self.bus.notice(f"The saved course has mistakes. {problems[0]}", "warning")
@@ -134,7 +133,7 @@ class Session:
         """Reload the lessons whenever an author saves one, until cancelled. The built-in course does not change."""
         from pghalab.course.reading.file_watch import INTERVAL, FileWatch
 
-        if self.state.course is None or self.state.course.definition.id == BUILTIN:
+        if self.state.course.definition.id == BUILTIN:
             return
         watch = FileWatch(self.state.course.definition.path.parent)
         changed = False
@@ -147,7 +146,6 @@ class Session:
 
     async def _open_backend(self) -> None:
         state = self.state
-        assert state.course is not None
         state.backend = backend = await self._connect(state.lab_name, state.course)
         state.read_only_reason = backend.read_only_reason
         self.progress_actions.apply_pending()
@@ -291,7 +289,6 @@ class Session:
         if not place:
             self.bus.notice("No step is open. Open the step for which to prepare the lab.", "warning")
             return False
-        assert self.state.course is not None
         goal = find_goal(self.state.course, place)
         lesson = self.state.course.lesson_of(goal.id)
 
@@ -347,12 +344,10 @@ class Session:
 
     def describe_ending(self, lesson: Lesson) -> str:
         """Return what the last step of the unfinished lesson does before `lesson` can begin; empty if there is none."""
-        course = self.state.course
-        backend = self.state.backend
-        unfinished = backend.runner.find_unfinished_lesson() if backend is not None else None
-        if course is None or unfinished is None or unfinished.id == lesson.id:
+        unfinished = self.state.find_blocking_lesson(lesson)
+        if unfinished is None:
             return ""
-        end = course.step(unfinished.end)
+        end = self.state.course.step(unfinished.end)
         return self.state.text(
             f"Lesson {unfinished.number}, “{unfinished.title}”, is unfinished. Its last step runs first: "
             f"“{end.title}”.\n\n{end.prose}"

@@ -217,7 +217,7 @@ class SnapshotController:
         """Return the effect of restarting the open lesson, or the next one; raises LabError."""
         state = self._state
         lab = self._lab
-        assert state.course is not None and state.backend is not None
+        assert state.backend is not None
         next_one = state.next_step()
         if not state.current_step and next_one is None:
             raise LabError("No lesson is open.", todo="Open the lesson to restart.")
@@ -331,7 +331,7 @@ class AutoSnapshots:
         run.preparation = "saving a snapshot"
         try:
             await self.wait()
-            if (lesson := self._lesson_to_save(run.step)) and self._acts(run.step):
+            if (lesson := self._lesson_to_save(run.step)) and self._state.course.step(run.step).kind.acts:
                 await self._create(lesson)
         finally:
             run.preparation = ""
@@ -374,14 +374,10 @@ class AutoSnapshots:
             log.info("no snapshot before %s: %s", lesson, error)
             state.bus.notice(f"No snapshot was saved before this lesson: {error.what}", "warning")
 
-    def _acts(self, step_id: str) -> bool:
-        course = self._state.course
-        return course is not None and course.step(step_id).kind.acts
-
     def _lesson_to_save(self, step_id: str) -> str:
         """Return the lesson of a step if nothing was done in it and it has no snapshot yet, else an empty string."""
         state = self._state
-        if state.course is None or state.backend is None or os.environ.get(DISABLE_VARIABLE):
+        if state.backend is None or os.environ.get(DISABLE_VARIABLE):
             return ""
         lesson = state.course.lesson_of(step_id)
         acting = [step.id for step in lesson.steps if step.kind.acts]

@@ -24,6 +24,8 @@ from pghalab.lab.types import LabError
 from pghalab.session.backend import Backend
 from pghalab.session.events import Bus, NoticesChanged, StatesChanged
 
+_EMPTY_COURSE = Course(lessons=(), problems=())
+
 
 class SessionState:
     """What one console knows about one lab."""
@@ -34,9 +36,11 @@ class SessionState:
         self.read_only_reason = ""
         """Why this console cannot change the lab; empty if it can."""
         self.backend: Backend | None = None
+        """The open lab; None while it is being opened, or cannot be. Taking control replaces it."""
         self.lab_error: LabError | None = None
-        self.course: Course | None = None
-        self.statuses = StepStatuses(Course((), ()))
+        self.course = _EMPTY_COURSE
+        """Empty until the lessons are read, which is before the lab or any step opens. A reload replaces it."""
+        self.statuses = StepStatuses(self.course)
         """The latest status of each step; the runner's, once the lab is open."""
         self.obstacle = ""
         """Why the open lesson cannot begin yet; empty if it can, or if it has begun."""
@@ -76,9 +80,9 @@ class SessionState:
     @property
     def notices(self) -> list[str]:
         """Known problems with the lessons, the lab's files and the saved progress."""
-        problems = self.course.problems if self.course is not None else ()
-        lab = self.backend.notices if self.backend is not None else ()
-        return [*(f"A lesson was not loaded: {problem}" for problem in problems), *self.own_notices, *lab]
+        problems = [f"A lesson was not loaded: {problem}" for problem in self.course.problems]
+        lab_notices = self.backend.notices if self.backend is not None else ()
+        return [*problems, *self.own_notices, *lab_notices]
 
     def mark_notices_published(self) -> None:
         """Treat the current notices as known, without publishing them."""
@@ -98,6 +102,11 @@ class SessionState:
 
     # The course
 
+    @property
+    def is_course_loaded(self) -> bool:
+        """Whether the lessons are read. The first screen appears before that."""
+        return self.course is not _EMPTY_COURSE
+
     def use_statuses(self, statuses: StepStatuses) -> None:
         """Read the status of each step from here, and publish its changes."""
         self.statuses = statuses
@@ -106,7 +115,7 @@ class SessionState:
     @property
     def steps(self) -> Mapping[str, StepState]:
         """The state of each step, by id, in which only the user's work is done; none until the progress is known."""
-        if self.opening or self.course is None:
+        if self.opening:
             return {}
         return find_own_states(self.course, self.statuses.states, self.statuses.prepared)
 
@@ -160,7 +169,7 @@ class SessionState:
     def in_exercise(self) -> bool:
         """A fault that the open lesson caused is not repaired yet, so the console must not name it."""
         # Also on the screens that cover the lesson.
-        if self.course is None or not self.current_step:
+        if not self.current_step:
             return False
         running = self.backend.runner.running if self.backend is not None else ()
         return any(
@@ -170,38 +179,33 @@ class SessionState:
 
     def hides_checks(self, step: Step) -> bool:
         """Return whether the checks of a step name a fault that the user has not repaired yet."""
-        exercise = find_exercise(self.course, step) if self.course is not None and step.disrupts else None
-        if self.course is None or exercise is None or self.is_done(exercise.id):
+        exercise = find_exercise(self.course, step) if step.disrupts else None
+        if exercise is None or self.is_done(exercise.id):
             return False
         # The lesson's last step repairs what the user has left out.
         return self.is_due(self.course.lesson_of(step.id).end)
 
     def find_missing_cause(self, step: Step) -> Step | None:
         """Return the disruption or stage work that a step waits for; None if that is done, or a check fails anyway."""
-        cause = find_cause(self.course, step) if self.course is not None else None
+        cause = find_cause(self.course, step)
         if cause is None or self.is_done(cause.id):
             return None
         return None if any(result.verdict == "fails" for result in self.statuses[step.id].results) else cause
 
     def repairs_hidden_fault(self, step: Step) -> bool:
         """Return whether a step is the exercise for a fault whose cause its checks would give away."""
-        course = self.course
-        return course is not None and any(
-            find_exercise(course, cause) is step and self.hides_checks(cause)
-            for cause in course.lesson_of(step.id).steps
-        )
+        lesson = self.course.lesson_of(step.id)
+        return any(find_exercise(self.course, cause) is step and self.hides_checks(cause) for cause in lesson.steps)
 
     @property
     def is_disrupted(self) -> bool:
         """The open lesson has broken something on purpose, and is not complete yet."""
-        steps = [step for step in self._open_lesson.steps if step.kind.acts] if self._open_lesson is not None else []
+        if not self.shown:
+            return False
+        steps = [step for step in self.course.lesson_of(self.shown).steps if step.kind.acts]
         attempted = (self.running_step, *self.judged_steps)
         has_broken = any(step.disrupts and (self.is_done(step.id) or step.id in attempted) for step in steps)
         return has_broken and any(self.is_due(step.id) and not step.optional for step in steps)
-
-    @property
-    def _open_lesson(self) -> Lesson | None:
-        return self.course.lesson_of(self.shown) if self.course is not None and self.shown else None
 
     @property
     def opening(self) -> bool:
@@ -222,13 +226,13 @@ class SessionState:
 
     def _find_id(self, step_id: str) -> str:
         """Return the current id of a step; empty if the course does not have it."""
-        return "" if self.course is None else "".join(self.course.to_current_ids([step_id]))
+        return next(iter(self.course.to_current_ids([step_id])), "")
 
     def is_at_place(self, step_id: str) -> bool:
         """Return whether a step is in the lesson that the user works on."""
         course = self.course
         place = self.place
-        return course is not None and bool(place) and course.lesson_of(place) is course.lesson_of(step_id)
+        return bool(place) and course.lesson_of(place) is course.lesson_of(step_id)
 
     def find_way_back(self, step_id: str) -> tuple[Lesson, Step] | None:
         """Return where the user continues, if they only look at the lesson of this step; else None."""
@@ -236,10 +240,15 @@ class SessionState:
             return None
         return None if any(step.id == step_id for step in place[0].steps) else place
 
+    def find_blocking_lesson(self, lesson: Lesson) -> Lesson | None:
+        """Return another lesson that is unfinished, and has to end before this one can begin."""
+        if self.backend is None:
+            return None
+        unfinished = self.backend.runner.find_unfinished_lesson()
+        return None if unfinished is None or unfinished.id == lesson.id else unfinished
+
     def next_step(self) -> tuple[Lesson, Step] | None:
         """Return where to continue; None if the course is done."""
-        if self.course is None:
-            return None
         return next_step(self.course, self.steps, self.place, self.skipped, self.route)
 
     def find_neighbour(self, step: Step, by: int) -> Step | None:
@@ -247,7 +256,6 @@ class SessionState:
 
         A lesson beside the route leads back to where the user left it.
         """
-        assert self.course is not None
         route = self.course.find_route(self.route)
         lesson = self.course.lesson_of(step.id)
         lessons = route if lesson in route else (lesson,)
@@ -272,7 +280,7 @@ class SessionState:
 
     def explain_unknown(self, placeholder: str) -> str:
         """Return why the value of a placeholder is unknown: `<leader> is unknown: the cluster has no leader`."""
-        if self.course is not None and placeholder in self.course.keeping_steps:
+        if placeholder in self.course.keeping_steps:
             return self.text(describe_unknown_value(self.course, placeholder))
         reading = self.cluster.patroni
         if reading.error:
@@ -299,7 +307,7 @@ class SessionState:
     @property
     def failures(self) -> list[MeasuredFailure]:
         """The failures of the course with the figures of the steps that are done; none until the lab is open."""
-        if self.backend is None or self.course is None:
+        if self.backend is None:
             return []
         runner = self.backend.runner
 
@@ -313,7 +321,7 @@ class SessionState:
 
     def find_earlier_guess(self, step: Step) -> Prediction | None:
         """Return the user's estimate that makes a question needless; None if the question is to be asked."""
-        if self.backend is None or self.course is None or step.id == self.presented_question:
+        if self.backend is None or step.id == self.presented_question:
             return None
         repeated = find_repeated_estimate(self.course, step)
         if repeated is None or self.backend.runner.progress.record(step.id).choice is not None:
@@ -323,7 +331,6 @@ class SessionState:
 
     def predictions_at(self, step: Step) -> list[Prediction]:
         """Return the estimates to show at a step: its own, and those that it has measured."""
-        assert self.course is not None
         lesson = self.course.lesson_of(step.id)
         is_done = self.is_done(step.id)
         return [

@@ -80,7 +80,7 @@ def compare_output(state: SessionState, run: LiveRun) -> Comparison | None:
     # Imported here because the first screen does not need it.
     from pghalab.course.output_diff.compare import compare_step
 
-    if state.course is None or state.backend is None or run.how != "exited":
+    if state.backend is None or run.how != "exited":
         return None
     step = state.course.step(run.step)
     names = state.backend.runner.names
@@ -203,7 +203,7 @@ class TaskRunner:
         if refusal := self.refusal():
             self._state.bus.notice(refusal, "warning")
             return False
-        fails = self._state.course is not None and self._state.course.step(step_id).kind.fails
+        fails = self._state.course.step(step_id).kind.fails
         self.stopping = False
         self.active = self.runs[step_id] = LiveRun(step_id, fails=fails)
         self._state.running_step = step_id
@@ -214,7 +214,7 @@ class TaskRunner:
 
     def restore_run(self, step_id: str, recorded: Run | None) -> None:
         """Show the recorded run of a step, if there is one, unless a run is known."""
-        if recorded is None or step_id in self.runs or self._state.course is None:
+        if recorded is None or step_id in self.runs:
             return
         run = self.runs[step_id] = LiveRun.restore(recorded, fails=self._state.course.step(step_id).kind.fails)
         run.comparison = compare_output(self._state, run)
@@ -241,8 +241,6 @@ class TaskRunner:
             return ""
         if self.active is None:
             return self.lab_command
-        if self._state.course is None:
-            return self.active.step
         lesson = self._state.course.lesson_of(self.active.step)
         step = self._state.course.step(self.active.step)
         return self._state.text(f"{lesson.title} › {step.title}")

@@ -109,7 +109,7 @@ async def test_key_pressed_before_the_course_is_read_works_then(folder, key, scr
         await pilot.press(key)
         assert isinstance(console.app.screen, HomeScreen)
         read.set()
-        await until(pilot, lambda: session.state.course is not None)
+        await until(pilot, lambda: session.state.is_course_loaded)
         await pilot.pause()
         connected.set()
         await until(pilot, lambda: isinstance(console.app.screen, screen))

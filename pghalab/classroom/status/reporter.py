@@ -189,9 +189,10 @@ class StatusReporter:
             if self._session.state.is_done(self._step):
                 self._visits.pop(self._step, None)
             self._step = step
-            if (course := self._session.state.course) is not None and step:
-                lesson = course.lesson_of(step).id
-                self._opened_lessons += [lesson] if lesson not in self._opened_lessons else []
+            if step:
+                lesson_id = self._session.state.course.lesson_of(step).id
+                if lesson_id not in self._opened_lessons:
+                    self._opened_lessons.append(lesson_id)
         return self._visits.setdefault(step, _Visit(self._clock()))
 
     def build_status(self) -> ParticipantStatus:
@@ -202,7 +203,7 @@ class StatusReporter:
         headline = cluster_line(self._session)
         is_known = state.lab_error is None and state.cluster.nodes.value is not None
         health: Health = judge_health(state.cluster) if is_known else "unknown"
-        if course is None or not step_id:
+        if not step_id:
             return ParticipantStatus(headline=headline, health=health, help_since=self.help_since, undone=self._undone)
         step = course.step(step_id)
         lesson = course.lesson_of(step_id)
@@ -249,7 +250,7 @@ class StatusReporter:
     def _read_answers(self, lesson: Lesson) -> tuple[Answer, ...]:
         """Return all answers. Since the last call, only answers in the open lesson can have changed."""
         state = self._session.state
-        if state.backend is None or state.course is None:
+        if state.backend is None:
             return ()
         lessons = (lesson,) if self._all_answers_read else state.course.lessons
         self._all_answers_read = True

@@ -120,7 +120,6 @@ def build_entry(
     had not run yet.
     """
     course = state.course
-    assert course is not None
     lesson = course.lesson_of(step.id)
     card = step.kind.card
     text = "\n\n".join(map(state.text, list_texts(lesson, step)))
@@ -184,7 +183,6 @@ def add_results(
             question=replace(entry.question, right=kind.right, votes=votes),
             explanation=state.text(kind.explain[kind.right]),
         )
-    assert state.course is not None
     return replace(
         entry,
         measurements=tuple(

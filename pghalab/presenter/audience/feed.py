@@ -208,7 +208,7 @@ class PageFeed:
             return describe_stage_work(self.presentation)
         course = self._state.course
         running = self._state.running_step
-        if course is None or not course.to_current_ids([running]) or is_page(course.step(running)):
+        if not course.to_current_ids([running]) or is_page(course.step(running)):
             return ""
         return f"◐ {self._state.text(course.step(running).title)}…"
 
@@ -223,10 +223,10 @@ class PageFeed:
     def _build(self, step_id: str) -> PageEntry | None:
         state = self._state
         try:
-            step = state.course.step(step_id) if state.course is not None else None
+            step = state.course.step(step_id)
         except KeyError:
             return None
-        if step is None or not (is_page(step) or step_id == self._find_current() or step_id in self._built):
+        if not (is_page(step) or step_id == self._find_current() or step_id in self._built):
             return None
         run = self._tasks.runs.get(step_id)
         hidden = hides_solution(step, run, state.statuses[step_id])

@@ -99,8 +99,7 @@ class LessonScreen(PaneScreen):
 
     @property
     def course(self) -> Course:
-        """The course, which is always loaded before a lesson opens."""
-        assert self.console.session.state.course is not None
+        """The current version of the course."""
         return self.console.session.state.course
 
     @property

@@ -41,8 +41,9 @@ class LessonSearch(Provider):
 
     async def startup(self) -> None:
         """Begin to index the course. Textual cancels a running `startup` at the first key, and never repeats it."""
-        if (course := self._console.session.state.course) is not None:
-            self._indexing = asyncio.create_task(asyncio.to_thread(CourseSearch, course))
+        state = self._console.session.state
+        if state.is_course_loaded:
+            self._indexing = asyncio.create_task(asyncio.to_thread(CourseSearch, state.course))
 
     async def shutdown(self) -> None:
         """Free the index."""
@@ -52,14 +53,14 @@ class LessonSearch(Provider):
 
     async def discover(self) -> Hits:
         """Yield all questions, before anything is typed."""
-        if (course := self._console.session.state.course) is not None:
-            for entry in self._list_entries(course, _list_all_questions(course)):
-                yield DiscoveryHit(plain(entry.title), entry.open, entry.title, escape(entry.description))
+        course = self._console.session.state.course
+        for entry in self._list_entries(course, _list_all_questions(course)):
+            yield DiscoveryHit(plain(entry.title), entry.open, entry.title, escape(entry.description))
 
     async def search(self, query: str) -> Hits:
         """Yield the hits, the best one first."""
         course = self._console.session.state.course
-        if course is None or self._indexing is None:
+        if self._indexing is None:
             return
         # Each key cancels the search before it.
         index = await asyncio.shield(self._indexing)

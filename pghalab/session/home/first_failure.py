@@ -11,7 +11,8 @@ FIRST_BUILT, LAST_BUILT = "deploy", "replication"
 
 def has_ready_made_cluster(state: SessionState) -> bool:
     """Whether pghalab has built the cluster for the first failure, and the user has not begun to build one."""
-    if state.course is None or (first := state.course.first_failure) is None or state.read_only:
+    first = state.course.first_failure
+    if first is None or state.read_only:
         return False
     steps = [step for lesson in find_building_lessons(state.course) for step in lesson.steps]
     return (

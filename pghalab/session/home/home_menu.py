@@ -150,7 +150,7 @@ class HomeMenu:
 
     def _describe_start(self, *, is_new: bool) -> Entry:
         state = self._state
-        if state.course is None:
+        if not state.is_course_loaded:
             return Entry(START, "Reading the lessons…")
         if not state.course.lessons:
             return Entry(START, "No lesson could be read", summary="Press Enter for details")

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 def is_built_beyond(state: SessionState, step: Step) -> bool:
     """Return whether a preparation has done what the user would do from this step of a building lesson on."""
-    if state.course is None or state.read_only or not (ahead := _list_ahead(state.course, step)):
+    if state.read_only or not (ahead := _list_ahead(state.course, step)):
         return False
     lesson = state.course.lesson_of(step.id)
     own = state.steps

@@ -143,7 +143,7 @@ class CommandTracker:
         command.step = step
         command.cluster = state.cluster
         self._exercise_log.note_command(command)
-        if step and state.backend is not None and state.course is not None:
+        if step and state.backend is not None:
             where = state.get_target(state.course.step(step))
             target = None if find_placeholders(where.node, where.command) else where
             command.step_target = self._expected.get(step, target)
@@ -163,7 +163,7 @@ class CommandTracker:
         while not command.ended:
             await asyncio.sleep(OPEN_STEP_INTERVAL)
             printed = command.output = command.read_output()
-            if printed == previous or state.backend is None or state.course is None or state.read_only:
+            if printed == previous or state.backend is None or state.read_only:
                 continue
             previous = printed
             step = state.course.step(step_id)
@@ -180,7 +180,7 @@ class CommandTracker:
             return
         state = self._state
         step = self._state.shown
-        if command.step and command.step != step and state.course is not None:
+        if command.step and command.step != step:
             # The user has opened another step while the command ran.
             with suppress(KeyError):
                 step = command.step if _is_own(state.course.step(command.step), command) else step
@@ -196,14 +196,14 @@ class CommandTracker:
         for mistake in self._find_mistakes(step, command) if command.status else ():
             state.bus.notice(f"{mistake.problem} {mistake.todo}", "warning")
         is_unfinished = bool(step) and step == self.unfinished_step
-        if state.backend is not None and state.course is not None and not is_unfinished:
+        if state.backend is not None and not is_unfinished:
             self._background.spawn(self._evaluate(step, command), "checking a typed command")
 
     def _note_wrong_shell(self, step_id: str, command: ShellCommand) -> None:
         """Note a command in the wrong shell without waiting for the checks, which a stopped service makes slow."""
         state = self._state
         target = command.step_target
-        if state.course is None or target is None or not step_id or state.is_done(step_id):
+        if target is None or not step_id or state.is_done(step_id):
             return
         step = state.course.step(step_id)
         if is_misplaced(step, target, command) and not may_count_anywhere(step, command):
@@ -216,7 +216,7 @@ class CommandTracker:
         # While a step runs, its checks would see an intermediate state.
         await self._task_runner.wait()
         state = self._state
-        if state.backend is None or state.course is None:
+        if state.backend is None:
             return
         if not step_id:
             self._step_watcher.check_soon()
@@ -335,7 +335,7 @@ class CommandTracker:
         """Report that the step's own command was typed on the wrong node or as the wrong user."""
         state = self._state
         command = self.misplaced_commands.get(step_id)
-        if command is None or state.course is None or state.is_done(step_id):
+        if command is None or state.is_done(step_id):
             return ()
         # Imported here because the first screen does not need it.
         from pghalab.course.diagnostics import Diagnosis
@@ -376,7 +376,7 @@ class CommandTracker:
         course = self._state.course
         backend = self._state.backend
         run = self._task_runner.runs.get(step_id)
-        if course is None or backend is None or (run is not None and run.awaits_effect):
+        if backend is None or (run is not None and run.awaits_effect):
             return
         step = course.step(step_id)
         patience = step.max_wait() + EFFECT_SECONDS

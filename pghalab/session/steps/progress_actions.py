@@ -73,7 +73,7 @@ class ProgressActions:
     def work_on(self, step_id: str) -> None:
         """Move the user's place into the lesson of a step: to the open step if it is there, or else to this one."""
         state = self._state
-        if state.course is None or state.is_at_place(step_id):
+        if state.is_at_place(step_id):
             return
         current = state.current_step
         is_open = bool(current) and state.course.lesson_of(current) is state.course.lesson_of(step_id)
@@ -87,7 +87,7 @@ class ProgressActions:
     def _on_event(self, event: SessionEvent) -> None:
         """Move the user's place to the open lesson once they run a step, type its command, or answer a question."""
         state = self._state
-        if state.course is None or state.backend is None or not state.shown:
+        if state.backend is None or not state.shown:
             return
         match event:
             case TaskStarted() if state.running_step:
@@ -106,7 +106,7 @@ class ProgressActions:
         """Choose a route, and continue on it instead of in a lesson beside it; empty for the whole course."""
         state = self._state
         state.route = route
-        if not route or state.course is None or (place := state.next_step()) is None:
+        if not route or (place := state.next_step()) is None:
             return
         if place[0] not in state.course.find_route(route):
             todo = next_step(state.course, state.steps, "", state.skipped, route)
@@ -167,9 +167,8 @@ class ProgressActions:
 
     def answer(self, step_id: str, choice: int) -> bool:
         """Answer a question; return whether the answer is right, and False while that is hidden."""
-        course = self._state.course
         hidden = self._state.hides_answer(step_id)
-        question = course.step(step_id).kind if course else None
+        question = self._state.course.step(step_id).kind
         right = isinstance(question, QuestionStep) and question.right == choice and not hidden
 
         def save(runner: Runner) -> None:
@@ -210,7 +209,7 @@ class ProgressActions:
         Return False, with a notice, if that is not possible now.
         """
         state = self._state
-        if (refusal := self._task_runner.refusal()) or state.backend is None or state.course is None:
+        if (refusal := self._task_runner.refusal()) or state.backend is None:
             state.bus.notice(refusal, "warning")
             return False
         steps = [step.id for step in (lesson or state.course).steps]

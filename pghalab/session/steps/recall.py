@@ -14,7 +14,7 @@ from pghalab.session.steps.step_command import StepCommand
 
 def save_typed(state: SessionState, step: Step, run: Run) -> None:
     """Save which listed commands the user has typed at a step. One that has failed was not typed correctly."""
-    if state.backend is None or state.course is None or state.read_only or not run.well:
+    if state.backend is None or state.read_only or not run.well:
         return
     progress = state.backend.runner.progress
     record = progress.record(step.id)
@@ -27,7 +27,7 @@ def ask_for_known(state: SessionState, step: Step, command: StepCommand) -> Step
 
     The step itself does not count, or its command would vanish after an attempt on the wrong node.
     """
-    if state.backend is None or state.course is None or state.recorded or state.is_done(step.id):
+    if state.backend is None or state.recorded or state.is_done(step.id):
         return command
     by_heart = state.course.definition.by_heart
     progress = state.backend.runner.progress

@@ -139,15 +139,12 @@ class StageWork:
 
     def _needs_preparation(self, lesson: Lesson) -> bool:
         """Return whether the open lesson cannot begin yet, and nothing is running that could change that."""
-        backend = self._state.backend
-        unfinished = backend.runner.find_unfinished_lesson() if backend is not None else None
-        is_blocked = bool(find_obstacle(self._state)) or (unfinished is not None and unfinished.id != lesson.id)
+        is_blocked = bool(find_obstacle(self._state)) or self._state.find_blocking_lesson(lesson) is not None
         return is_blocked and not self._task_runner.busy
 
     def get_progress(self, page: Step) -> StageProgress | None:
         """Return the state of the stage work to show on a page; None if there is none."""
         course = self._state.course
-        assert course is not None
         if self._queue and self._queue[0] != page.id:
             is_running = self._state.running_step == self._queue[0]
             return StageProgress(course.step(self._queue[0]), "running" if is_running else "queued")
@@ -185,7 +182,6 @@ class StageWork:
         await self._idle.wait()
 
     def _get_lesson(self, step: Step) -> Lesson:
-        assert self._state.course is not None
         return self._state.course.lesson_of(step.id)
 
     def _list_before(self, lesson: Lesson, page: Step | None) -> list[Step]:
@@ -228,7 +224,6 @@ class StageWork:
     def _has_left_lesson(self) -> bool:
         course = self._state.course
         current = self._state.current_step
-        assert course is not None
         return bool(current) and course.lesson_of(current) is not course.lesson_of(self._page)
 
     def _run_next(self) -> None:

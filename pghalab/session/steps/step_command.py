@@ -45,7 +45,7 @@ def find_command(state: SessionState, step: Step, run: LiveRun | None, running: 
     target = state.get_target(step)
     if not target.command:
         return StepCommand()
-    known = (*PLACEHOLDERS, *(state.course.keeping_steps if state.course is not None else ()))
+    known = (*PLACEHOLDERS, *state.course.keeping_steps)
     unknown = sorted(find_placeholders(target.node, target.command).intersection(known))
     # As manual pages write them: `<leader>`.
     names = {name: f"<{name}>" for name in unknown}

@@ -123,7 +123,6 @@ class StepWatcher:
                 await self.check_now(step_id)
 
     def _is_checked_anyway(self, step_id: str) -> bool:
-        assert self._state.course is not None
         return step_id == self._state.shown and _can_recheck(self._state.course.step(step_id))
 
     def _is_undecided(self, step_id: str) -> bool:
@@ -141,7 +140,7 @@ class StepWatcher:
         if time.monotonic() - attempt.ended_at >= MAX_LATE_EFFECT_SECONDS:
             return False
         lesson = runner.course.lesson_of(step_id)
-        if list_stage_work(state, lesson, step) or self._find_other_lesson(lesson) is not None:
+        if list_stage_work(state, lesson, step) or state.find_blocking_lesson(lesson) is not None:
             return False
         if self._is_checked_anyway(step_id):
             return True
@@ -166,13 +165,14 @@ class StepWatcher:
     async def check_open_step(self) -> None:
         """Check the open step if that can complete it, and find out whether its lesson can begin."""
         state = self._state
-        if state.course is None or not state.shown or state.paused or state.read_only or state.lab_error is not None:
+        if not state.shown or state.paused or state.read_only or state.lab_error is not None:
             return
         step = state.course.step(state.shown)
         lesson = state.course.lesson_of(state.shown)
         # Before its stage work, the checks of an exercise pass because nothing is broken yet.
         can_be_done = (_can_recheck(step) or self._is_awaited(step)) and not list_stage_work(state, lesson, step)
-        if can_be_done and not state.is_done(step.id) and self._find_other_lesson(lesson) is None:
+        # The changes of an unfinished lesson could complete steps that were never run.
+        if can_be_done and not state.is_done(step.id) and state.find_blocking_lesson(lesson) is None:
             await self.check_now(step.id)
         if lesson.id != self._checked_lesson:
             self._checked_lesson = lesson.id
@@ -189,7 +189,7 @@ class StepWatcher:
         """Return whether the image is known to be missing, in a lesson that leads to its build."""
         course = self._state.course
         backend = self._state.backend
-        assert course is not None and backend is not None
+        assert backend is not None
         build = find_later_build(course, lesson)
         if build is None or self._state.is_done(build.id) or self._state.without_engine or self._state.recorded:
             return False
@@ -201,12 +201,6 @@ class StepWatcher:
         ended = step.id == self._awaited_step and time.monotonic() < self._awaited_until
         return ended or isinstance(step.kind, WaitStep) or step.kind.exercise
 
-    def _find_other_lesson(self, lesson: Lesson) -> Lesson | None:
-        """Return another lesson that is unfinished. Its changes could complete steps that were never run."""
-        backend = self._state.backend
-        unfinished = backend.runner.find_unfinished_lesson() if backend is not None else None
-        return None if unfinished is None or unfinished.id == lesson.id else unfinished
-
     async def _find_obstacle(self, lesson: Lesson) -> str:
         """Return why a lesson cannot begin yet; empty if it can, or if it has begun."""
         # Imported here because the first screen does not need it.
@@ -214,9 +208,9 @@ class StepWatcher:
 
         course = self._state.course
         backend = self._state.backend
-        assert course is not None and backend is not None
+        assert backend is not None
         await backend.runner.identity.check_removed()
-        if (unfinished := self._find_other_lesson(lesson)) is not None:
+        if (unfinished := self._state.find_blocking_lesson(lesson)) is not None:
             return self._state.text(f"The lesson “{unfinished.title}” is unfinished")
         condition = find_condition(course, lesson)
         if condition is None or has_begun(backend.runner.progress, lesson):

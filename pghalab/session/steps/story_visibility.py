@@ -18,7 +18,7 @@ def is_story_secret(state: SessionState) -> bool:
     """Return whether the user is to find or predict what the story would show."""
     if state.presented_question or state.in_exercise or state.lab_name == NIGHT_LAB:
         return True
-    if state.course is None or not state.current_step:
+    if not state.current_step:
         return False
     step = state.course.step(state.current_step)
     if isinstance(step.kind, (QuestionStep, EstimateStep)) and not state.is_done(step.id):

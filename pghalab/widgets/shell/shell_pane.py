@@ -290,7 +290,7 @@ class ShellPane(Vertical):
     def _describe_tracking(self) -> str:
         """Describe how the step is still recognized as done."""
         state = self._session.state
-        if state.course is not None and state.shown and state.course.step(state.shown).reads_output:
+        if state.shown and state.course.step(state.shown).reads_output:
             return "Exit it first: this step checks the output of its command."
         return "The step is still checked."
 
