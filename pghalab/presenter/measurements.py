@@ -103,8 +103,7 @@ def build_measurement(
     `estimates` and `votes` are the audience's, by the step that asked for them.
     """
     course = state.course
-    assert state.backend is not None
-    record = state.backend.runner.progress.record(step.id)
+    record = state.get_record(step.id)
     output = (record.output or "") if state.is_done(step.id) else ""
     saved = Figures(record.outage, record.lost) if state.is_done(step.id) else Figures()
     figures = _list_report_figures(course, step, read_figures(saved, output))

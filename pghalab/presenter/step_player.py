@@ -230,9 +230,7 @@ class StepPlayer:
         if is_typed(step):
             self._on_phase("typing")
         await session.auto_snapshots.wait()
-        if session.state.backend is None or session.state.read_only:
-            raise LabError(session.task_runner.refusal())
-        runner = session.state.backend.runner
+        runner = self._require_runner()
         where = await self._fetch_needed_target(runner, step)
         if refusal := await runner.find_refusal(step.id):
             raise LabError(refusal)
@@ -263,6 +261,13 @@ class StepPlayer:
         else:
             self._on_phase("ready")
 
+    def _require_runner(self) -> Runner:
+        """Return the current runner; raises LabError if the lab is not open, or another console controls it."""
+        state = self._session.state
+        if state.backend is None or state.read_only:
+            raise LabError(self._session.task_runner.refusal())
+        return state.backend.runner
+
     async def _fetch_needed_target(self, runner: Runner, step: Step) -> CommandTarget:
         target = await runner.fetch_target(step)
         if self._session.state.recorded:
@@ -280,8 +285,7 @@ class StepPlayer:
 
     async def _enter(self, step: Step) -> None:
         session = self._session
-        assert session.state.backend is not None
-        runner = session.state.backend.runner
+        runner = self._require_runner()
         # Check again: minutes may have passed since the command was typed.
         if refusal := await runner.find_refusal(step.id):
             raise LabError(refusal)

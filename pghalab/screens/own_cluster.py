@@ -14,6 +14,7 @@ if TYPE_CHECKING:
 
     from pghalab.lab.snapshots.store import SnapshotInfo
     from pghalab.screens.base_app import BaseApp, KeyPress
+    from pghalab.session.backend import Backend
 
 
 def offer_own_cluster(console: BaseApp, step: Step, *, again: bool = False) -> bool:
@@ -24,19 +25,18 @@ def offer_own_cluster(console: BaseApp, step: Step, *, again: bool = False) -> b
     state = console.session.state
     if (state.keeps_cluster and not again) or not console.policy.own_machine or console.session.task_runner.busy:
         return False
-    if state.lab_error is not None or not is_built_beyond(state, step):
+    if state.backend is None or state.lab_error is not None or not is_built_beyond(state, step):
         return False
-    question = _ask(console, state.course.lesson_of(step.id), console.last_press)
+    question = _ask(console, state.backend, state.course.lesson_of(step.id), console.last_press)
     console.run_worker(question, group="own cluster", exclusive=True, exit_on_error=False)
     return True
 
 
-async def _ask(console: BaseApp, lesson: Lesson, press: KeyPress) -> None:
+async def _ask(console: BaseApp, backend: Backend, lesson: Lesson, press: KeyPress) -> None:
     session = console.session
     state = console.session.state
-    assert state.backend is not None
     try:
-        snapshot = find_snapshot(state.course, lesson, await state.backend.lab.snapshots())
+        snapshot = find_snapshot(state.course, lesson, await backend.lab.snapshots())
     except LabError as error:
         # The user can still read the lesson.
         state.keeps_cluster = True
@@ -45,10 +45,10 @@ async def _ask(console: BaseApp, lesson: Lesson, press: KeyPress) -> None:
     if console.last_press != press:
         # The dialog would take keys that were meant for the lesson. The next Enter asks again.
         return
-    state.keeps_cluster, unfinished = True, state.backend.runner.find_unfinished_lesson()
+    state.keeps_cluster, unfinished = True, backend.runner.find_unfinished_lesson()
     answer = await console.push_screen_wait(_create_dialog(snapshot, unfinished))
     if answer == "restore" and snapshot is not None:
-        keep = list_lasting_steps(state.backend.runner)
+        keep = list_lasting_steps(backend.runner)
         has_started = session.snapshot_controller.restore_lesson(snapshot.name, lesson, keep)
     else:
         has_started = answer in (True, "new") and session.replace_lab(lesson)

@@ -154,7 +154,7 @@ class Session:
         self.bus.publish(LabOpened())
         self._background.spawn(self.cluster_watcher.run(backend), "watch")
         self._background.spawn(self._keep_open(backend), "open")
-        self._background.spawn(self.step_watcher.run(), "checking the open step")
+        self._background.spawn(self.step_watcher.run(backend), "checking the open step")
         self._background.spawn(self.watch_course(), "watching the lessons")
         if backend.read_only_reason:
             self._background.spawn(self._wait_for_other_console(backend), "waiting for the controlling console")

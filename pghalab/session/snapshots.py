@@ -9,6 +9,7 @@ import os
 import time
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -211,24 +212,26 @@ class SnapshotController:
 
     async def snapshots(self) -> Sequence[SnapshotInfo]:
         """Return the lab's snapshots, oldest first; raises LabError."""
-        return await self._lab.snapshots()
+        return await self._require_backend().lab.snapshots()
 
     async def plan_restart(self) -> LessonRestart:
         """Return the effect of restarting the open lesson, or the next one; raises LabError."""
         state = self._state
-        lab = self._lab
-        assert state.backend is not None
-        next_one = state.next_step()
-        if not state.current_step and next_one is None:
+        backend = self._require_backend()
+        if state.current_step:
+            lesson = state.course.lesson_of(state.current_step)
+        elif (place := state.next_step()) is not None:
+            lesson, _ = place
+        else:
             raise LabError("No lesson is open.", todo="Open the lesson to restart.")
-        lesson = state.course.lesson_of(state.current_step) if state.current_step or next_one is None else next_one[0]
-        return plan_restart(state.course, lesson, state.backend.runner.progress.done(), await lab.snapshots())
+        return plan_restart(state.course, lesson, backend.runner.progress.done(), await backend.lab.snapshots())
 
-    @property
-    def _lab(self) -> SessionLab:
-        if (refusal := self._task_runner.refusal()) or self._state.backend is None:
+    def _require_backend(self) -> Backend:
+        """Return the open lab; raises LabError if no task can start now."""
+        refusal = self._task_runner.refusal()
+        if refusal or self._state.backend is None:
             raise LabError(refusal)
-        return self._state.backend.lab
+        return self._state.backend
 
     def save(self, name: str, *, replace_existing: bool = False) -> bool:
         """Save a snapshot, named after the time if `name` is empty."""
@@ -247,20 +250,22 @@ class SnapshotController:
     def restore(self, name: str) -> bool:
         """Restore a snapshot and the progress saved with it."""
         return self._task_runner.run_lab_command(
-            f"Restore {name}", lambda backend, report: restore(backend.lab, name, self._restore_progress, report)
+            f"Restore {name}",
+            lambda backend, report: restore(backend.lab, name, partial(self._restore_progress, backend), report),
         )
 
     def restore_lesson(self, name: str, lesson: Lesson, keep: Collection[str]) -> bool:
         """Restore the snapshot from before a lesson. Finished steps in `keep` stay done."""
 
-        def restore_progress(place: CoursePosition) -> Sequence[str]:
+        def restore_progress(backend: Backend, place: CoursePosition) -> Sequence[str]:
             now = self._auto_snapshots.position()
             done = (*(place.done or ()), *(step for step in now.done or () if step in keep))
             values = {**now.values, **place.values}
-            return self._restore_progress(replace(place, last=lesson.steps[0].id, done=done, values=values))
+            return self._restore_progress(backend, replace(place, last=lesson.steps[0].id, done=done, values=values))
 
         return self._task_runner.run_lab_command(
-            f"Restore {name}", lambda backend, report: restore(backend.lab, name, restore_progress, report)
+            f"Restore {name}",
+            lambda backend, report: restore(backend.lab, name, partial(restore_progress, backend), report),
         )
 
     def remove(self, name: str) -> bool:
@@ -269,9 +274,8 @@ class SnapshotController:
             f"Remove snapshot {name}", lambda backend, report: backend.lab.snapshot(name, report, remove=True)
         )
 
-    def _restore_progress(self, place: CoursePosition) -> Sequence[str]:
-        assert self._state.backend is not None
-        runner = self._state.backend.runner
+    def _restore_progress(self, backend: Backend, place: CoursePosition) -> Sequence[str]:
+        runner = backend.runner
         steps = runner.tracker.reset_to(place.done or (), place.last, place.values, place.prepared)
         self._auto_snapshots.lab_restored(place.before)
         # Failed runs of other steps are undone too.
@@ -309,10 +313,9 @@ class AutoSnapshots:
         """Return the user's position in the course; `before` is the lesson about to begin."""
         from pghalab.lab.snapshots.store import CoursePosition
 
-        runner = self._state.backend.runner if self._state.backend is not None else None
-        if runner is None:
+        if self._state.backend is None:
             return CoursePosition(before, self._state.current_step)
-        progress = runner.progress
+        progress = self._state.backend.runner.progress
         # A lesson can begin in a shell, before the user's place has moved to it.
         last = self._state.current_step if before or not progress.last else progress.last
         return CoursePosition(before, last, progress.done(), progress.values(), progress.prepared())
@@ -326,13 +329,13 @@ class AutoSnapshots:
         """After a restore, save snapshots again before all lessons except `before`."""
         self._saved_lessons = {before} - {""}
 
-    async def save_before_step(self, run: LiveRun) -> None:
+    async def save_before_step(self, backend: Backend, run: LiveRun) -> None:
         """Save a snapshot before a step if its lesson begins with it; a failure is only reported."""
         run.preparation = "saving a snapshot"
         try:
             await self.wait()
             if (lesson := self._lesson_to_save(run.step)) and self._state.course.step(run.step).kind.acts:
-                await self._create(lesson)
+                await self._create(backend.lab, lesson)
         finally:
             run.preparation = ""
 
@@ -340,16 +343,17 @@ class AutoSnapshots:
         """Save a snapshot when the user enters a shell, because the lesson may begin there."""
         state = self._state
         if state.backend is not None and not state.read_only and (lesson := self._lesson_to_save(step_id)):
-            self._task = self._background.spawn(self._create(lesson, announce=True), "saving a snapshot")
+            self._task = self._background.spawn(
+                self._create(state.backend.lab, lesson, announce=True), "saving a snapshot"
+            )
 
     async def wait(self) -> None:
         """Wait until no snapshot is being saved."""
         if self._task is not None and not self._task.done():
             await asyncio.wait([self._task])
 
-    async def _create(self, lesson: str, *, announce: bool = False) -> None:
+    async def _create(self, lab: SessionLab, lesson: str, *, announce: bool = False) -> None:
         state = self._state
-        assert state.backend is not None
         if refusal := self.refusal():
             state.bus.notice(f"No snapshot was saved before this lesson: {refusal}", "warning")
             return
@@ -357,16 +361,16 @@ class AutoSnapshots:
         self._saved_lessons.add(lesson)
         try:
             # There is nothing to save unless all nodes are running.
-            containers = await state.backend.lab.containers()
+            containers = await lab.containers()
             if not containers or {container.state for container in containers} != {"running"}:
                 self._saved_lessons.discard(lesson)
                 return
-            if any(snapshot.origin and snapshot.before == lesson for snapshot in await state.backend.lab.snapshots()):
+            if any(snapshot.origin and snapshot.before == lesson for snapshot in await lab.snapshots()):
                 # The lab of a class was moved to this lesson, and still has the snapshot.
                 return
             if announce:
                 state.bus.notice("Saving a snapshot before this lesson. The nodes pause for a moment.")
-            await state.backend.lab.snapshot(place=self.position(lesson))
+            await lab.snapshot(place=self.position(lesson))
         except asyncio.CancelledError:
             self._saved_lessons.discard(lesson)
             raise
@@ -377,7 +381,7 @@ class AutoSnapshots:
     def _lesson_to_save(self, step_id: str) -> str:
         """Return the lesson of a step if nothing was done in it and it has no snapshot yet, else an empty string."""
         state = self._state
-        if state.backend is None or os.environ.get(DISABLE_VARIABLE):
+        if os.environ.get(DISABLE_VARIABLE):
             return ""
         lesson = state.course.lesson_of(step_id)
         acting = [step.id for step in lesson.steps if step.kind.acts]

@@ -18,6 +18,7 @@ from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.course_progress import find_own_states, next_step
 from pghalab.course.progress.exercises import describe_effort, find_effort
 from pghalab.course.progress.lesson_progress import find_cause, find_exercise
+from pghalab.course.progress.progress import Record
 from pghalab.course.progress.step_status import StepStatuses
 from pghalab.course.steps import CommandTarget
 from pghalab.lab.types import LabError
@@ -119,15 +120,17 @@ class SessionState:
             return {}
         return find_own_states(self.course, self.statuses.states, self.statuses.prepared)
 
+    def get_record(self, step_id: str) -> Record:
+        """Return the saved progress of a step, for reading. It is empty until the lab is open."""
+        return Record() if self.backend is None else self.backend.runner.progress.record(step_id)
+
     def is_done(self, step_id: str) -> bool:
         """Return whether a step is done, by the user or by a preparation."""
         return self.statuses[step_id].done
 
     def is_due(self, step_id: str) -> bool:
         """Return whether a step still has to run: it is not done, or it has to put everything back once more."""
-        if not self.is_done(step_id):
-            return True
-        return self.backend is not None and self.backend.runner.progress.record(step_id).is_due_again
+        return not self.is_done(step_id) or self.get_record(step_id).is_due_again
 
     def hides_answer(self, step_id: str) -> bool:
         """Return whether the right answer to a question is not shown yet, because the instructor presents it."""
@@ -321,10 +324,10 @@ class SessionState:
 
     def find_earlier_guess(self, step: Step) -> Prediction | None:
         """Return the user's estimate that makes a question needless; None if the question is to be asked."""
-        if self.backend is None or step.id == self.presented_question:
+        if step.id == self.presented_question:
             return None
         repeated = find_repeated_estimate(self.course, step)
-        if repeated is None or self.backend.runner.progress.record(step.id).choice is not None:
+        if repeated is None or self.get_record(step.id).choice is not None:
             return None
         predictions = self.predictions(self.course.lesson_of(repeated.id))
         return next((guess for guess in predictions if guess.step == repeated.id and guess.estimate is not None), None)
@@ -343,10 +346,7 @@ class SessionState:
     @property
     def skipped(self) -> set[str]:
         """The steps that the learner skipped."""
-        if self.backend is None:
-            return set()
-        runner = self.backend.runner
-        return {step.id for step in runner.course.steps if runner.progress.record(step.id).skipped}
+        return {step.id for step in self.course.steps if self.get_record(step.id).skipped}
 
     def text(self, text: str) -> str:
         """Return lesson text with the lab's own names, the cluster's current members and the kept values."""

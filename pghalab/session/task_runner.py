@@ -9,6 +9,7 @@ import time
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import TYPE_CHECKING, Any
 
+from pghalab.cluster.models import ClusterState
 from pghalab.course.events import ChecksSeen, CommandEnded
 from pghalab.course.run import Run
 from pghalab.lab.host.files import disk_full_error
@@ -30,6 +31,7 @@ from pghalab.session.state import SessionState
 
 if TYPE_CHECKING:
     from pghalab.course.output_diff.models import Comparison
+    from pghalab.course.running.runner import Runner
 
 _log = logging.getLogger(__name__)
 
@@ -72,7 +74,7 @@ class Background:
             self._bus.notice(f"{name}: {type(error).__name__}: {error}; more in the log.", "error")
 
 
-def compare_output(state: SessionState, run: LiveRun) -> Comparison | None:
+def compare_output(runner: Runner, run: LiveRun, cluster: ClusterState) -> Comparison | None:
     """Compare a run's output with the expected output.
 
     None if the command did not finish, or the step expects no output.
@@ -80,11 +82,10 @@ def compare_output(state: SessionState, run: LiveRun) -> Comparison | None:
     # Imported here because the first screen does not need it.
     from pghalab.course.output_diff.compare import compare_step
 
-    if state.backend is None or run.how != "exited":
+    if run.how != "exited":
         return None
-    step = state.course.step(run.step)
-    names = state.backend.runner.names
-    return compare_step(step, run.buffer.lines, names, state.cluster.nodes.value or (), typed=run.typed)
+    step = runner.course.step(run.step)
+    return compare_step(step, run.buffer.lines, runner.names, cluster.nodes.value or (), typed=run.typed)
 
 
 UPDATE_SECONDS = 0.2
@@ -138,7 +139,7 @@ class TaskRunner:
         self,
         state: SessionState,
         cluster_watcher: ClusterWatcher,
-        before_step: Callable[[LiveRun], Awaitable[None]],
+        before_step: Callable[[Backend, LiveRun], Awaitable[None]],
     ) -> None:
         """`before_step` is awaited before each step."""
         self._state = state
@@ -186,6 +187,13 @@ class TaskRunner:
         advice = "Wait until it is done." if self.active is None else "Stop it first."
         return f"{self.running} is still running. {advice}"
 
+    def request_backend(self, *, changes: bool = True) -> Backend | None:
+        """Return the open lab for a new task; None, with a notice, if no task can start now."""
+        if refusal := self.refusal(changes=changes):
+            self._state.bus.notice(refusal, "warning")
+            return None
+        return self._state.backend
+
     def run_step(
         self,
         step_id: str,
@@ -200,24 +208,27 @@ class TaskRunner:
         `free_subnet`: use the next free subnet. `without`: start although these nodes cannot be reached, and may hold
         rows that no other node has.
         """
-        if refusal := self.refusal():
-            self._state.bus.notice(refusal, "warning")
+        backend = self.request_backend()
+        if backend is None:
             return False
         fails = self._state.course.step(step_id).kind.fails
         self.stopping = False
         self.active = self.runs[step_id] = LiveRun(step_id, fails=fails)
         self._state.running_step = step_id
-        run = self._run_step(self.active, command=command, again=again, free_subnet=free_subnet, without=without)
+        run = self._run_step(
+            backend, self.active, command=command, again=again, free_subnet=free_subnet, without=without
+        )
         self._task = asyncio.create_task(run, name=f"step {step_id}")
         self._state.bus.publish(TaskStarted())
         return True
 
-    def restore_run(self, step_id: str, recorded: Run | None) -> None:
+    def restore_run(self, runner: Runner, step_id: str, recorded: Run | None) -> None:
         """Show the recorded run of a step, if there is one, unless a run is known."""
         if recorded is None or step_id in self.runs:
             return
-        run = self.runs[step_id] = LiveRun.restore(recorded, fails=self._state.course.step(step_id).kind.fails)
-        run.comparison = compare_output(self._state, run)
+        run = LiveRun.restore(recorded, fails=runner.course.step(step_id).kind.fails)
+        self.runs[step_id] = run
+        run.comparison = compare_output(runner, run, self._state.cluster)
 
     def stop(self) -> None:
         """Stop the current task and every process that it started."""
@@ -259,20 +270,21 @@ class TaskRunner:
         preparation = f"{self.active.preparation} · " if self.active.preparation else ""
         return f"◐ {name} · {preparation}{self.active.elapsed:.0f} s{format_progress(self.active.progress)}"
 
-    async def _run_step(self, run: LiveRun, **options: Any) -> None:
-        assert self._state.backend is not None
-        events = self._state.backend.runner.run(run.step, confirm=self._confirm, **options)
+    async def _run_step(self, backend: Backend, run: LiveRun, **options: Any) -> None:
+        events = backend.runner.run(run.step, confirm=self._confirm, **options)
         updates = _Throttle(lambda: self._state.bus.publish(RunProgressed()))
         try:
-            await self._before_step(run)
+            await self._before_step(backend, run)
             async with contextlib.aclosing(events):
                 async for event in events:
                     run.apply(event)
                     if isinstance(event, CommandEnded):
                         # In a thread, because comparing long output would block the keys.
-                        run.comparison = await asyncio.to_thread(compare_output, self._state, run)
+                        run.comparison = await asyncio.to_thread(
+                            compare_output, backend.runner, run, self._state.cluster
+                        )
                         if run.comparison is not None:
-                            self._state.backend.runner.journal.record_comparison(run.step, run.comparison)
+                            backend.runner.journal.record_comparison(run.step, run.comparison)
                         self._cluster_watcher.refresh()
                         updates.now()
                     elif isinstance(event, ChecksSeen):
@@ -312,9 +324,8 @@ class TaskRunner:
 
         `changes`: the command changes the lab.
         """
-        backend = self._state.backend
-        if (refusal := self.refusal(changes=changes)) or backend is None:
-            self._state.bus.notice(refusal, "warning")
+        backend = self.request_backend(changes=changes)
+        if backend is None:
             return False
         self.stopping = False
         self.lab_command, self.lab_output, self.lab_result, self.lab_progress = title, OutputBuffer(), None, None

@@ -25,7 +25,7 @@ async def test_existing_image_is_not_offered(folder):
     console.lab.versions = {"postgresql": "17.11"}
     async with console.app.run_test(size=(80, 24)) as pilot:
         await at_step(console, pilot, "quorum-formula")
-        await console.app.session.step_watcher.check_open_step()
+        await console.app.session.step_watcher.check_open_step(console.app.session.state.backend)
         assert repair.find_early_build(console.app.session.state) is None
 
 

@@ -222,8 +222,7 @@ class StatusReporter:
         state = self._session.state
         undone = []
         self._failed = {step for step in self._failed if not state.is_done(step)}
-        runner = None if state.backend is None else state.backend.runner
-        running = () if runner is None else runner.running
+        running = () if state.backend is None else state.backend.runner.running
         has_started = is_ahead = False
         for lesson in course.teaching_order:
             has_started = has_started or lesson.id in self._opened_lessons[:1]
@@ -237,7 +236,7 @@ class StatusReporter:
                 if step.id not in required or step is open_step or state.is_done(step.id) or step.id in running:
                     continue
                 # A step that ran in an earlier console may have been interrupted.
-                failed = step.id in self._failed or (runner is not None and bool(runner.progress.record(step.id).ran))
+                failed = step.id in self._failed or bool(state.get_record(step.id).ran)
                 if failed or skipped:
                     undone.append(UndoneStep(step.id, f"{lesson.number} {state.text(step.title)}", failed))
         return tuple(undone)
@@ -269,7 +268,6 @@ class StatusReporter:
 
     def _read_choice(self, step: Step) -> Answer:
         """Return the first answer to a question: many learners then choose until they are right."""
-        backend = self._session.state.backend
-        if backend is None or not isinstance(step.kind, QuestionStep):
+        if not isinstance(step.kind, QuestionStep):
             return Answer(step.id)
-        return Answer(step.id, backend.runner.progress.record(step.id).first_answer)
+        return Answer(step.id, self._session.state.get_record(step.id).first_answer)

@@ -23,6 +23,7 @@ from pghalab.course.run import split_command
 from pghalab.course.steps import AS_POSTGRES, CommandTarget
 from pghalab.course.templating import find_placeholders
 from pghalab.lab.types import CommandResult
+from pghalab.session.backend import Backend
 from pghalab.session.cluster_watcher import ClusterWatcher
 from pghalab.session.events import (
     CommandTyped,
@@ -119,11 +120,15 @@ class CommandTracker:
 
     def judge_unseen(self, step: Step) -> None:
         """Decide by its checks whether a step is done after a command that its shell did not report."""
-        run = self._task_runner.runs[step.id] = LiveRun(step.id, fails=step.kind.fails)
-        self._background.spawn(self._judge_unseen(run), "checking a command")
+        backend = self._state.backend
+        if backend is None:
+            return
+        run = LiveRun(step.id, fails=step.kind.fails)
+        self._task_runner.runs[step.id] = run
+        self._background.spawn(self._judge_unseen(backend, run), "checking a command")
 
-    async def _judge_unseen(self, run: LiveRun) -> None:
-        await self._follow_judgement(run, None, "", 0.0)
+    async def _judge_unseen(self, backend: Backend, run: LiveRun) -> None:
+        await self._follow_judgement(backend, run, None, "", 0.0)
 
     def find_running(self, step: Step) -> ShellCommand | None:
         """Return the step's own command if it runs in a shell now."""
@@ -170,7 +175,7 @@ class CommandTracker:
             if state.is_done(step_id) or command.ended:
                 return
             where = state.get_target(step)
-            if (matching := await self._match_output(step, command, where.command)) is not None:
+            if (matching := await self._match_output(state.backend, step, command, where.command)) is not None:
                 self._matching_output[step_id] = command, matching
                 await self._step_watcher.check_now(step_id)
 
@@ -216,7 +221,8 @@ class CommandTracker:
         # While a step runs, its checks would see an intermediate state.
         await self._task_runner.wait()
         state = self._state
-        if state.backend is None:
+        backend = state.backend
+        if backend is None:
             return
         if not step_id:
             self._step_watcher.check_soon()
@@ -227,7 +233,7 @@ class CommandTracker:
             return
         there = (where.node, where.user) == (command.node, command.user)
         # Output that answers the step counts on any node.
-        matching = None if state.read_only else await self._match_output(step, command, where.command)
+        matching = None if state.read_only else await self._match_output(backend, step, command, where.command)
         if matching is not None:
             self._matching_output[step_id] = command, matching
         self._step_watcher.command_ended(step)
@@ -235,7 +241,7 @@ class CommandTracker:
         # Before its fault exists, the checks of an exercise pass whatever was typed.
         is_early = step.kind.exercise and state.find_missing_cause(step) is not None
         if whole is not None and not state.read_only and not is_early:
-            await self._judge(step, whole)
+            await self._judge(backend, step, whole)
         else:
             await self._step_watcher.check_now(step_id)
         if state.is_done(step_id):
@@ -252,28 +258,31 @@ class CommandTracker:
             for nested in running
         )
 
-    async def _judge(self, step: Step, command: ShellCommand) -> None:
+    async def _judge(self, backend: Backend, step: Step, command: ShellCommand) -> None:
         """Treat a typed command as a run of the step, and decide by the step's checks whether it succeeded."""
         state = self._state
         runs = self._task_runner.runs
         last = runs.get(step.id)
-        if state.backend is None or (last is not None and last.active and last is self._task_runner.active):
+        if last is not None and last.active and last is self._task_runner.active:
             return
-        run = self._set_last_run(step, command)
+        run = self._set_last_run(backend, step, command)
         self._expected.pop(step.id, None)
         state.judged_steps.append(step.id)
         try:
-            if await self._follow_judgement(run, run.result, command.output, max(0.0, time.time() - command.until)):
-                _save_typed_command(state.backend.runner.progress, step.id, command)
+            if await self._follow_judgement(
+                backend, run, run.result, command.output, max(0.0, time.time() - command.until)
+            ):
+                _save_typed_command(backend.runner.progress, step.id, command)
         finally:
             state.judged_steps.remove(step.id)
 
-    async def _follow_judgement(self, run: LiveRun, ended: CommandResult | None, output: str, waited: float) -> bool:
+    async def _follow_judgement(
+        self, backend: Backend, run: LiveRun, ended: CommandResult | None, output: str, waited: float
+    ) -> bool:
         """Apply the course's judgement of a finished command to its run, and return whether the step is done."""
         state = self._state
         runs = self._task_runner.runs
-        assert state.backend is not None
-        async with aclosing(state.backend.runner.judge(run.step, ended, output, waited=waited)) as events:
+        async with aclosing(backend.runner.judge(run.step, ended, output, waited=waited)) as events:
             async for event in events:
                 if runs.get(run.step) is not run:
                     # Another command followed.
@@ -283,12 +292,13 @@ class CommandTracker:
         state.bus.publish(RunFinished(run.step, run.outcome or "failed"))
         return run.outcome == "done"
 
-    async def _match_output(self, step: Step, command: ShellCommand, step_command: str) -> ShellCommand | None:
+    async def _match_output(
+        self, backend: Backend, step: Step, command: ShellCommand, step_command: str
+    ) -> ShellCommand | None:
         """Return the command if its output completes the step, joined with earlier lines where needed.
 
         A shell reports pasted text as one command per line.
         """
-        assert self._state.backend is not None
         if not (step.reads_output and command.alone):
             return None
         before = self._preceding(step, command)
@@ -308,7 +318,7 @@ class CommandTracker:
             groups.append([other for other in before if other.command.partition(" ")[0] in programs])
         for earlier in groups:
             whole = join_commands([*earlier, command])
-            if await self._state.backend.runner.save_typed_output(step.id, whole.output, whole.status):
+            if await backend.runner.save_typed_output(step.id, whole.output, whole.status):
                 return whole
         return None
 
@@ -397,10 +407,12 @@ class CommandTracker:
 
         completed_by = max(candidates, key=likely)
         _save_typed_command(backend.runner.progress, step_id, completed_by)
-        run = self._set_last_run(step, whole if whole is not None and completed_by is matching else completed_by)
+        run = self._set_last_run(
+            backend, step, whole if whole is not None and completed_by is matching else completed_by
+        )
         run.end("done", "", run.seconds)
 
-    def _set_last_run(self, step: Step, command: ShellCommand) -> LiveRun:
+    def _set_last_run(self, backend: Backend, step: Step, command: ShellCommand) -> LiveRun:
         """Make a typed command the step's last run, and return it."""
         run = LiveRun.restore(replace(command, step=step.id), fails=step.kind.fails)
         # A different command may complete the step too.
@@ -408,12 +420,12 @@ class CommandTracker:
         if is_own:
             _, run.command = describe_typed_command(step, command)
         if command.alone and (step.reads_output or is_own):
-            comparison = compare_output(self._state, run)
+            comparison = compare_output(backend.runner, run, self._state.cluster)
             # Another command may rightly print more or in another format: without `grep`, or with `-w table`.
             must_fit = is_own and not command.may_have_echo
             run.comparison = comparison if comparison is not None and (must_fit or comparison.fits) else None
-            if run.comparison is not None and self._state.backend is not None:
-                self._state.backend.runner.journal.record_comparison(step.id, run.comparison)
+            if run.comparison is not None:
+                backend.runner.journal.record_comparison(step.id, run.comparison)
         self._task_runner.runs[step.id] = run
         return run
 

@@ -30,8 +30,5 @@ def _has_root_environment(shell: Shell) -> bool:
 
 def _find_profile_change(state: SessionState) -> float:
     """Return when a step last wrote to the profile, as `time.time`; 0 if none has."""
-    if state.backend is None:
-        return 0.0
-    runner = state.backend.runner
-    records = [runner.progress.record(step.id) for step in runner.course.steps if PROFILE in step.kind.target.command]
+    records = [state.get_record(step.id) for step in state.course.steps if PROFILE in step.kind.target.command]
     return max((record.at for record in records), default=0.0)

@@ -80,9 +80,9 @@ class ExerciseLog:
 
 def list_own_commands(state: SessionState, step: Step) -> list[tuple[str, str]]:
     """Return the shell and the text of the last commands that were typed for an exercise, once it is done."""
-    if state.backend is None or not state.is_done(step.id):
+    if not state.is_done(step.id):
         return []
-    lines = (line.partition(" ") for line in state.backend.runner.progress.record(step.id).commands)
+    lines = (line.partition(" ") for line in state.get_record(step.id).commands)
     return [(who, text) for who, _, text in lines]
 
 

@@ -58,9 +58,9 @@ class ProgressActions:
         if self._state.is_at_place(step_id):
             runner.progress.last = step_id
         runner.show_step(step_id)
-        self._task_runner.restore_run(step_id, runner.get_recorded_run(step_id))
+        self._task_runner.restore_run(runner, step_id, runner.get_recorded_run(step_id))
         if step_id not in self._task_runner.runs:
-            self._task_runner.restore_run(step_id, _find_interrupted_run(runner, step_id))
+            self._task_runner.restore_run(runner, step_id, _find_interrupted_run(runner, step_id))
 
     def set_place(self, step_id: str) -> None:
         """Continue at this step next time."""
@@ -188,8 +188,7 @@ class ProgressActions:
 
     def get_answer(self, step_id: str) -> int | None:
         """Return the last answer to a question; None if there is none or the lab is not open yet."""
-        backend = self._state.backend
-        return backend.runner.progress.record(step_id).choice if backend is not None else None
+        return self._state.get_record(step_id).choice
 
     def estimate(self, step_id: str, value: float) -> None:
         """Save an estimate."""
@@ -209,11 +208,11 @@ class ProgressActions:
         Return False, with a notice, if that is not possible now.
         """
         state = self._state
-        if (refusal := self._task_runner.refusal()) or state.backend is None:
-            state.bus.notice(refusal, "warning")
+        backend = self._task_runner.request_backend()
+        if backend is None:
             return False
         steps = [step.id for step in (lesson or state.course).steps]
-        state.backend.runner.tracker.reset(steps)
+        backend.runner.tracker.reset(steps)
         self.forget_results(steps)
         self._step_watcher.check_soon()
         what = "Progress" if lesson is None else "Lesson progress"

@@ -27,15 +27,13 @@ def ask_for_known(state: SessionState, step: Step, command: StepCommand) -> Step
 
     The step itself does not count, or its command would vanish after an attempt on the wrong node.
     """
-    if state.backend is None or state.recorded or state.is_done(step.id):
+    if state.recorded or state.is_done(step.id):
         return command
     by_heart = state.course.definition.by_heart
-    progress = state.backend.runner.progress
     others = [other.id for other in state.course.steps if other.id != step.id]
-    asked = {
-        part: by_heart[listed]
-        for part in split_commands(command.text)
-        if (listed := find_listed(by_heart, step, part))
-        and any(listed in progress.record(other).by_heart for other in others)
-    }
+    asked = {}
+    for part in split_commands(command.text):
+        listed = find_listed(by_heart, step, part)
+        if listed and any(listed in state.get_record(other).by_heart for other in others):
+            asked[part] = by_heart[listed]
     return replace(command, asked=asked)

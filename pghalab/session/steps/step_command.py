@@ -38,8 +38,8 @@ def find_command(state: SessionState, step: Step, run: LiveRun | None, running: 
         return StepCommand(*describe_typed_command(step, running))
     if run is not None and run.who and run.is_own:
         return StepCommand(run.who, run.command)
-    if state.backend is not None and state.is_done(step.id):
-        record = state.backend.runner.progress.record(step.id)
+    if state.is_done(step.id):
+        record = state.get_record(step.id)
         if record.ran:
             return StepCommand(record.ran_by, record.ran)
     target = state.get_target(step)

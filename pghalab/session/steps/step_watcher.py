@@ -12,6 +12,7 @@ from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import has_begun
 from pghalab.course.steps import WaitStep
 from pghalab.lab.polling import rest_after
+from pghalab.session.backend import Backend
 from pghalab.session.events import (
     ClusterSeen,
     LabCommandFinished,
@@ -87,16 +88,17 @@ class StepWatcher:
 
     async def check_now(self, step_id: str) -> None:
         """Run the checks of a step, and return when that is done."""
-        if self._state.backend is not None and not self._state.read_only:
-            async with self._checking:
-                if not await self._passes_too_early(step_id):
-                    await self._state.backend.runner.evaluate(step_id)
-            self._state.publish_notices()
+        backend = self._state.backend
+        if backend is None or self._state.read_only:
+            return
+        async with self._checking:
+            if not await self._passes_too_early(backend, step_id):
+                await backend.runner.evaluate(step_id)
+        self._state.publish_notices()
 
-    async def _passes_too_early(self, step_id: str) -> bool:
+    async def _passes_too_early(self, backend: Backend, step_id: str) -> bool:
         """Return whether the checks of a step have never failed, because its lesson has not broken anything yet."""
-        assert self._state.backend is not None
-        runner = self._state.backend.runner
+        runner = backend.runner
         step = runner.course.step(step_id)
         if step.reads_output or self._state.find_missing_cause(step) is None:
             return False
@@ -112,12 +114,12 @@ class StepWatcher:
         if self._state.backend is not None:
             self._undecided_steps[step_id] = _Attempt(time.monotonic(), self._state.backend.runner.progress.resets)
 
-    async def check_undecided_steps(self) -> None:
+    async def check_undecided_steps(self, backend: Backend) -> None:
         """Check the steps again whose result a late answer or a slow machine has left open."""
         for step_id in list(self._undecided_steps):
             if self._state.paused or self._task_runner.busy or step_id in self._state.judged_steps:
                 continue
-            if not self._is_undecided(step_id):
+            if not self._is_undecided(backend, step_id):
                 del self._undecided_steps[step_id]
             elif not self._is_checked_anyway(step_id):
                 await self.check_now(step_id)
@@ -125,13 +127,12 @@ class StepWatcher:
     def _is_checked_anyway(self, step_id: str) -> bool:
         return step_id == self._state.shown and _can_recheck(self._state.course.step(step_id))
 
-    def _is_undecided(self, step_id: str) -> bool:
+    def _is_undecided(self, backend: Backend, step_id: str) -> bool:
         # Imported here because the first screen does not need it.
         from pghalab.course.running.evaluator import is_node_slow
 
         state = self._state
-        assert state.backend is not None
-        runner = state.backend.runner
+        runner = backend.runner
         attempt = self._undecided_steps[step_id]
         # An author may have removed the step meanwhile.
         step = next((step for step in runner.course.steps if step.id == step_id), None)
@@ -147,7 +148,7 @@ class StepWatcher:
         is_late = is_node_slow(state.statuses[step_id].results, runner.evaluator.links())
         return is_late or (runner.lab.speed.was_slow and _can_recheck(step))
 
-    async def run(self) -> None:
+    async def run(self, backend: Backend) -> None:
         """Check the open step when something may have completed it, and at intervals, until cancelled."""
         while True:
             with contextlib.suppress(TimeoutError):
@@ -157,12 +158,12 @@ class StepWatcher:
             await self._task_runner.wait()
             self._changed.clear()
             began = time.monotonic()
-            await self.check_open_step()
-            await self.check_undecided_steps()
+            await self.check_open_step(backend)
+            await self.check_undecided_steps(backend)
             # A learner waits for the next check, so the pause is short.
             await rest_after(began, 0, LONGEST_REST, factor=1)
 
-    async def check_open_step(self) -> None:
+    async def check_open_step(self, backend: Backend) -> None:
         """Check the open step if that can complete it, and find out whether its lesson can begin."""
         state = self._state
         if not state.shown or state.paused or state.read_only or state.lab_error is not None:
@@ -176,21 +177,18 @@ class StepWatcher:
             await self.check_now(step.id)
         if lesson.id != self._checked_lesson:
             self._checked_lesson = lesson.id
-            obstacle = await self._find_obstacle(lesson)
+            obstacle = await self._find_obstacle(backend, lesson)
             if not obstacle:
                 state.preparation_failures.pop(lesson.id, None)
-            lacks_image = await self._lacks_image(lesson)
+            lacks_image = await self._lacks_image(backend, lesson)
             if (obstacle, lacks_image) != (state.obstacle, state.lacks_image):
                 state.obstacle = obstacle
                 state.lacks_image = lacks_image
                 state.bus.publish(ObstacleChanged())
 
-    async def _lacks_image(self, lesson: Lesson) -> bool:
+    async def _lacks_image(self, backend: Backend, lesson: Lesson) -> bool:
         """Return whether the image is known to be missing, in a lesson that leads to its build."""
-        course = self._state.course
-        backend = self._state.backend
-        assert backend is not None
-        build = find_later_build(course, lesson)
+        build = find_later_build(self._state.course, lesson)
         if build is None or self._state.is_done(build.id) or self._state.without_engine or self._state.recorded:
             return False
         results = (await backend.runner.check([build.id]))[build.id]
@@ -201,18 +199,15 @@ class StepWatcher:
         ended = step.id == self._awaited_step and time.monotonic() < self._awaited_until
         return ended or isinstance(step.kind, WaitStep) or step.kind.exercise
 
-    async def _find_obstacle(self, lesson: Lesson) -> str:
+    async def _find_obstacle(self, backend: Backend, lesson: Lesson) -> str:
         """Return why a lesson cannot begin yet; empty if it can, or if it has begun."""
         # Imported here because the first screen does not need it.
         from pghalab.course.running.preparation import find_condition
 
-        course = self._state.course
-        backend = self._state.backend
-        assert backend is not None
         await backend.runner.identity.check_removed()
         if (unfinished := self._state.find_blocking_lesson(lesson)) is not None:
             return self._state.text(f"The lesson “{unfinished.title}” is unfinished")
-        condition = find_condition(course, lesson)
+        condition = find_condition(self._state.course, lesson)
         if condition is None or has_begun(backend.runner.progress, lesson):
             return ""
         return await backend.runner.find_missing(condition)

@@ -274,13 +274,13 @@ async def test_exercise_is_not_done_before_its_fault(bench):
     async with learning(bench) as learner:
         await learner.take()
         learner.show("one-repair")
-        await learner.session.step_watcher.check_open_step()
+        await learner.session.step_watcher.check_open_step(learner.session.state.backend)
         await learner.type(learner.terminal, "ls")
         assert not learner.state.is_done("one-repair")
         # The learner causes the fault in another way, and repairs it.
         for command in ("stop etcd", "start  etcd"):
             learner.apply(command)
-            await learner.session.step_watcher.check_open_step()
+            await learner.session.step_watcher.check_open_step(learner.session.state.backend)
         assert learner.state.is_done("one-repair")
 
 

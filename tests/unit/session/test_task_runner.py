@@ -148,7 +148,7 @@ async def test_open_step_is_checked_unless_paused(bench, monkeypatch):
 
         async def check():
             bench.runner.looked.clear()
-            await session.step_watcher.check_open_step()
+            await session.step_watcher.check_open_step(session.state.backend)
             return list(bench.runner.looked)
 
         assert await check() == []
@@ -179,7 +179,7 @@ async def test_open_step_is_not_checked_while_a_step_runs(bench, monkeypatch):
         await started.wait()
         # The run itself checks whether the step is done already.
         bench.runner.looked.clear()
-        watching = asyncio.create_task(watch(session.step_watcher))
+        watching = asyncio.create_task(watch(session.step_watcher, session.state.backend))
         # Many times the interval. A slower machine checks less often, which cannot fail the test.
         await asyncio.sleep(0.2)
         assert bench.runner.looked == []

@@ -161,7 +161,7 @@ async def test_page_is_not_done_before_its_stage_work(bench):
     bench.lab.nodes["pgha2"].processes["haproxy"] = "postgres"
     async with opened(bench, substitute(SHOP, {'"{{victim}}"': "pgha2"})) as (session, stage_work, step):
         session.progress_actions.open_step("kill")
-        await session.step_watcher.check_open_step()
+        await session.step_watcher.check_open_step(session.state.backend)
         assert not session.state.is_done("kill")
         stage_work.catch_up(step("kill"))
         await until(lambda: session.state.is_done("kill"))
