@@ -156,8 +156,8 @@ class PghalabApp(PresentingApp):
     def _confirmation_asked(self) -> None:
         active = self.session.task_runner.active
         if active is not None and not self._shows_step(active.step):
-            words = f"{self.session.task_runner.running} needs your confirmation in the lesson."
-            self.notify(words, severity="warning", markup=False)
+            text = f"{self.session.task_runner.running} needs your confirmation in the lesson."
+            self.notify(text, severity="warning", markup=False)
 
     @on_session_event(RunFinished)
     def _run_finished(self, message: SessionMessage[RunFinished]) -> None:
@@ -168,8 +168,8 @@ class PghalabApp(PresentingApp):
         if not self._shows_step(step) and not (run is not None and run.typed):
             course = self.session.state.course
             title = self.session.state.text(course.step(step).title)
-            bad = outcome in ("failed", "refused")
-            self.notify(f"{title}: {outcome}", severity="error" if bad else "information", markup=False)
+            has_failed = outcome in ("failed", "refused")
+            self.notify(f"{title}: {outcome}", severity="error" if has_failed else "information", markup=False)
 
     def _shows_step(self, step: str) -> bool:
         """Return whether the step is visible, even below a dialog or beside a shell; true while the console closes."""
@@ -183,11 +183,11 @@ class PghalabApp(PresentingApp):
         from pghalab.screens.lab_menu import LabMenuScreen
 
         if self.screen_stack and not any(isinstance(screen, LabMenuScreen) for screen in self.screen_stack):
-            work = self.session.task_runner
-            text, bad = work.lab_outcome()
-            lines = [line for line in work.lab_output.lines if line.strip()]
+            task_runner = self.session.task_runner
+            text, has_failed = task_runner.lab_outcome()
+            lines = [line for line in task_runner.lab_output.lines if line.strip()]
             rest = lines[0] if len(lines) == 1 else format_keys(self, "Press {app.lab} for the output.")
-            self.notify(f"{text}. {rest}", severity="error" if bad else "information", markup=False)
+            self.notify(f"{text}. {rest}", severity="error" if has_failed else "information", markup=False)
 
     # Actions
 

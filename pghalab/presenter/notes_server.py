@@ -94,9 +94,11 @@ def _to_message(status: PresentationStatus | None) -> dict[str, Any]:
     for commands, items, longest in _FITS:
         if status is not None:
             status = replace(
-                status, commands=status.commands[len(status.commands) - commands :] if commands else (),
-                checks=status.checks[:items], warnings=status.warnings[:items],
-            )  # fmt: skip
+                status,
+                commands=status.commands[len(status.commands) - commands :] if commands else (),
+                checks=status.checks[:items],
+                warnings=status.warnings[:items],
+            )
         message = {"standing": map_texts(to_json(status), itemgetter(slice(longest)))}
         if len(encode(message)) < LONGEST_LINE:
             break

@@ -15,18 +15,20 @@ class Notices:
     def __init__(self, clock: Callable[[], float], on_change: Callable[[], object]) -> None:
         self._clock = clock
         self._on_change = on_change
-        self._applies: dict[str, Callable[[], bool]] = {}
-        """By message, oldest first."""
+        self._conditions_by_message: dict[str, Callable[[], bool]] = {}
+        """A message is shown while its condition holds. The oldest one comes first."""
 
     def add(self, text: str, applies: Callable[[], bool] | None = None) -> None:
         """Show a message while `applies` returns True, by default for `NOTICE_SECONDS`."""
         end = self._clock() + NOTICE_SECONDS
-        self._applies.pop(text, None)
-        self._applies[text] = applies or (lambda: self._clock() < end)
+        self._conditions_by_message.pop(text, None)
+        self._conditions_by_message[text] = applies or (lambda: self._clock() < end)
         self._on_change()
 
     @property
     def current(self) -> list[str]:
         """The last messages that apply."""
-        self._applies = {text: applies for text, applies in self._applies.items() if applies()}
-        return list(self._applies)[-MOST_NOTICES:]
+        self._conditions_by_message = {
+            text: applies for text, applies in self._conditions_by_message.items() if applies()
+        }
+        return list(self._conditions_by_message)[-MOST_NOTICES:]

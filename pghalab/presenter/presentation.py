@@ -112,7 +112,7 @@ class Presentation(PresentationSwitches):
         self._has_snapshot = False
         """There is a snapshot to restart from."""
         self._countdown = Countdown()
-        self._last = self.began
+        self._last_tick = self.began
         self._published_status: PresentationStatus | None = None
         self._wake = asyncio.Event()
         session.bus.listen(self._on_event)
@@ -172,8 +172,8 @@ class Presentation(PresentationSwitches):
     def tick(self) -> float:
         """Do what is due, and return the seconds until the next call."""
         now = self.clock()
-        elapsed = (now - self._last) * self.typing_speed.speed
-        self._last = now
+        elapsed = (now - self._last_tick) * self.typing_speed.speed
+        self._last_tick = now
         if not self.is_suspended:
             if self._types_automatically:
                 if self.typing_speed.instant:
@@ -212,7 +212,8 @@ class Presentation(PresentationSwitches):
         """Continue: next page, type the command, press Enter, show the result, next step."""
         self.paused = False
         if self.black or self.cluster:
-            self.black = self.cluster = False
+            self.black = False
+            self.cluster = False
         elif self.history.back is None:
             self._continue()
         elif not self.board.next_page():
@@ -245,7 +246,8 @@ class Presentation(PresentationSwitches):
     def back(self) -> None:
         """Go back one page; after a failed step, go back to its beginning to run it again."""
         if self.black or self.cluster:
-            self.black = self.cluster = False
+            self.black = False
+            self.cluster = False
         elif self.phase == "stopped" and self.history.back is None:
             self._retry()
         elif not self.board.previous_page():
@@ -289,7 +291,8 @@ class Presentation(PresentationSwitches):
         self.present()
         if page is not None and page[0] is not self.step:
             self._leave_step()
-            self._interrupted = self._interrupted or (self.index, self.phase)
+            if self._interrupted is None:
+                self._interrupted = (self.index, self.phase)
             self._open_step(self.playlist.steps.index(page[0]))
         elif self.phase == "over":
             return
@@ -360,7 +363,8 @@ class Presentation(PresentationSwitches):
     def _run_repaired_step(self) -> None:
         self._open_step(self.index)
         if self.step.kind.acts:
-            self._rerun = self._enters_alone = True
+            self._rerun = True
+            self._enters_alone = True
             self._begin_step()
 
     # Steps
@@ -384,8 +388,8 @@ class Presentation(PresentationSwitches):
 
     def begin(self, step: Step | None = None, elapsed: float = 0.0, entered: float = 0.0) -> None:
         """Start with a step, by default the first one, after preparing the lab; the times are as in `SavedPlace`."""
-        self._last = self.clock()
-        self.began = self._last - elapsed
+        self._last_tick = self.clock()
+        self.began = self._last_tick - elapsed
         position = self._add_to_playlist(step or self._lessons[0].steps[0])
         earlier = filter(self.playlist.is_page, self.playlist.steps[:position])
         self.history = PresentationHistory(earlier, self.playlist.has_text_page)
@@ -444,7 +448,9 @@ class Presentation(PresentationSwitches):
         self.index = position
         self.phase = phase
         self.stop_reason = ""
-        self._rerun = self._enters_alone = self.is_preparing = False
+        self._rerun = False
+        self._enters_alone = False
+        self.is_preparing = False
         if self.is_continued:
             self.notices.add(CONTINUED, lambda: self.is_continued)
         else:
@@ -520,7 +526,8 @@ class Presentation(PresentationSwitches):
         """Save where the next presentation continues: at this step, or after it once its result was shown."""
         if self._places is None or self._interrupted is not None:
             return
-        rest = self.playlist.steps[self.index + 1 if self.phase in ("seen", "over") else self.index :]
+        first_unseen = self.index + 1 if self.phase in ("seen", "over") else self.index
+        rest = self.playlist.steps[first_unseen:]
         entered = time.time() if self.phase == "running" else 0.0
         is_between = any(map(self.playlist.is_page, rest)) and (entered or rest[0] is not self._lessons[0].steps[0])
         place = SavedPlace(rest[0].id, self.clock() - self.began, entered) if is_between else None

@@ -43,7 +43,10 @@ class RecordedPlayback:
 
     def set_running_step(self, step: Step | None) -> None:
         """Set the running step, if any, and show the real run."""
-        self._step, self._step_started, self._offered, self._playing = step, self._clock(), False, None
+        self._step = step
+        self._step_started = self._clock()
+        self._offered = False
+        self._playing = None
 
     def tick(self) -> None:
         """Offer the recorded run of a slow step, once."""
@@ -65,7 +68,8 @@ class RecordedPlayback:
         elif (recording := self._read()) is None:
             self._notices.add("There is no recorded output of this step.")
         else:
-            self._playing, self._playing_since = recording, self._clock()
+            self._playing = recording
+            self._playing_since = self._clock()
 
     @property
     def visible(self) -> StepRecording | None:

@@ -221,31 +221,50 @@ def build_status(presentation: Presentation) -> PresentationStatus:
     lesson = playlist.course.lesson_of(step.id)
     next_step = playlist.find_page(presentation.index + 1)
     page = presentation.history.page
+    results = state.statuses[step.id].results if _shows_checks(presentation) else ()
+    checks = tuple(
+        CheckStatus(state.text(result.check), result.ok, result.known, result.saw, result.node or "")
+        for result in results
+    )
+    commands = tuple(
+        CommandStatus(command.step, command.who, command.text[:LONGEST_COMMAND])
+        for command in presentation.player.commands[-MOST_COMMANDS:]
+    )
     return PresentationStatus(
-        lesson=lesson.id, number=lesson.number, lesson_title=state.text(lesson.title), step=step.id,
-        title=state.text(step.title), at=lesson.steps.index(step) + 1, of=len(lesson.steps), phase=presentation.phase,
-        does=_next_action(presentation), command=_command(session, step),
+        lesson=lesson.id,
+        number=lesson.number,
+        lesson_title=state.text(lesson.title),
+        step=step.id,
+        title=state.text(step.title),
+        at=lesson.steps.index(step) + 1,
+        of=len(lesson.steps),
+        phase=presentation.phase,
+        does=_describe_next_action(presentation),
+        command=_build_command(session, step),
         next_step=next_step.id if next_step is not None else "",
         next_title=state.text(next_step.title) if next_step is not None else "",
-        next_command=_command(session, next_step) if next_step is not None else None,
-        elapsed=float(int(presentation.clock() - presentation.began)), planned=playlist.planned_from(0),
+        next_command=_build_command(session, next_step) if next_step is not None else None,
+        elapsed=float(int(presentation.clock() - presentation.began)),
+        planned=playlist.planned_from(0),
         remaining=0.0 if presentation.phase == "over" else playlist.planned_from(presentation.index),
         for_step=playlist.planned_from(presentation.index) - playlist.planned_from(presentation.index + 1),
         headline=cluster_line(session),
-        checks=tuple(
-            CheckStatus(state.text(item.check), item.ok, item.known, item.saw, item.node or "")
-            for item in (state.statuses[step.id].results if _shows_checks(presentation) else ())
-        ),
-        warnings=_warnings(presentation, next_step), notes=state.text(step.notes),
-        commands=tuple(
-            CommandStatus(item.step, item.who, item.text[:LONGEST_COMMAND])
-            for item in presentation.player.commands[-MOST_COMMANDS:]
-        ),
-        question=_question(presentation), looking=page[0].id if page is not None else "",
-        paused=presentation.paused, black=presentation.black, own_shell=presentation.own_shell, auto=presentation.auto,
-        speed=presentation.typing_speed.speed, estimates=len(presentation.estimates.get(step.id, ())),
-        viewers=state.viewers, page_address=state.page_address, goals=list_shown_goals(presentation, step),
-    )  # fmt: skip
+        checks=checks,
+        warnings=_list_warnings(presentation, next_step),
+        notes=state.text(step.notes),
+        commands=commands,
+        question=_build_question(presentation),
+        looking=page[0].id if page is not None else "",
+        paused=presentation.paused,
+        black=presentation.black,
+        own_shell=presentation.own_shell,
+        auto=presentation.auto,
+        speed=presentation.typing_speed.speed,
+        estimates=len(presentation.estimates.get(step.id, ())),
+        viewers=state.viewers,
+        page_address=state.page_address,
+        goals=list_shown_goals(presentation, step),
+    )
 
 
 def _has_run(presentation: Presentation) -> bool:
@@ -340,14 +359,14 @@ def _describe_lab_error(state: SessionState) -> str:
     return "lab not reachable" if state.lab_error is not None else ""
 
 
-def _command(session: Session, step: Step) -> CommandStatus | None:
+def _build_command(session: Session, step: Step) -> CommandStatus | None:
     """Return a step's command as it is typed, or the action that replaces it."""
     card = step.kind.card
     command = session.get_command(step)
     return None if card is None else CommandStatus(step.id, command.who, command.text or card.text)
 
 
-def _next_action(presentation: Presentation) -> str:
+def _describe_next_action(presentation: Presentation) -> str:
     step = presentation.step
     if presentation.black or presentation.cluster:
         return "show the step again"
@@ -399,7 +418,7 @@ def _describe_next_step(presentation: Presentation) -> str:
     return "next step" if presentation.playlist.find_page(presentation.index + 1) else "end the presentation"
 
 
-def _question(presentation: Presentation) -> QuestionStatus | None:
+def _build_question(presentation: Presentation) -> QuestionStatus | None:
     kind = presentation.step.kind
     text = presentation.session.state.text
     if not isinstance(kind, QuestionStep):
@@ -410,7 +429,7 @@ def _question(presentation: Presentation) -> QuestionStatus | None:
     return QuestionStatus(text(kind.text), choices, kind.right, explain, revealed, presentation.votes)
 
 
-def _warnings(presentation: Presentation, following: Step | None) -> tuple[str, ...]:
+def _list_warnings(presentation: Presentation, following: Step | None) -> tuple[str, ...]:
     """Return the warnings: why the presentation stopped, cluster problems, mismatches with the text, and notices."""
     session = presentation.session
     state = session.state
@@ -422,8 +441,8 @@ def _warnings(presentation: Presentation, following: Step | None) -> tuple[str, 
     alerts = find_alerts(hide_bootstrap_alarms(state.cluster))
     # Lessons cause lesser problems on purpose; a node that is down is always worth a warning.
     warnings += [alert.text for alert in alerts if alert.severity == "critical" or alert.kind == "node"]
-    if blind := presentation.board.untracked_reason:
-        warnings.append(f"Cannot follow commands: {blind}. Only the checks show their results.")
+    if reason := presentation.board.untracked_reason:
+        warnings.append(f"Cannot follow commands: {reason}. Only the checks show their results.")
     patroni = state.cluster.patroni.value
     backend = state.backend
     leader = patroni.leader if patroni is not None else None

@@ -88,11 +88,10 @@ class LostNodes:
             return ""
         needed = {result.node for result in self._state.statuses[step.id].results if not result.ok}
         lost = sorted(name for name in self._down() if name in needed or name not in self._down_before)
-        return (
-            f"{' and '.join(lost)} {'is' if len(lost) == 1 else 'are'} down, so this step cannot finish."
-            if lost
-            else ""
-        )
+        if not lost:
+            return ""
+        verb = "is" if len(lost) == 1 else "are"
+        return f"{' and '.join(lost)} {verb} down, so this step cannot finish."
 
     def _down(self) -> set[str]:
         return {row.name for row in self._state.cluster.nodes.value or () if row.container in _DOWN}
@@ -231,29 +230,31 @@ class StepPlayer:
             self._on_phase("typing")
         await session.auto_snapshots.wait()
         runner = self._require_runner()
-        where = await self._fetch_needed_target(runner, step)
+        target = await self._fetch_needed_target(runner, step)
         if refusal := await runner.find_refusal(step.id):
             raise LabError(refusal)
-        self._text = _typed(step, where.command)
+        self._text = _typed(step, target.command)
         if is_typed(step) and not self._text:
             # No command is needed, but the checks may still have to wait for the effect of an earlier one.
             await self._enter(step)
         elif is_typed(step):
             is_opening = True
-            message = f"Still waiting for a prompt on {where.node}."
+            message = f"Still waiting for a prompt on {target.node}."
             slow = asyncio.get_running_loop().call_later(
                 SLOW_SHELL_SECONDS, self._notices.add, message, lambda: is_opening
             )
             try:
-                await self._board.open_shell(where.node, where.user)
+                await self._board.open_shell(target.node, target.user)
             finally:
                 is_opening = False
                 slow.cancel()
             # The shell of a recording plays only a step's whole command, as it was recorded.
             is_recorded = bool(self._session.state.recorded)
             is_whole = is_recorded or self._board.untracked_reason
-            first, *self._following = [self._text] if is_whole else split_commands(self._text)
-            first = first if is_recorded else self._board.fit_command(first)
+            commands = [self._text] if is_whole else split_commands(self._text)
+            first, *self._following = commands
+            if not is_recorded:
+                first = self._board.fit_command(first)
             self._typing = TypingSimulator(first, simulate_delays(first, typing_speed.jitter, self._random))
             self._on_phase("typing")
         elif isinstance(step.kind, WaitStep) or not is_page(step) or only_reports(step):
@@ -289,8 +290,8 @@ class StepPlayer:
         # Check again: minutes may have passed since the command was typed.
         if refusal := await runner.find_refusal(step.id):
             raise LabError(refusal)
-        where = await self._fetch_needed_target(runner, step)
-        if _typed(step, where.command) != self._text:
+        target = await self._fetch_needed_target(runner, step)
+        if _typed(step, target.command) != self._text:
             raise LabError(
                 "The cluster has changed since the command was typed.", todo="Press `a` to run the step again."
             )
@@ -298,14 +299,14 @@ class StepPlayer:
             if problem := self._board.problem:
                 raise LabError(problem)
             runner.repeat(step.id)
-            session.command_tracker.expect(step.id, where)
+            session.command_tracker.expect(step.id, target)
             self._entered = EnteredCommand(step, session, self._board, self._clock, self._following)
             self._entered.press_enter()
             self._has_unsent_text = False
         elif not session.task_runner.run_step(step.id, again=True):
             raise LabError(session.task_runner.refusal())
-        words = step.kind.card.text if step.kind.card is not None else ""
-        self.commands.append(CommandStatus(step.id, where.who if where.command else "", self._text or words))
+        description = step.kind.card.text if step.kind.card is not None else ""
+        self.commands.append(CommandStatus(step.id, target.who if target.command else "", self._text or description))
         self._on_phase("running")
 
     # Running
@@ -362,7 +363,9 @@ class StepPlayer:
         """Cancel the step; typed text stays in the shell."""
         if self._task is not None and self._task is not asyncio.current_task():
             self._task.cancel()
-        self._task = self._typing = self._entered = None
+        self._task = None
+        self._typing = None
+        self._entered = None
         self._session.command_tracker.unfinished_step = ""
 
     def leave(self) -> None:

@@ -81,7 +81,8 @@ class PresentationSwitches(ABC):
     def present(self) -> bool:
         """Show the current step again; return whether something else was shown."""
         was_hidden = self.black or self.cluster or self.history.back is not None
-        self.black = self.cluster = False
+        self.black = False
+        self.cluster = False
         self.history.back = None
         self._publish_change()
         return was_hidden

@@ -55,7 +55,7 @@ class PlaybackPosition:
         moment = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(max(self.at, head.made)))
         named = (("postgresql", "PostgreSQL"), ("patroni", "Patroni"), ("etcd", "etcd"))
         image = head.versions.image
-        versions = ", ".join(f"{words} {image[name]}" for name, words in named if name in image)
+        versions = ", ".join(f"{label} {image[name]}" for name, label in named if name in image)
         pghalab = f"pghalab {head.versions.pghalab}" if head.versions.pghalab else ""
         return " · ".join(part for part in (f"RECORDED {moment}", versions, pghalab) if part)
 
@@ -125,9 +125,13 @@ class RecordedLab:
         head = position.recorded.head
         auth: Any = head.auth_method
         self.settings: LabSettings = replace(
-            default_settings(NAME), prefix=head.prefix, subnet=head.subnet, network=head.network, nodes=head.nodes,
+            default_settings(NAME),
+            prefix=head.prefix,
+            subnet=head.subnet,
+            network=head.network,
+            nodes=head.nodes,
             auth_method=auth,
-        )  # fmt: skip
+        )
         self.nodes: Mapping[str, RecordedNode] = {
             name: RecordedNode(position, name, address) for name, address in self.settings.addresses.items()
         }

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import base64
+import math
 import re
 import secrets
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from pghalab.course.run import Run
 from pghalab.course.steps import AS_POSTGRES, EVERY_NODE
@@ -31,8 +32,14 @@ _KEY = re.compile(
 def split_output(output: str) -> list[str]:
     """Split an output into a few pieces of whole lines."""
     lines = [f"{line}\n" for line in output.split("\n")] if output else []
-    size = max(1, -(-len(lines) // MAX_PIECES))
+    size = max(1, math.ceil(len(lines) / MAX_PIECES))
     return ["".join(lines[at : at + size]) for at in range(0, len(lines), size)]
+
+
+class _Shell(NamedTuple):
+    id: str
+    user: str
+    node: str
 
 
 class RecordedTerminal:
@@ -40,7 +47,7 @@ class RecordedTerminal:
 
     def __init__(self, position: PlaybackPosition, node: str, user: str) -> None:
         self._position = position
-        self._shells = [(secrets.token_hex(8), user, node)]
+        self._shells = [_Shell(secrets.token_hex(8), user, node)]
         """The shells within each other, innermost last."""
         self._line = ""
         self._output: asyncio.Queue[bytes | None] = asyncio.Queue()
@@ -49,7 +56,7 @@ class RecordedTerminal:
         self._prompt()
 
     @property
-    def _shell(self) -> tuple[str, str, str]:
+    def _shell(self) -> _Shell:
         return self._shells[-1]
 
     # The interface of a terminal
@@ -112,14 +119,14 @@ class RecordedTerminal:
     def _enter(self) -> None:
         self._print("\r\n")
         words = self._line.split()
-        played = find_recorded_step(self._position, words, self._shell[2], self._shell[1])
+        played = find_recorded_step(self._position, words, self._shell.node, self._shell.user)
         if not words:
             self._prompt()
         elif words == ["exit"]:
             self._leave()
         elif (inner := self._parse_inner_shell(words)) is not None:
             self._mark_start(self._line)
-            self._shells.append((secrets.token_hex(8), *inner))
+            self._shells.append(_Shell(secrets.token_hex(8), *inner))
             self._prompt()
         elif played is None and self._is_incomplete(words):
             self._line += "\n"
@@ -142,7 +149,9 @@ class RecordedTerminal:
     def _is_incomplete(self, words: list[str]) -> bool:
         """Return whether these are the first lines of a longer command."""
         steps = self._position.recorded.steps.values()
-        return any(_runs_at(step, self._shell[2], self._shell[1]) and _begins(step.command, words) for step in steps)
+        return any(
+            _runs_at(step, self._shell.node, self._shell.user) and _begins(step.command, words) for step in steps
+        )
 
     async def _run(self, line: str, played: Run | None) -> None:
         self._mark_start(line)
@@ -157,7 +166,7 @@ class RecordedTerminal:
             status = 130
             self._print("^C\r\n")
         finally:
-            self._mark("D", self._shell[0], status)
+            self._mark("D", self._shell.id, status)
             self._prompt()
 
     def _mark_start(self, line: str) -> None:
@@ -173,7 +182,7 @@ class RecordedTerminal:
             return
         self._shells.pop()
         self._print("\r\n")
-        self._mark("D", self._shell[0], 0)
+        self._mark("D", self._shell.id, 0)
         self._prompt()
 
     async def _play(self, played: Run) -> None:
@@ -210,7 +219,9 @@ def find_recorded_step(position: PlaybackPosition, words: Iterable[str], node: s
         if step.command and step.command.split() == typed and _runs_at(step, node, user)
     ]
     upcoming = [step for step in matching if step.ended > position.at]
-    return upcoming[0] if upcoming else matching[-1] if matching else None
+    if upcoming:
+        return upcoming[0]
+    return matching[-1] if matching else None
 
 
 def _runs_at(step: Run, node: str, user: str) -> bool:

@@ -54,11 +54,12 @@ def _message_class(kind: type[SessionEvent]) -> type[SessionMessage[Any]]:
     """Return the message class of an event class, so that `on` can tell the events apart."""
     if kind not in _MESSAGES:
 
-        class Each(SessionMessage[Any], bubble=False):
+        class EventMessage(SessionMessage[Any], bubble=False):
             pass
 
-        Each.__name__ = Each.__qualname__ = kind.__name__
-        _MESSAGES[kind] = Each
+        EventMessage.__name__ = kind.__name__
+        EventMessage.__qualname__ = kind.__name__
+        _MESSAGES[kind] = EventMessage
     return _MESSAGES[kind]
 
 
@@ -165,20 +166,20 @@ class ConsoleScreen(Screen[None]):
 
     def action_stop(self) -> None:
         """Stop the running command, and name it if another screen shows it."""
-        work = self.console.session.task_runner
-        if work.busy and not work.stopping and not self.shows_running_command:
-            self.notify(f"Stopping {work.running}.", markup=False)
-        work.stop()
+        task_runner = self.console.session.task_runner
+        if task_runner.busy and not task_runner.stopping and not self.shows_running_command:
+            self.notify(f"Stopping {task_runner.running}.", markup=False)
+        task_runner.stop()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Enable Stop only while a command is running."""
         return self.console.session.task_runner.busy if action == "stop" else True
 
 
-def describe_activity(screen: ConsoleScreen, work: TaskRunner) -> str:
+def describe_activity(screen: ConsoleScreen, task_runner: TaskRunner) -> str:
     """Return the running command and the key that stops it; empty if nothing is running."""
-    text = work.activity()
-    if not text or work.stopping:
+    text = task_runner.activity()
+    if not text or task_runner.stopping:
         return text
     bound = (active.binding for active in screen.active_bindings.values())
     stops = next((format_key(binding.key) for binding in bound if binding.action == "stop"), "")

@@ -99,10 +99,14 @@ class CourseEndScreen(ConsoleScreen):
     def _choose_next_steps(self) -> list[tuple[str, str]]:
         policy = self.console.policy
         course = self.console.session.state.course
-        everywhere, at_home = (_NEXT_STEPS, _ON_OWN_MACHINE) if self._route is None else ((_HOME,), (_HANDOUT, _DRILL))
+        offers = list(_NEXT_STEPS) if self._route is None else [_HOME]
+        if policy.own_machine and self._route is None:
+            offers += _ON_OWN_MACHINE
+        elif policy.own_machine:
+            offers += [_HANDOUT, _DRILL]
         steps = [
-            (format_keys(self, key), words)
-            for key, words in (*everywhere, *(at_home if policy.own_machine else ()))
+            (format_keys(self, key), description)
+            for key, description in offers
             if all(map(policy.allows, find_named_actions(key)))
         ]
         steps += course.definition.links.items()
@@ -169,7 +173,9 @@ class CourseEndScreen(ConsoleScreen):
             Content(f"  An alert, a shell and a clock, for {night.minutes} minutes. ")
             + link_keys(self, "Press {end.night} to play it.", f"bold {ACCENT}"),
         ]
-        return Content("\n").join([*lines, plain(f"  Your best result: {night.best}", QUIET)] if night.best else lines)
+        if night.best:
+            lines.append(plain(f"  Your best result: {night.best}", QUIET))
+        return Content("\n").join(lines)
 
     def _show_own_work(self, course: Course, progress: Progress) -> None:
         """Show how the exercises were solved, and the questions that this answers."""
@@ -237,21 +243,28 @@ def _describe_answers(answered: Sequence[str], total: int) -> Content | None:
     lines = [Content.styled("You can now answer these questions of your team", "bold")]
     lines += [Content.assemble((f"  {sign} ", style), plain(question)) for question in answered]
     if left := total - len(answered):
-        words = "one more" if left == 1 else f"{left} more"
-        lines.append(Content.styled(f"  The course answers {words}. The search on the first screen lists them.", QUIET))
+        remaining = "one more" if left == 1 else f"{left} more"
+        lines.append(
+            Content.styled(f"  The course answers {remaining}. The search on the first screen lists them.", QUIET)
+        )
     return Content("\n").join(lines)
 
 
 def _describe_lessons(course: Course, course_summary: Summary, listed: Sequence[Lesson], rest: str) -> Content:
     """Return how many of the listed lessons are done in each part, and how many steps are left."""
     lines = [Content.styled("Your lessons", "bold")]
-    words = {lesson.id: word for lesson, word, _ in course_summary.lessons}
+    lesson_states = {lesson.id: state for lesson, state, _ in course_summary.lessons}
     for heading, part_lessons in course.parts:
         lessons = [lesson for lesson in part_lessons if lesson in listed]
         if not lessons:
             continue
-        done = sum(words[lesson.id] == "done" for lesson in lessons)
-        sign, style = state_symbol("done" if done == len(lessons) else "begun" if done else "todo")
+        done = sum(lesson_states[lesson.id] == "done" for lesson in lessons)
+        if done == len(lessons):
+            sign, style = state_symbol("done")
+        elif done:
+            sign, style = state_symbol("begun")
+        else:
+            sign, style = state_symbol("todo")
         text = f"{heading}: {done} of {len(lessons)} lessons" if heading else f"{done} of {len(lessons)} lessons"
         lines.append(Content.assemble((f"  {sign} ", style), plain(text)))
     if left := course_summary.left:
@@ -274,8 +287,8 @@ def _describe_measurements(summary: Summary) -> Content:
         lines.append(Content(f"  A leader was elected {summary.leaders} times."))
     if summary.gaps:
         lines.append(Content(f"  {describe_outages(summary.gaps)}"))
-        words = "  Measured about once a second. The lessons' writer has the exact times."
-        lines.append(Content.styled(words, QUIET))
+        note = "  Measured about once a second. The lessons' writer has the exact times."
+        lines.append(Content.styled(note, QUIET))
     if len(lines) == 1:
         lines.append(Content.styled("  No write outage so far.", QUIET))
     return Content("\n").join(lines)
@@ -292,18 +305,16 @@ def describe_outages(gaps: Sequence[float]) -> str:
 def _describe_nights(results: Mapping[str, SavedResult]) -> Content:
     lines = [Content.styled("Your nights on call", "bold")]
     lines += [plain(f"  {name}: {summary}") for name, summary in results.items()]
-    return Content("\n").join(
-        lines
-        if results
-        else [*lines, Content.styled("  None so far. Choose one below the lessons, or run: pghalab night", QUIET)]
-    )
+    if not results:
+        lines.append(Content.styled("  None so far. Choose one below the lessons, or run: pghalab night", QUIET))
+    return Content("\n").join(lines)
 
 
-def _create_list(title: str, ways: Sequence[tuple[str, str]], *, id: str) -> Vertical:  # noqa: A002
+def _create_list(title: str, entries: Sequence[tuple[str, str]], *, id: str) -> Vertical:  # noqa: A002
     """Return a list in two columns, so that a long explanation wraps within its own."""
-    width = max(len(key) for key, _ in ways)
+    width = max(len(key) for key, _ in entries)
     rows = [
-        Horizontal(Static(plain(f"  {key:<{width}}", f"bold {ACCENT}"), classes="key"), Static(plain(words)))
-        for key, words in ways
+        Horizontal(Static(plain(f"  {key:<{width}}", f"bold {ACCENT}"), classes="key"), Static(plain(description)))
+        for key, description in entries
     ]
     return Vertical(Static(Content.styled(title, "bold")), *rows, id=id, classes="part")

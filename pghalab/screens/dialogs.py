@@ -265,9 +265,9 @@ class SettingsDialog(FormDialog[LabSettings]):
         with Vertical(classes="box"):
             yield Static(plain(f"Create the lab {self._settings.name} with these settings", "bold"))
             with VerticalScroll(classes="fields", can_focus=False):
-                for name, words in FIELDS.items():
+                for name, description in FIELDS.items():
                     with Horizontal(classes="field"):
-                        yield Label(words)
+                        yield Label(description)
                         yield Input(str(getattr(self._settings, name)), id=name, compact=True)
                 yield Checkbox(
                     "store passwords as md5 instead of scram-sha-256",

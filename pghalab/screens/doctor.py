@@ -69,22 +69,23 @@ class DoctorScreen(ConsoleScreen):
             options.add_option(Option(_render_text(f"✗ {error}", BAD)))
             self._show_title()
             return
-        self._is_checking = self._has_failed = False
+        self._is_checking = False
+        self._has_failed = False
         self._examined = frozenset(self.console.session.state.critical_problems())
         options.clear_options()
         options.add_options([Option(_describe_finding(finding)) for finding in self._findings])
-        bad = [index for index, finding in enumerate(self._findings) if not finding.ok]
-        options.highlighted = bad[0] if bad else 0
+        problems = [index for index, finding in enumerate(self._findings) if not finding.ok]
+        options.highlighted = problems[0] if problems else 0
         # New options have no height yet, so scrolling has to wait.
         self.call_after_refresh(options.scroll_to_highlight)
         self._show_title()
 
     def _show_title(self) -> None:
         """Report success only if the lab has no problem either."""
-        bad = sum(not finding.ok for finding in self._findings)
+        problems = sum(not finding.ok for finding in self._findings)
         lab = len(self._list_lab_problems())
-        if bad:
-            word = f"{bad} of {len(self._findings)} need attention"
+        if problems:
+            word = f"{problems} of {len(self._findings)} need attention"
         elif lab:
             word = f"this machine is ready; problems of the lab: {lab}"
         elif self._has_failed:

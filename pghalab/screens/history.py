@@ -158,8 +158,10 @@ class HistoryScreen(ConsoleScreen):
     def _last_command(self) -> Run | LabCommandRun | None:
         """The last command that had started by the current moment."""
         history = self._history
-        count = history.count_commands(history.moments[self._place]) if history is not None else 0
-        return history.commands[count - 1] if history is not None and count else None
+        if history is None:
+            return None
+        count = history.count_commands(history.moments[self._place])
+        return history.commands[count - 1] if count else None
 
     def _show_when(self, history: History, at: float) -> None:
         moment = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at))
@@ -210,28 +212,32 @@ class HistoryScreen(ConsoleScreen):
         elif isinstance(last, LabCommandRun):
             lines = [self._describe_command(last)]
         else:
-            title = self._title(last.step)
-            lines = [self._describe_command(last), *([plain(title, "bold")] if title else [])]
-            lines += [
-                plain(f"$ {line}" if not number else f"> {line}") for number, line in enumerate(_split_command(last))
-            ]
-            if last.ended and last.ended > at:
-                lines.append(plain("still running", WARN))
-            lines += [plain(shorten(line), QUIET) for line in self._output.split("\n")[-LINES:] if self._output]
-            if not last.ended or last.ended <= at:
-                lines += [
-                    plain(f"{'✓' if result.ok else '✗'} {one_line(result.check)}: {one_line(result.saw)}",
-                          OK if result.ok else BAD)
-                    for result in last.results
-                ]  # fmt: skip
-        for words, some in (("Before", history.commands[max(0, count - 1 - NEARBY) : max(0, count - 1)]),
-                            ("After", history.commands[count : count + NEARBY])):  # fmt: skip
-            if some:
-                lines += [
-                    Content(""),
-                    plain(words, f"bold {QUIET}"),
-                    *(self._describe_command(command, short=True) for command in some),
-                ]
+            lines = self._describe_run(last, at)
+        earlier = history.commands[max(0, count - 1 - NEARBY) : max(0, count - 1)]
+        later = history.commands[count : count + NEARBY]
+        for heading, commands in (("Before", earlier), ("After", later)):
+            if commands:
+                lines += [Content(""), plain(heading, f"bold {QUIET}")]
+                lines += [self._describe_command(command, short=True) for command in commands]
+        return lines
+
+    def _describe_run(self, run: Run, at: float) -> list[Content]:
+        """Return a command with its output and its checks, as they were at a moment."""
+        lines = [self._describe_command(run)]
+        if title := self._title(run.step):
+            lines.append(plain(title, "bold"))
+        first_line, *other_lines = _split_command(run)
+        lines.append(plain(f"$ {first_line}"))
+        lines += [plain(f"> {line}") for line in other_lines]
+        is_running = run.ended and run.ended > at
+        if is_running:
+            lines.append(plain("still running", WARN))
+        if self._output:
+            lines += [plain(shorten(line), QUIET) for line in self._output.split("\n")[-LINES:]]
+        if not is_running:
+            for result in run.results:
+                text = f"{one_line(result.check)}: {one_line(result.saw)}"
+                lines.append(plain(f"✓ {text}", OK) if result.ok else plain(f"✗ {text}", BAD))
         return lines
 
     def _describe_command(self, command: Run | LabCommandRun, *, short: bool = False) -> Content:
@@ -294,6 +300,6 @@ class HistoryScreen(ConsoleScreen):
             self.show_notice("This command has no log.")
 
 
-def _split_command(act: Run) -> list[str]:
+def _split_command(run: Run) -> list[str]:
     """Return the lines of a command without control characters."""
-    return clean(act.command).split("\n")
+    return clean(run.command).split("\n")

@@ -340,7 +340,12 @@ class HomeScreen(ConsoleScreen):
     def action_choose_from(self, index: int | None = None) -> None:
         """Move the cursor down, or to the first (0) or last (-1) line."""
         lines = self.query_one(HomeList)
-        {None: lines.action_cursor_down, 0: lines.action_first, -1: lines.action_last}[index]()
+        if index is None:
+            lines.action_cursor_down()
+        elif index == 0:
+            lines.action_first()
+        else:
+            lines.action_last()
 
     @on(OptionList.OptionSelected)
     def _opened(self, event: OptionList.OptionSelected) -> None:

@@ -91,8 +91,8 @@ class LabMenuScreen(ConsoleScreen):
             return Content.styled("Press Enter to run a command.", QUIET)
         if session.task_runner.lab_result is None:
             return plain(describe_activity(self, session.task_runner), WARN)
-        text, bad = session.task_runner.lab_outcome()
-        return plain(f"{'✗' if bad else '✓'} {text}", BAD if bad else OK)
+        text, has_failed = session.task_runner.lab_outcome()
+        return plain(f"{'✗' if has_failed else '✓'} {text}", BAD if has_failed else OK)
 
     @on(OptionList.OptionSelected)
     def _selected(self, event: OptionList.OptionSelected) -> None:

@@ -45,7 +45,8 @@ async def _ask(console: BaseApp, backend: Backend, lesson: Lesson, press: KeyPre
     if console.last_press != press:
         # The dialog would take keys that were meant for the lesson. The next Enter asks again.
         return
-    state.keeps_cluster, unfinished = True, backend.runner.find_unfinished_lesson()
+    state.keeps_cluster = True
+    unfinished = backend.runner.find_unfinished_lesson()
     answer = await console.push_screen_wait(_create_dialog(snapshot, unfinished))
     if answer == "restore" and snapshot is not None:
         keep = list_lasting_steps(backend.runner)

@@ -103,8 +103,8 @@ class LogScreen(ConsoleScreen):
 
     def action_copy_text(self) -> None:
         """Copy the log, or the current page of a long one."""
-        what = "the log" if self._page_count == 1 else f"piece {self._page + 1} of {self._page_count}"
-        self.console.copy(self.query_one(OutputView).text, what)
+        description = "the log" if self._page_count == 1 else f"piece {self._page + 1} of {self._page_count}"
+        self.console.copy(self.query_one(OutputView).text, description)
 
 
 def _read_page(path: Path, page: int) -> tuple[str, int, int]:

@@ -40,7 +40,8 @@ class StepLines:
     def __init__(self, runner: Runner, write: Report) -> None:
         self._runner = runner
         self._write = write
-        self._total = self._number = 0
+        self._total = 0
+        self._number = 0
         self.failure = ""
         """Why the last step that failed did so."""
 
@@ -105,9 +106,16 @@ async def prepare_lab(
 
     lines = StepLines(runner, report)
     preparation = Preparation(
-        runner, place, lines.run, write, report_total=lines.add, report_problem=write_problem, ends_any=ends_lesson,
-        announce_repair=announce_repair, keeps_failure=keeps_failure,
-    )  # fmt: skip
+        runner,
+        place,
+        lines.run,
+        write,
+        report_total=lines.add,
+        report_problem=write_problem,
+        ends_any=ends_lesson,
+        announce_repair=announce_repair,
+        keeps_failure=keeps_failure,
+    )
     if not await preparation.prepare():
         # Steps run at the same time, so the last line can be the title of one that succeeded.
         raise LabError("\n".join([lines.failure, *problems]).strip(), kind="reported")

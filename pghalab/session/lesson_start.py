@@ -54,8 +54,8 @@ class LessonStart:
     @property
     def stem(self) -> str:
         """The name of its snapshot without the hash, as earlier releases saved it."""
-        words = ("after", *self.lesson.needs) if self.shared else (self.lesson.id,)
-        return "-".join((self.purpose, *map(to_local_id, words)))
+        parts = ("after", *self.lesson.needs) if self.shared else (self.lesson.id,)
+        return "-".join((self.purpose, *map(to_local_id, parts)))
 
     @cached_property
     def snapshot(self) -> str:
@@ -167,7 +167,8 @@ async def _prepare(runner: Runner, lesson: Lesson, report: Report) -> None:
 @asynccontextmanager
 async def _report_causes(runner: Runner, report: Report, effects: frozenset[str]) -> AsyncIterator[Report]:
     """Yield the `report` for a task. While the task reports nothing, the reason is reported if it is known."""
-    last = shown = ""
+    last = ""
+    shown = ""
 
     def note(text: str) -> None:
         nonlocal last

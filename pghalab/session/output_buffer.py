@@ -55,8 +55,13 @@ class OutputBuffer:
     @property
     def lines(self) -> list[str]:
         """The kept lines, including an unfinished one, which may be a prompt."""
-        gap = [f"… {self.dropped} lines omitted, see the full log …"] if self.dropped else []
-        return [*self._first, *gap, *self._last, *([_shown(self._open)] if self._open else [])]
+        lines = list(self._first)
+        if self.dropped:
+            lines.append(f"… {self.dropped} lines omitted, see the full log …")
+        lines.extend(self._last)
+        if self._open:
+            lines.append(_shown(self._open))
+        return lines
 
     @property
     def dropped(self) -> int:

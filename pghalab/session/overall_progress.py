@@ -16,7 +16,8 @@ class OverallProgress:
         self._report = report
         self._later_parts = later_parts
         self._last = ProgressText("", 0, 0, "")
-        self._before = self._done = 0.0
+        self._before = 0.0
+        self._done = 0.0
 
     def report(self, text: str) -> None:
         """Pass a line on, with the overall progress in place of its task's."""

@@ -100,9 +100,11 @@ def find_step_to_continue(state: SessionState) -> Step | None:
 
     That is the open or last step. If it is in another lesson, it is the step after the last one that is done.
     """
-    runner = state.backend.runner if state.backend is not None else None
-    lesson = runner.find_unfinished_lesson() if runner is not None else None
-    if runner is None or lesson is None or not list_needed_steps(runner.progress, lesson):
+    if state.backend is None:
+        return None
+    runner = state.backend.runner
+    lesson = runner.find_unfinished_lesson()
+    if lesson is None or not list_needed_steps(runner.progress, lesson):
         return None
     steps = lesson.steps
     done = [index for index, step in enumerate(steps[:-1]) if step.kind.acts and state.is_done(step.id)]

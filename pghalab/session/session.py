@@ -120,7 +120,8 @@ class Session:
         if problems := [problem for problem in course.problems if problem not in before.problems]:
             self.bus.notice(f"The saved course has mistakes. {problems[0]}", "warning")
             return
-        state.course = course = course.keep_ids_of(before)
+        course = course.keep_ids_of(before)
+        state.course = course
         if (backend := state.backend) is not None:
             backend.runner = backend.runner.with_course(course)
             state.use_statuses(backend.runner.statuses)
@@ -146,7 +147,8 @@ class Session:
 
     async def _open_backend(self) -> None:
         state = self.state
-        state.backend = backend = await self._connect(state.lab_name, state.course)
+        backend = await self._connect(state.lab_name, state.course)
+        state.backend = backend
         state.read_only_reason = backend.read_only_reason
         self.progress_actions.apply_pending()
         state.mark_notices_published()

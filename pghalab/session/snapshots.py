@@ -327,7 +327,7 @@ class AutoSnapshots:
 
     def lab_restored(self, before: str) -> None:
         """After a restore, save snapshots again before all lessons except `before`."""
-        self._saved_lessons = {before} - {""}
+        self._saved_lessons = {before} if before else set()
 
     async def save_before_step(self, backend: Backend, run: LiveRun) -> None:
         """Save a snapshot before a step if its lesson begins with it; a failure is only reported."""

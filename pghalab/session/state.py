@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.render import build_headline
-from pghalab.cluster.tables import Line
+from pghalab.cluster.tables import Cell, Line
 from pghalab.course.estimates import Prediction, find_repeated_estimate, list_predictions
 from pghalab.course.events import StepState
 from pghalab.course.failures import MeasuredFailure, list_failures
@@ -159,9 +159,9 @@ class SessionState:
 
         `cluster` replaces the current state.
         """
-        nothing = "nothing played yet" if self.recorded else "reading…"
+        empty_text = "nothing played yet" if self.recorded else "reading…"
         name = self.lab_name if has_name else ""
-        return build_headline(name, cluster or self.cluster, trouble, self.paused, nothing)
+        return build_headline(name, cluster or self.cluster, trouble, self.paused, empty_text)
 
     @property
     def without_engine(self) -> bool:
@@ -239,9 +239,13 @@ class SessionState:
 
     def find_way_back(self, step_id: str) -> tuple[Lesson, Step] | None:
         """Return where the user continues, if they only look at the lesson of this step; else None."""
-        if not step_id or not self.place or self.is_at_place(step_id) or (place := self.next_step()) is None:
+        if not step_id or not self.place or self.is_at_place(step_id):
             return None
-        return None if any(step.id == step_id for step in place[0].steps) else place
+        place = self.next_step()
+        if place is None:
+            return None
+        lesson, _ = place
+        return None if any(step.id == step_id for step in lesson.steps) else place
 
     def find_blocking_lesson(self, lesson: Lesson) -> Lesson | None:
         """Return another lesson that is unfinished, and has to end before this one can begin."""
@@ -288,12 +292,14 @@ class SessionState:
         reading = self.cluster.patroni
         if reading.error:
             reason = reading.error.splitlines()[0].rstrip(".")
+        elif reading.value is None and self.cluster.nodes.value is None:
+            reason = "the cluster has not been read yet"
         elif reading.value is None:
-            reason = (
-                "the cluster has not been read yet" if self.cluster.nodes.value is None else "no cluster is running yet"
-            )
+            reason = "no cluster is running yet"
+        elif placeholder == "leader":
+            reason = "the cluster has no leader"
         else:
-            reason = "the cluster has no leader" if placeholder == "leader" else "no replica is streaming"
+            reason = "no replica is streaming"
         return f"<{placeholder}> is unknown: {reason}"
 
     def get_target(self, step: Step) -> CommandTarget:
@@ -360,6 +366,11 @@ class SessionState:
     def values(self) -> Mapping[str, str]:
         """The values that steps have kept, by name."""
         return {} if self.backend is None else self.backend.runner.values
+
+
+def list_statements(headline: Line) -> list[Cell]:
+    """Return the statements of a headline, without the separators between them."""
+    return [cell for cell in headline if cell != Cell(" · ")]
 
 
 def describe_typed_completion(who: str, at: float) -> str:

@@ -213,7 +213,8 @@ class TaskRunner:
             return False
         fails = self._state.course.step(step_id).kind.fails
         self.stopping = False
-        self.active = self.runs[step_id] = LiveRun(step_id, fails=fails)
+        self.active = LiveRun(step_id, fails=fails)
+        self.runs[step_id] = self.active
         self._state.running_step = step_id
         run = self._run_step(
             backend, self.active, command=command, again=again, free_subnet=free_subnet, without=without
@@ -328,7 +329,10 @@ class TaskRunner:
         if backend is None:
             return False
         self.stopping = False
-        self.lab_command, self.lab_output, self.lab_result, self.lab_progress = title, OutputBuffer(), None, None
+        self.lab_command = title
+        self.lab_output = OutputBuffer()
+        self.lab_result = None
+        self.lab_progress = None
         self._lab_started = time.monotonic()
         self._task = asyncio.create_task(self._run_lab_command(backend, command), name=f"lab {title}")
         self._state.bus.publish(TaskStarted())
@@ -346,10 +350,8 @@ class TaskRunner:
             return f"{self.lab_command} is running", False
         if result.how == "exited" and result.exit_status == 0:
             return f"{self.lab_command}: done in {result.seconds:.1f} s", False
-        return (
-            f"{self.lab_command}: {'stopped' if result.how == 'stopped' else 'failed'} after {result.seconds:.1f} s",
-            True,
-        )
+        outcome = "stopped" if result.how == "stopped" else "failed"
+        return f"{self.lab_command}: {outcome} after {result.seconds:.1f} s", True
 
     async def _run_lab_command(self, backend: Backend, command: LabCommand) -> None:
         # Imported here because the first screen does not need it.
@@ -359,7 +361,8 @@ class TaskRunner:
 
         def report(text: str) -> None:
             self.lab_output.feed(text)
-            self.lab_progress = text if isinstance(text, ProgressText) else self.lab_progress
+            if isinstance(text, ProgressText):
+                self.lab_progress = text
             updates.soon()
 
         try:
@@ -374,7 +377,8 @@ class TaskRunner:
         updates.close()
         self.lab_output.close()
         self.lab_result = result
-        backend.runner.journal.append(VerbRan(self.lab_command, not self.lab_outcome()[1], result.seconds))
+        _, has_failed = self.lab_outcome()
+        backend.runner.journal.append(VerbRan(self.lab_command, not has_failed, result.seconds))
         for step in [step for step, run in self.runs.items() if run.outcome == "refused"]:
             # The lab command may have removed the reason for the refusal.
             del self.runs[step]

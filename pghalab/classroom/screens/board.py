@@ -157,6 +157,17 @@ class BoardScreen(Screen[None]):
             self.notify("No participant is selected.", markup=False)
         return self._row
 
+    def _choose_participants(
+        self, everyone: bool, name_for_all: str = "all participants"
+    ) -> tuple[tuple[int, ...], str] | None:
+        """Return the numbers for a command, empty for everyone, and a name to show; None if no row is selected."""
+        if everyone:
+            return (), name_for_all
+        row = self._choose()
+        if row is None:
+            return None
+        return (row.number,), row.name
+
     @on(Worker.StateChanged)
     def _worker_changed(self, event: Worker.StateChanged) -> None:
         # Textual sends this event only to the screen that owns the worker.
@@ -187,8 +198,8 @@ class BoardScreen(Screen[None]):
             with self.app.suspend(), self.app.batch_update():
                 await self._watch_lab(row.number)
         except SuspendNotSupported:
-            words = f"This terminal cannot show it. In another one: pghalab class watch {row.number}"
-            self.notify(words, severity="warning", markup=False)
+            message = f"This terminal cannot show it. In another one: pghalab class watch {row.number}"
+            self.notify(message, severity="warning", markup=False)
 
     def action_helped(self) -> None:
         """Take the selected participant off the list of those who need help."""
@@ -197,23 +208,23 @@ class BoardScreen(Screen[None]):
 
     def action_notice(self, everyone: bool = True) -> None:
         """Ask for a message, and send it."""
-        row = None if everyone else self._choose()
-        if everyone or row is not None:
-            numbers, name = ((row.number,), row.name) if row is not None else ((), "all participants")
+        selection = self._choose_participants(everyone)
+        if selection is None:
+            return
+        numbers, name = selection
 
-            def send(text: str | None) -> None:
-                if text:
-                    self._do("notice", numbers, text)
+        def send(text: str | None) -> None:
+            if text:
+                self._do("notice", numbers, text)
 
-            self.app.push_screen(MessageDialog(name), send)
+        self.app.push_screen(MessageDialog(name), send)
 
     def action_move(self, everyone: bool) -> None:
         """Ask for a lesson, and move one lab or all labs to its start."""
-        row = None if everyone else self._choose()
-        if not everyone and row is None:
+        selection = self._choose_participants(everyone)
+        if selection is None:
             return
-        numbers, name = ((row.number,), row.name) if row is not None else ((), "all participants")
-
+        numbers, name = selection
         titles = {lesson.id: f"{lesson.number} {lesson.title}" for lesson in self._course.lessons}
 
         def move(lesson: str | None) -> None:
@@ -250,10 +261,10 @@ class BoardScreen(Screen[None]):
         self._confirm("remove", False, "Remove {} from the class? This deletes their lab and its snapshots.", "Remove")
 
     def _confirm(self, action: Action, everyone: bool, question: str, yes: str) -> None:
-        row = None if everyone else self._choose()
-        if not everyone and row is None:
+        selection = self._choose_participants(everyone, name_for_all="every participant")
+        if selection is None:
             return
-        numbers, name = ((row.number,), row.name) if row is not None else ((), "every participant")
+        numbers, name = selection
         self._ask_and_do(question.format(name), yes, Command(action, numbers))
 
     def _ask_and_do(self, question: str, yes: str, command: Command) -> None:

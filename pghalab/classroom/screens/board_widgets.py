@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -36,10 +37,10 @@ LONGEST_BAR = 40
 def render_title(board: Board) -> Content:
     """Return how many have joined, and the address that the others open."""
     taken = len(board.rows)
-    words = f"Class · {format_count(taken, 'participant')}"
+    title = f"Class · {format_count(taken, 'participant')}"
     if board.free:
-        words += f", {format_count(board.free, 'free place')}"
-    return Content.assemble(plain(words, "bold"), plain(f" · {board.address}" if board.address else "", QUIET))
+        title += f", {format_count(board.free, 'free place')}"
+    return Content.assemble(plain(title, "bold"), plain(f" · {board.address}" if board.address else "", QUIET))
 
 
 def render_lessons(lessons: Sequence[LessonCount], width: int, rows: int) -> Content:
@@ -73,7 +74,7 @@ def render_lessons(lessons: Sequence[LessonCount], width: int, rows: int) -> Con
 
 def _bar(count: int, most: int, room: int) -> Content:
     """Return a column for each participant, or fewer if the longest bar would not fit."""
-    length = count if most <= room else -(-count * room // most)
+    length = count if most <= room else math.ceil(count * room / most)
     return Content.styled("█" * length, ACCENT)
 
 
@@ -116,7 +117,8 @@ def render_row(row: BoardRow, columns: Columns) -> Content:
     symbol, health, tone = _HEALTH[row.health]
     cluster = row.cluster if columns.full and row.cluster else f"{symbol} {health}"
     if row.in_drill:
-        cluster = cluster if columns.full else ON_PURPOSE
+        if not columns.full:
+            cluster = ON_PURPOSE
         tone = QUIET
     if row.activity or row.paused:
         cluster = row.activity or "‖ paused"
@@ -124,11 +126,17 @@ def render_row(row: BoardRow, columns: Columns) -> Content:
     line = _join(
         columns,
         [
-            (mark, style), (row.name, style), (title if row.lesson else "has not begun", ""), (row.place, QUIET),
-            (str(row.minutes) if row.lesson else "", WARN if row.late else ""), (str(row.failures or ""), ""),
-            (str(row.hints or ""), ""), (str(row.undone or ""), WARN), (cluster, tone),
+            (mark, style),
+            (row.name, style),
+            (title if row.lesson else "has not begun", ""),
+            (row.place, QUIET),
+            (str(row.minutes) if row.lesson else "", WARN if row.late else ""),
+            (str(row.failures or ""), ""),
+            (str(row.hints or ""), ""),
+            (str(row.undone or ""), WARN),
+            (cluster, tone),
         ],
-    )  # fmt: skip
+    )
     return line if row.presence == "here" or style else line.stylize(QUIET)
 
 
@@ -159,7 +167,7 @@ def _fit(text: str, width: int) -> str:
 def render_details(row: BoardRow) -> Content:
     """Return more about one participant, in three lines, and a fourth for undone steps."""
     place = f"{row.lesson} › {row.step} (step {row.place})" if row.lesson else "has not opened a step yet"
-    where = {"here": "", "away": " · no browser is open", "closed": " · the console is closed"}[row.presence]
+    presence = {"here": "", "away": " · no browser is open", "closed": " · the console is closed"}[row.presence]
     facts = []
     if row.waiting is not None:
         facts.append(plain(f"asked for help {row.waiting} min ago", f"bold {ACCENT}"))
@@ -173,13 +181,15 @@ def render_details(row: BoardRow) -> Content:
         facts.append(plain("paused", WARN))
     if row.activity:
         facts.append(plain(row.activity, WARN))
-    first = Content.assemble(plain(one_line(row.name), "bold"), plain(f" · {row.lab}{where} · {one_line(place)}"))
+    first = Content.assemble(plain(one_line(row.name), "bold"), plain(f" · {row.lab}{presence} · {one_line(place)}"))
     symbol, word, style = _HEALTH[row.health]
     cluster = plain(
         one_line(row.cluster) or f"{symbol} {word}", style if row.health != "healthy" and not row.in_drill else ""
     )
-    undone = [plain(one_line(describe_undone(row)), WARN)] if row.undone else []
-    return Content("\n").join([first, cluster, Content(" · ").join(facts), *undone])
+    lines = [first, cluster, Content(" · ").join(facts)]
+    if row.undone:
+        lines.append(plain(one_line(describe_undone(row)), WARN))
+    return Content("\n").join(lines)
 
 
 def render_poll(poll: Poll) -> Content:

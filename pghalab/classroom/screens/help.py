@@ -30,8 +30,8 @@ class ParticipantHelpScreen(HelpScreen):
         """Create the button."""
         waits = bool(self._reporter.help_since)
         with Horizontal(classes="ask"):
-            yield Button(label(self, "I no longer need help" if waits else "Ask for help", "help.ask"), compact=True,
-                         variant="default" if waits else "primary")  # fmt: skip
+            text = "I no longer need help" if waits else "Ask for help"
+            yield Button(label(self, text, "help.ask"), compact=True, variant="default" if waits else "primary")
             yield Static(plain("You are on the instructor's list." if waits else "The instructor sees it at once."))
 
     @property

@@ -104,7 +104,8 @@ class ParticipantApp(PghalabApp):
         namespaces: Mapping[str, DOMNode] | None = None,
     ) -> bool:
         """Run an action if a participant may do so, whether a key, a button or a link has chosen it."""
-        target, name, _ = actions.parse(action) if isinstance(action, str) else action
+        parsed = actions.parse(action) if isinstance(action, str) else action
+        target, name, _ = parsed
         of_app = target == "app" or (not target and default_namespace in (None, self))
         if not self.policy.allows_call(name, of_app=of_app):
             return False

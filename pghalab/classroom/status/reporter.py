@@ -144,8 +144,8 @@ class StatusReporter:
                     self._restore(from_json(ParticipantStatus, last, LONGEST_TEXT))
                 self._has_served = True
             case {"notice": str(text)} if text:
-                words = f"Message from the instructor:\n{clean(text)[:LONGEST_NOTICE]}"
-                self._session.bus.publish(Noticed(words, seconds=NOTICE_SECONDS))
+                notice = f"Message from the instructor:\n{clean(text)[:LONGEST_NOTICE]}"
+                self._session.bus.publish(Noticed(notice, seconds=NOTICE_SECONDS))
             case {"help": True}:
                 self.ask_for_help()
             case {"helped": True}:
@@ -210,12 +210,25 @@ class StatusReporter:
         visit = self._visit(step.id)
         self._undone = self._list_undone(course, step)
         return ParticipantStatus(
-            lesson=lesson.id, number=lesson.number, lesson_title=state.text(lesson.title), step=step.id,
-            title=state.text(step.title), at=lesson.steps.index(step) + 1, of=len(lesson.steps), since=visit.since,
-            planned=self._plan(lesson)[step.id], settled=state.is_done(step.id), failures=visit.failures,
-            hints=visit.hints, headline=headline, health=health, help_since=self.help_since,
-            answers=self._read_answers(lesson), in_drill=state.is_disrupted, undone=self._undone,
-        )  # fmt: skip
+            lesson=lesson.id,
+            number=lesson.number,
+            lesson_title=state.text(lesson.title),
+            step=step.id,
+            title=state.text(step.title),
+            at=lesson.steps.index(step) + 1,
+            of=len(lesson.steps),
+            since=visit.since,
+            planned=self._plan(lesson)[step.id],
+            settled=state.is_done(step.id),
+            failures=visit.failures,
+            hints=visit.hints,
+            headline=headline,
+            health=health,
+            help_since=self.help_since,
+            answers=self._read_answers(lesson),
+            in_drill=state.is_disrupted,
+            undone=self._undone,
+        )
 
     def _list_undone(self, course: Course, open_step: Step) -> tuple[UndoneStep, ...]:
         """Return the steps that are not done, although they have failed or the participant is past them."""
@@ -223,7 +236,8 @@ class StatusReporter:
         undone = []
         self._failed = {step for step in self._failed if not state.is_done(step)}
         running = () if state.backend is None else state.backend.runner.running
-        has_started = is_ahead = False
+        has_started = False
+        is_ahead = False
         for lesson in course.teaching_order:
             has_started = has_started or lesson.id in self._opened_lessons[:1]
             # A participant who looks back at a lesson before the class, or ahead, has skipped nothing there.

@@ -131,7 +131,7 @@ def build_entry(
         status = "running"
     elif run is not None:
         output = _last_lines(run.buffer.lines)
-        status = _status(run)
+        status = _describe_run(run)
         if hides_failures and run.outcome in _FAILURES:
             status = ""
     return PageEntry(
@@ -146,10 +146,8 @@ def build_entry(
         output=output,
         status=status,
         checks=_list_checks(state, step, pending=hides_failures or not (status or step_status.done)),
-        question=_question(state, step),
-        estimate=PageEstimate(state.text(step.kind.text), step.kind.unit)
-        if isinstance(step.kind, EstimateStep)
-        else None,
+        question=_build_question(state, step),
+        estimate=_build_estimate(state, step),
         is_solution=step.kind.exercise and bool(command.text),
     )
 
@@ -205,11 +203,11 @@ def _list_checks(state: SessionState, step: Step, *, pending: bool) -> tuple[Pag
     goals = list_goals(step, status)
     if not goals:
         results = () if state.hides_checks(step) else status.results
-        return tuple(_check(state, result, pending=pending) for result in results)
+        return tuple(_build_check(state, result, pending=pending) for result in results)
     checks = [mark_goal(state.text(goal.text), reached=goal.reached) for goal in goals]
     if not (pending or status.done or state.hides_checks(step)):
         failures = [*(result for goal in goals for result in goal.failures), *list_other_failures(step, status)]
-        checks += dict.fromkeys(_check(state, result, pending=False) for result in failures)
+        checks += dict.fromkeys(_build_check(state, result, pending=False) for result in failures)
     return tuple(checks)
 
 
@@ -218,18 +216,20 @@ def mark_goal(text: str, *, reached: bool) -> PageCheck:
     return PageCheck(text, "holds" if reached else "pending")
 
 
-def _check(state: SessionState, result: CheckResult, *, pending: bool) -> PageCheck:
+def _build_check(state: SessionState, result: CheckResult, *, pending: bool) -> PageCheck:
     if not result.ok and not pending:
         return PageCheck(state.text(explain(result)), result.verdict)
-    where = f" on {result.node}" if result.node and result.node not in result.check else ""
-    return PageCheck(state.text(result.check) + where, "holds" if result.ok else "pending")
+    location = f" on {result.node}" if result.node and result.node not in result.check else ""
+    return PageCheck(state.text(result.check) + location, "holds" if result.ok else "pending")
 
 
-def _status(run: LiveRun) -> str:
+def _describe_run(run: LiveRun) -> str:
     """Return the state of a run without its duration, which would change every second."""
     if run.active:
         return "running"
-    return "" if run.outcome is None else "the command failed, as expected" if run.failed_as_expected else run.outcome
+    if run.outcome is None:
+        return ""
+    return "the command failed, as expected" if run.failed_as_expected else run.outcome
 
 
 def _last_lines(lines: list[str]) -> str:
@@ -238,11 +238,17 @@ def _last_lines(lines: list[str]) -> str:
     return text if len(text) <= MAX_OUTPUT else text[-MAX_OUTPUT:].partition("\n")[2]
 
 
-def _question(state: SessionState, step: Step) -> PageQuestion | None:
+def _build_question(state: SessionState, step: Step) -> PageQuestion | None:
     kind = step.kind
     if not isinstance(kind, QuestionStep):
         return None
     return PageQuestion(state.text(kind.text), tuple(map(state.text, kind.choices)))
+
+
+def _build_estimate(state: SessionState, step: Step) -> PageEstimate | None:
+    if not isinstance(step.kind, EstimateStep):
+        return None
+    return PageEstimate(state.text(step.kind.text), step.kind.unit)
 
 
 def redact_entry(entry: PageEntry, redact: Callable[[str], str]) -> PageEntry:

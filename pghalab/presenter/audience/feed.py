@@ -39,6 +39,7 @@ from pghalab.session.events import (
     VotesCounted,
 )
 from pghalab.session.live_run import hides_solution
+from pghalab.session.state import list_statements
 from pghalab.session.steps.step_command import StepCommand
 
 if TYPE_CHECKING:
@@ -178,7 +179,7 @@ class PageFeed:
         line = state.headline(trouble, has_name=page_map is None, cluster=hide_bootstrap_alarms(state.cluster))
         if page_map is not None:
             # The map has the rest, and a second row would push it down on a phone.
-            first, *others = line[::2]
+            first, *others = list_statements(line)
             line = join_cells([first, *(cell for cell in others if cell.tone == "bad")])
         return PageStatus(
             state.lab_name,
@@ -217,7 +218,8 @@ class PageFeed:
         backend = self._state.backend
         secrets = () if backend is None else (backend.lab.password,)
         if secrets != self._secrets:
-            self._secrets, self._redactor = secrets, AudienceRedactor(secrets, machine_names())
+            self._redactor = AudienceRedactor(secrets, machine_names())
+            self._secrets = secrets
             self._drawn = None
 
     def _build(self, step_id: str) -> PageEntry | None:
@@ -281,7 +283,8 @@ class PageFeed:
         if asked is not None and asked.step == votes.step and len(asked.options) == len(votes.counts):
             server.votes = votes.counts
             by_option = zip(*(server.votes for server in self._servers.values() if server.votes), strict=True)
-            counts = self._votes[votes.step] = tuple(map(sum, by_option))
+            counts = tuple(map(sum, by_option))
+            self._votes[votes.step] = counts
             self._state.bus.publish(VotesCounted(votes.step, counts))
 
     def _collect_estimates(self, server: ConnectedServer, estimates: Estimates) -> None:

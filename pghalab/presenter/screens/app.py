@@ -135,14 +135,16 @@ class PresentingApp(BaseApp):
 
         state = self.session.state
         secrets = [state.backend.lab.settings.password] if state.backend is not None else []
-        self._theme_before, self.theme = self.theme, PRESENTATION_THEMES[self.presenter_settings.background].name
+        self._theme_before = self.theme
+        self.theme = PRESENTATION_THEMES[self.presenter_settings.background].name
         self._redaction = RedactionFilter(AudienceRedactor(secrets, machine_names()))
         self.refresh()
         return secrets
 
     def show_private_data(self) -> None:
         """Show the user's data again after the presentation."""
-        self._redaction, self.theme = None, self._theme_before
+        self._redaction = None
+        self.theme = self._theme_before
         self.refresh()
 
     def get_line_filters(self) -> Sequence[LineFilter]:

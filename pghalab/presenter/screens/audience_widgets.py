@@ -85,8 +85,8 @@ class AudienceCard(Vertical):
         mark.display = recorded is not None
         if recorded is not None:
             # Put the remark before the versions, which may be cut off.
-            words = recorded.title.replace(" · ", " · the real step is still running · ", 1)
-            mark.update(Content.styled(words, f"bold {WARN}"))
+            label = recorded.title.replace(" · ", " · the real step is still running · ", 1)
+            mark.update(Content.styled(label, f"bold {WARN}"))
             lines: Sequence[str] = recorded.lines[-LINES:]
         else:
             lines = run.buffer.lines[-LINES:] if run is not None else []
@@ -200,12 +200,12 @@ class AudiencePage(VerticalScroll, can_focus=False):
         if not self.children or not self.display:
             return
         used = self.children[-1].virtual_region.bottom - self.children[0].virtual_region.y
-        wanted = used + self.styles.padding.top
+        rows = used + self.styles.padding.top
         for output in self.query_children(ExplainedOutput):
             output.fit(self.scrollable_content_region.height - used + output.outer_size.height)
-            wanted += output.line_count - output.outer_size.height
-        if wanted != self.wanted_rows:
-            self.wanted_rows = wanted
+            rows += output.line_count - output.outer_size.height
+        if rows != self.wanted_rows:
+            self.wanted_rows = rows
             self.post_message(self.Measured())
 
     def shows(self, key: object) -> bool:
@@ -308,8 +308,8 @@ def _build_output(lesson: Lesson, step: Step, state: SessionState, run: LiveRun 
 def build_waiting_page(playlist: Playlist, lesson: Lesson, state: SessionState, repair: str) -> list[Widget]:
     """Return the page that is shown while the lab is prepared for a lesson; `repair` announces a repair."""
     head = _format_lesson_title(playlist, lesson, state).stylize(f"bold {ACCENT}")
-    words = plain(repair) if repair else Content.styled("Preparing the cluster…", QUIET)
-    return [Static(head, classes="head"), Static(words), TaskProgressBar()]
+    message = plain(repair) if repair else Content.styled("Preparing the cluster…", QUIET)
+    return [Static(head, classes="head"), Static(message), TaskProgressBar()]
 
 
 def build_end_page(course: Course) -> list[Widget]:
@@ -345,8 +345,8 @@ class AudienceQuestion(Static):
         for index, choice in enumerate(question.choices):
             right = revealed and index == question.right
             letter = (f"{'✓' if right else ' '} {'abcd'[index]}  ", f"bold {OK if right else ACCENT}")
-            words = paragraph(text(choice))
-            lines.append(Content.assemble(letter, words.stylize("bold") if right else words))
+            label = paragraph(text(choice))
+            lines.append(Content.assemble(letter, label.stylize("bold") if right else label))
             if revealed and any(votes):
                 lines.append(_draw_bar(votes[index] if index < len(votes) else 0, sum(votes)))
             lines.append(Content(""))

@@ -34,16 +34,21 @@ MOST_CHECKS = 4
 _LABEL = re.compile(r"(Say|Asked|Point at|Next): ")
 _QUESTION = re.compile(r"[^?]*\?")
 _PHASES: dict[Phase, tuple[str, str]] = {
-    "say": ("is said", ""), "typing": ("is typed", ""), "ready": ("ready: Enter comes next", ACCENT),
-    "running": ("runs", ACCENT), "seen": ("was seen", OK), "stopped": ("STOPPED", f"bold {BAD}"),
-    "moving": ("preparing the lab", ACCENT), "over": ("all was shown", OK),
-}  # fmt: skip
+    "say": ("is said", ""),
+    "typing": ("is typed", ""),
+    "ready": ("ready: Enter comes next", ACCENT),
+    "running": ("runs", ACCENT),
+    "seen": ("was seen", OK),
+    "stopped": ("STOPPED", f"bold {BAD}"),
+    "moving": ("preparing the lab", ACCENT),
+    "over": ("all was shown", OK),
+}
 
 
 def render_place(status: PresentationStatus) -> Content:
     """Return lesson, step and title."""
-    where = f"{status.lesson_title} · step {status.at} of {status.of} · "
-    return Content.assemble(plain(where, QUIET), plain(status.title, "bold"))
+    location = f"{status.lesson_title} · step {status.at} of {status.of} · "
+    return Content.assemble(plain(location, QUIET), plain(status.title, "bold"))
 
 
 def render_times(status: PresentationStatus) -> list[Content]:
@@ -61,8 +66,8 @@ def render_times(status: PresentationStatus) -> list[Content]:
 
 def render_signs(status: PresentationStatus) -> list[Content]:
     """Return the phase of the step and unusual states."""
-    words, style = _PHASES[status.phase]
-    signs = [plain(words, style)]
+    label, style = _PHASES[status.phase]
+    signs = [plain(label, style)]
     if status.looking:
         signs.append(plain("◂ showing an earlier step", WARN))
     if status.paused:
@@ -118,9 +123,10 @@ def _render_answer(question: QuestionStatus) -> Content:
     if not 0 <= question.right < len(question.options):
         return plain(label.rstrip(), ACCENT)
     right = Content.assemble(
-        plain(label, f"bold {ACCENT}"), plain(f"{_letter(question.right)} is right: ", f"bold {OK}"),
+        plain(label, f"bold {ACCENT}"),
+        plain(f"{_letter(question.right)} is right: ", f"bold {OK}"),
         paragraph(question.options[question.right]),
-    )  # fmt: skip
+    )
     if not question.votes:
         return right
     votes = ", ".join(f"{_letter(number)} {count}" for number, count in enumerate(question.votes))
@@ -144,13 +150,13 @@ def render_checks(results: Iterable[CheckStatus]) -> Content:
     lines = []
     for result in failed[:MOST_CHECKS]:
         mark = plain("✗ " if result.known else "? ", BAD if result.known else WARN)
-        where = f" ({result.node})" if result.node and result.node not in result.saw else ""
-        lines.append(Content.assemble(mark, plain(_join_lines(f"{result.check}: {result.saw}{where}"))))
+        location = f" ({result.node})" if result.node and result.node not in result.saw else ""
+        lines.append(Content.assemble(mark, plain(_join_lines(f"{result.check}: {result.saw}{location}"))))
     if len(failed) > MOST_CHECKS:
         lines.append(plain(f"and {len(failed) - MOST_CHECKS} more failed", QUIET))
-    well = len(rows) - len(failed)
-    if well:
-        lines.append(plain(f"✓ {well} of {len(rows)} checks pass" if failed else f"✓ {_list_checks(rows)}", OK))
+    passed = len(rows) - len(failed)
+    if passed:
+        lines.append(plain(f"✓ {passed} of {len(rows)} checks pass" if failed else f"✓ {_list_checks(rows)}", OK))
     return Content("\n").join(lines)
 
 
@@ -174,8 +180,8 @@ def render_next_step(status: PresentationStatus) -> Content:
 def _with_command(head: Content, command: CommandStatus | None) -> Content:
     if command is None:
         return head
-    where = f"{command.who}$ " if command.who else "the lab: "
-    return Content.assemble(head, "\n", plain(where, QUIET), plain(command.text.strip()))
+    location = f"{command.who}$ " if command.who else "the lab: "
+    return Content.assemble(head, "\n", plain(location, QUIET), plain(command.text.strip()))
 
 
 def render_warnings(update: NotesUpdate, silent: int) -> Content:
@@ -215,8 +221,7 @@ class NotesScreen(Screen[None]):
         self.lab = lab
         self._last_update: NotesUpdate | None = None
         self._client = NotesClient(folder, self._receive)
-        self._at = monotonic()
-        """The time of the last message."""
+        self._last_message_at = monotonic()
         self._step = ""
 
     def compose(self) -> ComposeResult:
@@ -248,7 +253,7 @@ class NotesScreen(Screen[None]):
     def _receive(self, update: NotesUpdate) -> None:
         if not self.app.is_running:
             return  # The app is closing, and has removed widgets of this screen.
-        self._at = monotonic()
+        self._last_message_at = monotonic()
         if update != self._last_update:
             self._last_update = update
             self._show_update(update)
@@ -284,7 +289,7 @@ class NotesScreen(Screen[None]):
     def _warn(self) -> None:
         if self._last_update is None:
             return
-        silent = monotonic() - self._at
+        silent = monotonic() - self._last_message_at
         quiet = self._last_update.console == "shows" and silent > SILENCE
         self._show_part("warnings", render_warnings(self._last_update, int(silent) if quiet else 0))
 
@@ -293,11 +298,11 @@ class NotesScreen(Screen[None]):
         widget.update(content)
         widget.display = name in ("times", "words") or bool(content.plain)
 
-    def action_order(self, what: str) -> None:
+    def action_order(self, order: str) -> None:
         """Send a command to the presentation."""
         if self._last_update is None or self._last_update.console == "idle":
             self.notify("No presentation is running.", markup=False, timeout=3)
-        elif not self._client.order(what):
+        elif not self._client.order(order):
             self.notify("The console is closed. The key had no effect.", severity="warning", markup=False, timeout=3)
 
     def action_scroll(self, by: int) -> None:

@@ -115,20 +115,20 @@ def count_work_rows(presentation: Presentation, work: Work, width: int) -> StepR
     is_unknown = not (step.expect or step.silent or isinstance(step.kind, WaitStep))
     expected = _UNKNOWN_OUTPUT if is_unknown else step.expect.splitlines()
     output = max(count_rows(expected, columns), count_rows(_list_printed_lines(presentation, work), columns))
-    wanted = frame + command + output
+    total_rows = frame + command + output
     if step.reads_output and (work.phase == "seen" or not changes_cluster(step)):
         # The step is about its output, and the cluster is not changing.
-        least = wanted
+        least = total_rows
     elif step.kind.exercise and work.phase == "seen":
         # The audience must be able to read the whole solution.
-        least = wanted
+        least = total_rows
     elif work.phase in ("running", "seen", "stopped"):
-        least = min(wanted, frame + _MIN_COMMAND_ROWS)
+        least = min(total_rows, frame + _MIN_COMMAND_ROWS)
     else:
         # The audience must see the whole command before it runs.
         least = frame + command - 1
     # Without goals, the checks are listed, and their lines change.
-    return StepRows(wanted, least, grows=is_unknown or not step.has_goals)
+    return StepRows(total_rows, least, grows=is_unknown or not step.has_goals)
 
 
 def _count_frame_rows(presentation: Presentation, work: Work, width: int) -> int:

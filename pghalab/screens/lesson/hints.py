@@ -82,12 +82,12 @@ class HintController(LessonController):
         self._repeat = True
         while self._repeat and step is self._screen.step:
             self._repeat = False
-            found = await session.diagnose(step.id)
+            all_diagnoses = await session.diagnose(step.id)
             # A command in the wrong shell has a notice of its own.
-            diagnoses = [diagnosis for diagnosis in found if diagnosis.name != TYPED_ELSEWHERE]
+            diagnoses = [diagnosis for diagnosis in all_diagnoses if diagnosis.name != TYPED_ELSEWHERE]
             is_done = session.state.is_done(step.id)
             # The user may have moved to another step, and the mistake may be fixed by now.
             if step is self._screen.step:
-                is_asked = asked and not is_done and (bool(diagnoses) or not found)
+                is_asked = asked and not is_done and (bool(diagnoses) or not all_diagnoses)
                 view.show_diagnoses(() if is_done else diagnoses, asked=is_asked, scroll=scroll)
                 scroll = False

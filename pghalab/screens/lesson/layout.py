@@ -11,7 +11,7 @@ from textual.widgets import OptionList, Static
 
 from pghalab.cluster.tables import Cell, Line, join_cells
 from pghalab.session.repair import find_repair
-from pghalab.session.state import SessionState
+from pghalab.session.state import SessionState, list_statements
 from pghalab.theme import WARN
 from pghalab.widgets.banner import describe_problem, describe_way_back, offer_build
 from pghalab.widgets.cluster_map import MapStrip
@@ -61,8 +61,10 @@ class LessonHead(Vertical):
             prefix += link_keys(self, "‖ PAUSED, {lesson.pause} continues  ", f"bold {WARN}")
         if state.read_only:
             prefix += Content.assemble(("‖ READ-ONLY  ", f"bold {WARN}"), plain(state.read_only_reason, WARN), "  ")
-        # The map has the good news.
-        parts = [cell for cell in headline[::2] if cell.bold or cell.tone != "ok" or not state.cluster.patroni.value]
+        parts = list_statements(headline)
+        if state.cluster.patroni.value:
+            # The map has the good news.
+            parts = [cell for cell in parts if cell.bold or cell.tone != "ok"]
         if (repair := find_repair(state)) is not None and repair.by == "lesson":
             parts.append(Cell("this lesson has caused it", "warn"))
         self.query_one(Headline).show(join_cells(parts), prefix)

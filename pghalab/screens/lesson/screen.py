@@ -229,12 +229,12 @@ class LessonScreen(PaneScreen):
     def _show_run(self) -> None:
         """Show only the run of the step. While it prints, this is called several times a second."""
         session = self.console.session
-        work = session.task_runner
+        task_runner = session.task_runner
         seeks_fault = self.step_view.concealed and session.state.repairs_hidden_fault(self.step)
         self.step_view.show_run(
-            work.runs.get(self._step_id),
+            task_runner.runs.get(self._step_id),
             may_run=not session.state.read_only,
-            busy=work.busy,
+            busy=task_runner.busy,
             hides_checks=seeks_fault or session.state.hides_checks(self.step),
         )
         self._show_command()

@@ -97,8 +97,9 @@ class QuestionSearch(LessonSearch):
     def _list_entries(self, course: Course, results: Results) -> Iterator[_Entry]:
         entries = list(super()._list_entries(course, results))
         # Without an answer, no page shows the notes.
-        for note in () if results.answers else filter(None, (*results.notes, results.notice)):
-            yield _Entry(note, "Enter lists all questions", self._console.open_search, WARN)
+        if not results.answers:
+            for note in filter(None, (*results.notes, results.notice)):
+                yield _Entry(note, "Enter lists all questions", self._console.open_search, WARN)
         yield from entries or super()._list_entries(course, _list_all_questions(course))
 
 

@@ -315,7 +315,8 @@ class ShellArea(ShellPane):
     def _find_target(self) -> tuple[str, User] | None:
         """Return node and user for the step's command, as `_find_shell_target` does."""
         location = self._session.get_shell_location(self._lesson.step)
-        return self._find_shell_target(CommandTarget(*location or ()))
+        target = CommandTarget() if location is None else CommandTarget(*location)
+        return self._find_shell_target(target)
 
     def _find_shell_target(self, target: CommandTarget) -> tuple[str, User] | None:
         """Return node and user for a command, by default the first node and postgres; None without a lab."""
@@ -333,13 +334,16 @@ class ShellArea(ShellPane):
         """Return whether a node is running, as far as known. If not, show how to fix it."""
         rows = self._lesson.console.session.state.cluster.nodes.value or ()
         container = next((row.container for row in rows if row.name == node), "running")
-        if container != "running":
-            missing = all(row.container == "absent" for row in rows)
-            why, verb = (
-                ("the lab has no nodes yet", "Create nodes") if missing else (f"{node} is stopped", "Start nodes")
-            )
-            self._lesson.show_notice(f"Cannot open a shell: {why}. Press {{app.lab}} and choose {verb}.")
-        return container == "running"
+        if container == "running":
+            return True
+        if all(row.container == "absent" for row in rows):
+            reason = "the lab has no nodes yet"
+            menu_entry = "Create nodes"
+        else:
+            reason = f"{node} is stopped"
+            menu_entry = "Start nodes"
+        self._lesson.show_notice(f"Cannot open a shell: {reason}. Press {{app.lab}} and choose {menu_entry}.")
+        return False
 
     async def _open_shell(self, node: str, user: User) -> None:
         self._show_shells()
@@ -378,9 +382,9 @@ def ask_for_shell(screen: Screen[Any], question: str, then: Callable[[str, User]
         screen.notify(session.task_runner.refusal(), severity="warning", markup=False)
         return
     users: tuple[User, ...] = ("postgres", "root")
-    words = {"up": "● up", "connecting": "◐ connecting", "down": "✗ down", "refused": "✗ refused"}
+    link_labels = {"up": "● up", "connecting": "◐ connecting", "down": "✗ down", "refused": "✗ refused"}
     choices = [
-        (f"{user}@{name}", f"{user}@{name:<12} ssh {words[node.link]}")
+        (f"{user}@{name}", f"{user}@{name:<12} ssh {link_labels[node.link]}")
         for user in users
         for name, node in backend.lab.nodes.items()
     ]

@@ -97,16 +97,16 @@ class StepController(LessonController):
         A run ends seconds after the key that started it, when the user may be typing elsewhere. So its question waits
         in the lesson, and the step's card names the key that opens it.
         """
-        work = self._session.task_runner
+        task_runner = self._session.task_runner
         status = self._session.state.statuses[self._step.id]
-        run = work.runs.get(self._step.id)
+        run = task_runner.runs.get(self._step.id)
         question = run.question(status) if run is not None else ""
         if run is None or not question:
             return False
         if question == "change":
             from pghalab.screens.dialogs import ConfirmChange
 
-            self._screen.console.push_screen(ConfirmChange(run.diff), lambda yes: work.confirm(bool(yes)))
+            self._screen.console.push_screen(ConfirmChange(run.diff), lambda yes: task_runner.confirm(bool(yes)))
         elif question == "again":
             self._start_worker(self._offer_repeat, "repeat")
         else:
@@ -129,8 +129,8 @@ class StepController(LessonController):
             self._run(free_subnet=True)
 
     def _run(self, *, free_subnet: bool = False, without: tuple[str, ...] = (), again: bool = False) -> None:
-        work = self._session.task_runner
-        if work.run_step(self._step.id, free_subnet=free_subnet, without=without, again=again):
+        task_runner = self._session.task_runner
+        if task_runner.run_step(self._step.id, free_subnet=free_subnet, without=without, again=again):
             self._screen.show_state()
             self._screen.step_view.show_results()
 
@@ -207,8 +207,8 @@ class StepController(LessonController):
             self._session.cluster_watcher.refresh()
             self._session.step_watcher.check_soon()
             busy = self._session.task_runner.busy
-            words = "The checks run after the current command." if busy else "Running the checks…"
-            self._screen.notify(words, markup=False, timeout=2)
+            message = "The checks run after the current command." if busy else "Running the checks…"
+            self._screen.notify(message, markup=False, timeout=2)
 
     def enter_shell(self) -> None:
         """Focus a shell on the node of the step."""

@@ -21,8 +21,10 @@ from pghalab.widgets.lesson.lesson_text import LessonText
 from pghalab.widgets.text import plain
 
 _INLINE_STYLES = {"em": "italic", "strong": "bold"}
-_CLEAN, _FLAWED, _LOST = ("-won", "✓", OK), ("-flawed", "!", WARN), ("-lost", "✗", BAD)
+_CLEAN = ("-won", "✓", OK)
 """The class of the headline, its sign, and the color of the result."""
+_FLAWED = ("-flawed", "!", WARN)
+_LOST = ("-lost", "✗", BAD)
 
 
 class MorningScreen(NightScreen):
@@ -45,7 +47,12 @@ class DebriefScreen(MorningScreen):
         """Create the parts."""
         attempt = self.attempt
         names = self.session.names
-        kind, sign, color = _CLEAN if attempt.is_clean else _FLAWED if attempt.safe else _LOST
+        if attempt.is_clean:
+            kind, sign, color = _CLEAN
+        elif attempt.safe:
+            kind, sign, color = _FLAWED
+        else:
+            kind, sign, color = _LOST
         with Horizontal(classes=f"head {kind}"):
             yield Static(plain(f"{sign} {describe_verdict(attempt)}{' · new best' if self.session.is_best else ''}"))
         with KeyScroll():
@@ -86,7 +93,12 @@ class SolutionScreen(MorningScreen):
 
 
 def _render_mark(entry: Entry) -> Content:
-    sign = ("◆", ACCENT) if not entry.node else ("✗", BAD) if entry.problem else ("$", QUIET)
+    if not entry.node:
+        sign = ("◆", ACCENT)
+    elif entry.problem:
+        sign = ("✗", BAD)
+    else:
+        sign = ("$", QUIET)
     return Content.assemble((f"{entry.clock:>6} ", QUIET), sign)
 
 

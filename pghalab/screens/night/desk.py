@@ -182,8 +182,12 @@ class DeskScreen(NightScreen):
         self, question: str, yes: str, then: Callable[[], object], otherwise: Callable[[], object] = lambda: None
     ) -> None:
         def answered(answer: bool | None) -> None:
-            if self.attempt.phase == "awake":
-                (then if answer else otherwise)()
+            if self.attempt.phase != "awake":
+                return
+            if answer:
+                then()
+            else:
+                otherwise()
 
         if self.is_active:
             self.app.push_screen(Confirm(question, yes), answered)

@@ -76,7 +76,8 @@ class OrdersChart(Widget):
         width, height = self.content_size
         state = describe_shop(shop)
         # The seconds of a stopped program are not the last ones.
-        counts, rate = (shop.per_second, shop.rate) if shop is not None and shop.runs else ((), 0)
+        counts = shop.per_second if shop is not None and shop.runs else ()
+        rate = shop.rate if shop is not None and shop.runs else 0
         if height > 1:
             return Content("\n").join([*draw_bars(counts, rate, width, height - 1), state])
         return state.truncate(self.STATE_WIDTH, pad=True) + draw_bars(counts, rate, width - self.STATE_WIDTH, 1)[0]

@@ -5,8 +5,9 @@ from __future__ import annotations
 from pghalab.course.models import Course, Lesson
 from pghalab.session.state import SessionState
 
-FIRST_BUILT, LAST_BUILT = "deploy", "replication"
-"""The lessons in which users build a cluster."""
+FIRST_BUILT = "deploy"
+"""The first of the lessons in which users build a cluster."""
+LAST_BUILT = "replication"
 
 
 def has_ready_made_cluster(state: SessionState) -> bool:

@@ -202,20 +202,20 @@ class HomeMenu:
     def _describe_lessons(self, key: str, title: str, lessons: Sequence[Lesson]) -> Entry:
         contents = tuple(map(self._describe_lesson, lessons))
         done = count_done(lessons, self._steps, self._skipped)
-        is_begun = any(entry.state in ("begun", "done") for entry in contents)
-        return Entry(
-            key,
-            title,
-            format_time(lessons),
-            format_count(len(lessons), "lesson"),
-            state="" if not is_begun else "done" if done == len(lessons) else "begun",
-            progress=(done, len(lessons)) if is_begun else None,
-            contents=contents,
-        )
+        group = Entry(key, title, format_time(lessons), format_count(len(lessons), "lesson"), contents=contents)
+        if not any(entry.state in ("begun", "done") for entry in contents):
+            return group
+        return replace(group, state="done" if done == len(lessons) else "begun", progress=(done, len(lessons)))
 
     def _describe_lesson(self, lesson: Lesson) -> Entry:
         text = self._state.text
         state, label = lesson_state(lesson, self._steps, self._skipped)
+        if state in ("unseen", "todo"):
+            summary = self._describe_option(lesson)
+        elif label == "done":
+            summary = ""
+        else:
+            summary = label
         steps = (
             Entry(f"step:{step.id}", text(step.title), state=self._steps.get(step.id, "")) for step in lesson.steps
         )
@@ -223,7 +223,7 @@ class HomeMenu:
             f"lesson:{lesson.id}",
             text(lesson.title),
             format_minutes(lesson.minutes),
-            self._describe_option(lesson) if state in ("unseen", "todo") else "" if label == "done" else label,
+            summary,
             state,
             lesson.number,
             about=text(lesson.intro.partition("\n\n")[0]),

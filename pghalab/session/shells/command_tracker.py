@@ -110,7 +110,10 @@ class CommandTracker:
 
     def running_command(self) -> ShellCommand | None:
         """Return a command that runs in a shell now, if any."""
-        return next((command for parser in self._terminals if (command := parser.running) is not None), None)
+        for parser in self._terminals:
+            if (command := parser.running) is not None:
+                return command
+        return None
 
     def expect(self, step_id: str, target: CommandTarget) -> None:
         """Recognise this as the step's own command, because it was inserted at a prompt. It starts a new run."""
@@ -149,17 +152,17 @@ class CommandTracker:
         command.cluster = state.cluster
         self._exercise_log.note_command(command)
         if step and state.backend is not None:
-            where = state.get_target(state.course.step(step))
-            target = None if find_placeholders(where.node, where.command) else where
-            command.step_target = self._expected.get(step, target)
-            if not (
-                command.only_looks or _is_own(state.course.step(step), command) or _is_part(command, where.command)
-            ):
+            open_step = state.course.step(step)
+            target = state.get_target(open_step)
+            complete_target = None if find_placeholders(target.node, target.command) else target
+            command.step_target = self._expected.get(step, complete_target)
+            if not (command.only_looks or _is_own(open_step, command) or _is_part(command, target.command)):
                 state.backend.runner.evaluator.hand_work.command_typed(step)
         if step and command.is_dialogue:
             self._background.spawn(self._follow_dialogue(step, command), "following a dialogue")
         if step and not state.is_done(step):
-            self._candidates[step] = [*self._candidates.get(step, [])[1 - MAX_CANDIDATES :], command]
+            candidates = [*self._candidates.get(step, []), command]
+            self._candidates[step] = candidates[-MAX_CANDIDATES:]
 
     async def _follow_dialogue(self, step_id: str, command: ShellCommand) -> None:
         r"""Evaluate the output of an interactive program while it is open: `\du` counts before psql is closed."""
@@ -167,15 +170,16 @@ class CommandTracker:
         previous = ""
         while not command.ended:
             await asyncio.sleep(OPEN_STEP_INTERVAL)
-            printed = command.output = command.read_output()
+            printed = command.read_output()
+            command.output = printed
             if printed == previous or state.backend is None or state.read_only:
                 continue
             previous = printed
             step = state.course.step(step_id)
             if state.is_done(step_id) or command.ended:
                 return
-            where = state.get_target(step)
-            if (matching := await self._match_output(state.backend, step, command, where.command)) is not None:
+            target = state.get_target(step)
+            if (matching := await self._match_output(state.backend, step, command, target.command)) is not None:
                 self._matching_output[step_id] = command, matching
                 await self._step_watcher.check_now(step_id)
 
@@ -188,8 +192,10 @@ class CommandTracker:
         if command.step and command.step != step:
             # The user has opened another step while the command ran.
             with suppress(KeyError):
-                step = command.step if _is_own(state.course.step(command.step), command) else step
-            command.step_target = command.step_target if step == command.step else None
+                if _is_own(state.course.step(command.step), command):
+                    step = command.step
+            if step != command.step:
+                command.step_target = None
         if (journal := self._journal()) is not None and command.result is not None:
             log = command.log or Path(os.devnull)
             journal.append(CommandStarted(step, command.node, command.user, command.command, log, typed=True))
@@ -198,8 +204,9 @@ class CommandTracker:
         self._cluster_watcher.refresh()
         self._note_wrong_shell(step, command)
         state.bus.publish(CommandTyped(replace(command, step=step)))
-        for mistake in self._find_mistakes(step, command) if command.status else ():
-            state.bus.notice(f"{mistake.problem} {mistake.todo}", "warning")
+        if command.status:
+            for mistake in self._find_mistakes(step, command):
+                state.bus.notice(f"{mistake.problem} {mistake.todo}", "warning")
         is_unfinished = bool(step) and step == self.unfinished_step
         if state.backend is not None and not is_unfinished:
             self._background.spawn(self._evaluate(step, command), "checking a typed command")
@@ -228,16 +235,19 @@ class CommandTracker:
             self._step_watcher.check_soon()
             return
         step = state.course.step(step_id)
-        where = command.step_target = command.step_target or state.get_target(step)
-        if self._runs_next_line(command, where.command):
+        target = command.step_target or state.get_target(step)
+        command.step_target = target
+        if self._runs_next_line(command, target.command):
             return
-        there = (where.node, where.user) == (command.node, command.user)
+        is_right_shell = (target.node, target.user) == (command.node, command.user)
         # Output that answers the step counts on any node.
-        matching = None if state.read_only else await self._match_output(backend, step, command, where.command)
+        matching = None if state.read_only else await self._match_output(backend, step, command, target.command)
         if matching is not None:
             self._matching_output[step_id] = command, matching
         self._step_watcher.command_ended(step)
-        whole = matching or (self._find_own_command(step, command) if there else None)
+        whole = matching
+        if whole is None and is_right_shell:
+            whole = self._find_own_command(step, command)
         # Before its fault exists, the checks of an exercise pass whatever was typed.
         is_early = step.kind.exercise and state.find_missing_cause(step) is not None
         if whole is not None and not state.read_only and not is_early:
@@ -246,7 +256,7 @@ class CommandTracker:
             await self._step_watcher.check_now(step_id)
         if state.is_done(step_id):
             self.misplaced_commands.pop(step_id, None)
-        elif may_count_anywhere(step, command) and is_misplaced(step, where, command):
+        elif may_count_anywhere(step, command) and is_misplaced(step, target, command):
             self.misplaced_commands[step_id] = command
             state.bus.publish(StatesChanged(frozenset([step_id])))
 
@@ -304,10 +314,11 @@ class CommandTracker:
         before = self._preceding(step, command)
         lines = sum(not line.isspace() for line in step_command.splitlines())
         own_lines = 0
-        while own_lines < min(len(before), lines - 1) and _is_part(
-            candidate := before[-1 - own_lines],
-            candidate.step_target.command if candidate.step_target else step_command,
-        ):
+        while own_lines < min(len(before), lines - 1):
+            candidate = before[-1 - own_lines]
+            expected = candidate.step_target.command if candidate.step_target else step_command
+            if not _is_part(candidate, expected):
+                break
             own_lines += 1
         # Keep the step's own lines together, even if the last one alone is enough.
         counts = sorted(range(min(lines, len(before) + 1)), key=lambda count: (count < own_lines, count))
@@ -402,10 +413,10 @@ class CommandTracker:
             _save_typed_command(backend.runner.progress, step_id, None)
             return
 
-        def likely(command: ShellCommand) -> tuple[bool, bool, bool, float]:
+        def rank(command: ShellCommand) -> tuple[bool, bool, bool, float]:
             return command is matching, _is_own(step, command), bool(command.ended), command.until
 
-        completed_by = max(candidates, key=likely)
+        completed_by = max(candidates, key=rank)
         _save_typed_command(backend.runner.progress, step_id, completed_by)
         run = self._set_last_run(
             backend, step, whole if whole is not None and completed_by is matching else completed_by
@@ -416,7 +427,8 @@ class CommandTracker:
         """Make a typed command the step's last run, and return it."""
         run = LiveRun.restore(replace(command, step=step.id), fails=step.kind.fails)
         # A different command may complete the step too.
-        run.is_own = is_own = _is_own(step, command)
+        is_own = _is_own(step, command)
+        run.is_own = is_own
         if is_own:
             _, run.command = describe_typed_command(step, command)
         if command.alone and (step.reads_output or is_own):
@@ -433,10 +445,15 @@ class CommandTracker:
 def _save_typed_command(progress: Progress, step_id: str, command: ShellCommand | None) -> None:
     """Save which typed command completed a step; None if it was completed in another way."""
     record = progress.record(step_id)
-    record.by, record.by_at = ("", 0.0) if command is None else (command.who, command.until)
-    if command is not None and command.step_target is not None:
-        record.ran_by = command.step_target.who
-        record.ran = command.step_target.command
+    if command is None:
+        record.by = ""
+        record.by_at = 0.0
+    else:
+        record.by = command.who
+        record.by_at = command.until
+        if command.step_target is not None:
+            record.ran_by = command.step_target.who
+            record.ran = command.step_target.command
     progress.save()
 
 
@@ -448,10 +465,8 @@ def _is_own(step: Step, command: ShellCommand) -> bool:
 def _is_step_command(step: Step, target: CommandTarget | None, text: str) -> bool:
     if target is None:
         return False
-    return split_command(text) in (
-        split_command(target.command),
-        split_command(step.kind.to_shell_command(target.command)),
-    ) or step.kind.is_alternative(text)
+    own_forms = (split_command(target.command), split_command(step.kind.to_shell_command(target.command)))
+    return split_command(text) in own_forms or step.kind.is_alternative(text)
 
 
 def _is_part(command: ShellCommand, whole: str) -> bool:

@@ -37,24 +37,24 @@ class LastingShell:
         self._terminal: Terminal | None = None
         self._unsent = b""
         self._tables = MemberTableFilter()
-        self._wanted = asyncio.Event()
+        self._open_requested = asyncio.Event()
         """Set while the display expects a shell."""
 
     def connect(self, display: ShellDisplay) -> None:
         """Let `run` open the shell, on this display."""
         self._display = display
-        self._wanted.set()
+        self._open_requested.set()
 
     def reopen(self) -> None:
         """Open a new shell if the user has ended the last one."""
-        self._wanted.set()
+        self._open_requested.set()
 
     def write(self, data: bytes) -> None:
         """Send typed input. It is kept while the shell is being opened."""
         if self._terminal is not None:
             self._terminal.write(data)
             self.parser.enter(data)
-        elif self._wanted.is_set() and len(self._unsent) + len(data) <= MAX_UNSENT:
+        elif self._open_requested.is_set() and len(self._unsent) + len(data) <= MAX_UNSENT:
             self._unsent += data
 
     def resize(self, columns: int, rows: int) -> None:
@@ -67,7 +67,7 @@ class LastingShell:
         """Keep a shell open until cancelled."""
         reported = ""
         while True:
-            await self._wanted.wait()
+            await self._open_requested.wait()
             try:
                 status = await self._run_once()
             except LabError as error:
@@ -76,7 +76,7 @@ class LastingShell:
                 problem = "the shell was lost." if status is None else ""
                 reported = ""
             if not problem:
-                self._wanted.clear()
+                self._open_requested.clear()
                 self._display.exited()
                 continue
             if problem != reported:
@@ -88,7 +88,8 @@ class LastingShell:
 
     async def _run_once(self) -> int | None:
         """Open a shell, and return its exit status, or None if it was lost; raises LabError."""
-        terminal = self._terminal = await self.node.shell("postgres", self._size)
+        terminal = await self.node.shell("postgres", self._size)
+        self._terminal = terminal
         try:
             with closing(self.parser):
                 terminal.resize(*self._size)

@@ -58,7 +58,10 @@ def is_misplaced(step: Step, target: CommandTarget, command: ShellCommand) -> bo
     """
     lines = [target.command, step.kind.to_shell_command(target.command), *target.command.splitlines()]
     elsewhere = command.user != target.user or target.node not in (command.node, EVERY_NODE)
-    return elsewhere and _list_words(command.command) in [words for line in lines if (words := _list_words(line))]
+    if not elsewhere:
+        return False
+    typed_words = _list_words(command.command)
+    return bool(typed_words) and any(typed_words == _list_words(line) for line in lines)
 
 
 def may_count_anywhere(step: Step, command: ShellCommand) -> bool:

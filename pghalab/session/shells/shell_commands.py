@@ -106,9 +106,14 @@ def join_commands(commands: Sequence[ShellCommand]) -> ShellCommand:
     text = "\n".join(command.command for command in commands)
     alone = all(command.alone for command in commands)
     joined = replace(
-        last, command=text, at=first.at, seconds=last.until - first.at, step_target=first.step_target, alone=alone,
+        last,
+        command=text,
+        at=first.at,
+        seconds=last.until - first.at,
+        step_target=first.step_target,
+        alone=alone,
         printed=HeadTailBuffer(),
-    )  # fmt: skip
+    )
     joined.typed_meanwhile = ""
     joined.may_have_echo = any(command.may_have_echo for command in commands)
     for command in commands:
@@ -210,8 +215,11 @@ class ShellCommandParser:
             self._handle_mark(mark)
         self._marks = ShellIntegrationParser()
         self.location = None
-        self._seen = self._entered = self.has_input = False
-        self._typed_ahead = self._shell = ""
+        self._seen = False
+        self._entered = False
+        self.has_input = False
+        self._typed_ahead = ""
+        self._shell = ""
         self._profile_read_at.clear()
 
     def _handle_mark(self, mark: Mark) -> None:
@@ -234,7 +242,8 @@ class ShellCommandParser:
                     command.end(status, complete=complete)
                     self._ended(command)
             case PromptMark(shell, user, node):
-                self._entered = self.has_input = False
+                self._entered = False
+                self.has_input = False
                 self._typed_ahead = ""
                 self._shell = shell
                 self._profile_read_at.setdefault(shell, time.time())

@@ -176,7 +176,8 @@ class ProgressActions:
             from pghalab.course.journal.journal import Answered
 
             record = runner.progress.record(step_id)
-            record.first_choice = choice if record.first_choice is None else record.first_choice
+            if record.first_choice is None:
+                record.first_choice = choice
             if right:
                 runner.tracker.complete(step_id)
             record.choice = choice
@@ -215,8 +216,8 @@ class ProgressActions:
         backend.runner.tracker.reset(steps)
         self.forget_results(steps)
         self._step_watcher.check_soon()
-        what = "Progress" if lesson is None else "Lesson progress"
-        state.bus.notice(f"{what} reset. The lab was not changed.")
+        subject = "Progress" if lesson is None else "Lesson progress"
+        state.bus.notice(f"{subject} reset. The lab was not changed.")
         return True
 
     def forget_results(self, steps: Collection[str]) -> None:

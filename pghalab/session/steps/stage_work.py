@@ -49,10 +49,10 @@ def list_stage_work(state: SessionState, lesson: Lesson, before: Step | None) ->
     for step in reversed([step for step in earlier if step.kind.acts]):
         # Enter passes a page that is done, so one that is due again runs on the way.
         if not state.is_due(step.id) or (is_page(step) and not state.is_done(step.id)):
-            return due[::-1] if has_begun(progress, lesson) else []
+            return due if has_begun(progress, lesson) else []
         if not progress.record(step.id).skipped:
-            due.append(step)
-    return due[::-1]
+            due.insert(0, step)
+    return due
 
 
 class StageWork:
@@ -69,10 +69,10 @@ class StageWork:
         self._task_runner = task_runner
         self._open_step = open_step
         self._clock = clock
-        self._page = ""
-        """The page for which stage work was last started,"""
-        self._steps: list[str] = []
-        """and the ids of its steps."""
+        self._page_id = ""
+        """The page for which stage work was last started."""
+        self._step_ids: list[str] = []
+        """The steps that were started for that page."""
         self._queue: list[str] = []
         """The ids of the steps that are still to run, including the running one."""
         self._idle = asyncio.Event()
@@ -111,8 +111,9 @@ class StageWork:
 
     def go_on(self, step: Step, prepare: Prepare | None = None) -> Step | None:
         """Open the next page, start the stage work on the way, and return the page; None at the end of the route."""
-        has_work = bool(self._list_ahead(step))
-        ahead = self._list_ahead(step) if has_work and self._make_ready(step, prepare) else []
+        ahead: list[Step] = []
+        if self._list_ahead(step) and self._make_ready(step, prepare):
+            ahead = self._list_ahead(step)
         page = self.find_page(step, 1)
         while page is not None and page in ahead:
             page = self.find_page(page, 1)
@@ -148,7 +149,9 @@ class StageWork:
         if self._queue and self._queue[0] != page.id:
             is_running = self._state.running_step == self._queue[0]
             return StageProgress(course.step(self._queue[0]), "running" if is_running else "queued")
-        started = [course.step(step) for step in self._steps] if page.id in (self._page, self._enter_held_on) else []
+        started = (
+            [course.step(step) for step in self._step_ids] if page.id in (self._page_id, self._enter_held_on) else []
+        )
         due = self.list_due(page)
         for step in (*started, *due):
             if outcome := self._find_failure(step):
@@ -160,7 +163,7 @@ class StageWork:
 
     def leads_to(self, page: Step, step_id: str) -> bool:
         """Return whether a step was started as stage work on the way to a page."""
-        return page.id == self._page and step_id in self._steps
+        return page.id == self._page_id and step_id in self._step_ids
 
     def hold_enter(self, page: Step) -> bool:
         """Note an Enter that would run a command, and return whether to ignore it.
@@ -193,15 +196,17 @@ class StageWork:
         run = self._task_runner.runs.get(step.id)
         if run is None or run.outcome is None or self._state.is_done(step.id):
             return ""
-        return "stopped" if run.outcome == "stopped" else "failed" if run.outcome in ("failed", "refused") else ""
+        if run.outcome == "stopped":
+            return "stopped"
+        return "failed" if run.outcome in ("failed", "refused") else ""
 
     def _start(self, page: Step, steps: Sequence[Step]) -> None:
         if not steps:
             return
-        self._page = page.id
-        self._steps = [step.id for step in steps]
+        self._page_id = page.id
+        self._step_ids = [step.id for step in steps]
         self._enter_held_on = ""
-        self._queue += [step for step in self._steps if step not in self._queue]
+        self._queue += [step for step in self._step_ids if step not in self._queue]
         self._idle.clear()
         self._run_next()
 
@@ -224,7 +229,7 @@ class StageWork:
     def _has_left_lesson(self) -> bool:
         course = self._state.course
         current = self._state.current_step
-        return bool(current) and course.lesson_of(current) is not course.lesson_of(self._page)
+        return bool(current) and course.lesson_of(current) is not course.lesson_of(self._page_id)
 
     def _run_next(self) -> None:
         if self._queue and (self._task_runner.busy or self._task_runner.run_step(self._queue[0])):

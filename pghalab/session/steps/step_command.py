@@ -45,11 +45,12 @@ def find_command(state: SessionState, step: Step, run: LiveRun | None, running: 
     target = state.get_target(step)
     if not target.command:
         return StepCommand()
-    known = (*PLACEHOLDERS, *state.course.keeping_steps)
-    unknown = sorted(find_placeholders(target.node, target.command).intersection(known))
+    placeholders = (*PLACEHOLDERS, *state.course.keeping_steps)
+    unknown = sorted(find_placeholders(target.node, target.command).intersection(placeholders))
     # As manual pages write them: `<leader>`.
     names = {name: f"<{name}>" for name in unknown}
-    who, text = (fill_placeholders(part, names) for part in (target.who, step.kind.to_shell_command(target.command)))
+    who = fill_placeholders(target.who, names)
+    text = fill_placeholders(step.kind.to_shell_command(target.command), names)
     return StepCommand(who, text, "; ".join(map(state.explain_unknown, unknown)))
 
 

@@ -54,8 +54,9 @@ class StepWatcher:
         self._checking = asyncio.Lock()
         self._checked_lesson = ""
         """The lesson whose condition was checked since the last change of the cluster."""
-        self._awaited_step, self._awaited_until = "", 0.0
-        """The step whose command has ended, and until when its effect may still appear."""
+        self._awaited_step = ""
+        """The step whose command has ended, and whose effect may still appear."""
+        self._awaited_until = 0.0
         self._undecided_steps: dict[str, _Attempt] = {}
         """The steps whose command has ended, until a check with timely answers shows whether it had its effect."""
         self._last_cluster: object = None
@@ -106,7 +107,8 @@ class StepWatcher:
 
     def command_ended(self, step: Step) -> None:
         """Expect that a typed command completes this step soon: until then, its checks may have side effects."""
-        self._awaited_step, self._awaited_until = step.id, time.monotonic() + step.max_wait()
+        self._awaited_step = step.id
+        self._awaited_until = time.monotonic() + step.max_wait()
         self._note_attempt(step.id)
         self.check_soon()
 
