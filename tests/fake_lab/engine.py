@@ -131,7 +131,9 @@ class FakeDocker:
         for node in plan.nodes:
             labels = self._inherited(node.image) | dict(node.labels)
             one = FakeContainer(self._id(), node.container, node.image, labels, dict(node.environment))
-            one.networks, one.state, one.port = {node.network: node.address}, state, next(self._ports)
+            one.networks = {node.network: node.address}
+            one.state = state
+            one.port = next(self._ports)
             self.held[one.id] = one
 
     # The SDK's client
@@ -281,7 +283,8 @@ class FakeDocker:
             for other in list(self.held.values()):
                 if other is not one and other.state == "running" and other.networks.get(network) == address:
                     raise refusal(403, "failed to set up container networking: Address already in use")
-        one.state, one.port = "running", next(self._ports)
+        one.state = "running"
+        one.port = next(self._ports)
 
     def stop(self, container: str, *, timeout: int) -> None:
         """Stop a container."""
@@ -297,7 +300,8 @@ class FakeDocker:
         self._may("restart", one.name)
         if one.state == "paused":
             raise refusal(409, "container is paused")
-        one.state, one.port = "running", next(self._ports)
+        one.state = "running"
+        one.port = next(self._ports)
 
     def pause(self, container: str) -> None:
         """Freeze a container."""

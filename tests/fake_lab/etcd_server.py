@@ -16,7 +16,6 @@ from etcd3 import etcdrpc as rpc
 from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory
 from google.protobuf.message import Message
 
-SERVICES = ("KV", "Watch", "Lease", "Cluster", "Maintenance")
 CALLS = ("Status", "MemberList", "Range", "LeaseTimeToLive")
 KINDS = descriptor_pb2.FieldDescriptorProto
 NEWER = {
@@ -54,7 +53,7 @@ def parse(answer: Mapping[str, Any], into: Message) -> Message:
     return into
 
 
-class Member(*(getattr(rpc, f"{name}Servicer") for name in SERVICES)):
+class Member(rpc.KVServicer, rpc.WatchServicer, rpc.LeaseServicer, rpc.ClusterServicer, rpc.MaintenanceServicer):
     """Answers each call by its name with the JSON of a response, or with an error's code and text."""
 
     def __init__(self, answers: Mapping[str, Any]) -> None:
@@ -93,8 +92,11 @@ async def etcd_server(answers: Mapping[str, Any]) -> AsyncIterator[Member]:
     # Tests ping more often than a server allows.
     server = grpc.aio.server(options=(("grpc.http2.max_ping_strikes", 0),))
     member = Member(answers)
-    for name in SERVICES:
-        getattr(rpc, f"add_{name}Servicer_to_server")(member, server)
+    rpc.add_KVServicer_to_server(member, server)
+    rpc.add_WatchServicer_to_server(member, server)
+    rpc.add_LeaseServicer_to_server(member, server)
+    rpc.add_ClusterServicer_to_server(member, server)
+    rpc.add_MaintenanceServicer_to_server(member, server)
     member.port = server.add_insecure_port("127.0.0.1:0")
     await server.start()
     try:

@@ -146,7 +146,12 @@ class FakeLab:
             node = self.nodes[name]
             if state not in ("running", "paused"):
                 node.processes.clear()
-            node.link, node.link_reason = ("up", "") if state == "running" else ("down", f"its container is {state}")
+            if state == "running":
+                node.link = "up"
+                node.link_reason = ""
+            else:
+                node.link = "down"
+                node.link_reason = f"its container is {state}"
             self.tell(self.states[name])
 
     async def containers(self) -> Sequence[Container]:
@@ -223,9 +228,23 @@ class FakeLab:
             return
         called = name or (f"before-{place.before}" if place.before else f"kept-{len(self.kept) + 1}")
         about = SnapshotInfo(
-            called, self.name, 1, name is None, 1e9 + 3600 * len(self.kept), 1.0, 42_000_000, "", {}, "", {}, (), (),
-            (), "", place=place,
-        )  # fmt: skip
+            name=called,
+            lab=self.name,
+            format=1,
+            automatic=name is None,
+            made=1e9 + 3600 * len(self.kept),
+            frozen=1.0,
+            size=42_000_000,
+            image="",
+            versions={},
+            network="",
+            settings={},
+            running=(),
+            etcd=(),
+            patroni=(),
+            leader="",
+            place=place,
+        )
         self.kept.append(about)
         await self._told(report, f"snapshot before {place.before}" if place.before else f"snapshot {called}")
 

@@ -22,7 +22,8 @@ def _styles_are_parsed_once() -> Iterator[None]:
     def once(self: Stylesheet, css: str, **how: Any) -> list[RuleSet]:
         nonlocal variables, colours
         if variables is not self._variables:
-            variables, colours = self._variables, frozenset(self._variables.items())
+            variables = self._variables
+            colours = frozenset(variables.items())
         key = (css, *how.values(), colours)
         if key not in parsed:
             parsed[key] = parse(self, css, **how)

@@ -40,15 +40,31 @@ ROWS = (
     BoardRow(6, "Team Bern", "class-a6"),
 )  # fmt: skip
 BOARD = Board(
-    ADDRESS, 9, ROWS,
-    (LessonCount(8, "Start etcd", 2), LessonCount(9, "Configure Patroni", 2), LessonCount(10, "The first leader", 1)),
-    (
-        Poll("quorum", "8 Start etcd", "How many members can fail?", 12,
-             (PollOption("one", 2, False), PollOption("two", 10, True))),
-        Poll("outage", "12 Failover", "How long is the outage?", 3,
-             estimates=(ValueCount("5 s", 2), ValueCount("30.5 s", 0), ValueCount("60 s", 1))),
+    address=ADDRESS,
+    free=9,
+    rows=ROWS,
+    lessons=(
+        LessonCount(8, "Start etcd", 2),
+        LessonCount(9, "Configure Patroni", 2),
+        LessonCount(10, "The first leader", 1),
     ),
-)  # fmt: skip
+    polls=(
+        Poll(
+            "quorum",
+            "8 Start etcd",
+            "How many members can fail?",
+            12,
+            (PollOption("one", 2, False), PollOption("two", 10, True)),
+        ),
+        Poll(
+            "outage",
+            "12 Failover",
+            "How long is the outage?",
+            3,
+            estimates=(ValueCount("5 s", 2), ValueCount("30.5 s", 0), ValueCount("60 s", 1)),
+        ),
+    ),
+)
 
 
 class Class:

@@ -176,8 +176,20 @@ async def test_palette_finds_lessons_by_their_text(folder):
 
 def test_bindings_have_unique_ids_and_important_ones_two_keys():
     seen = {}
-    important = {"lesson.run", "lesson.stop", "lesson.next", "lesson.previous", "lesson.hint", "lesson.shell",
-                 "lesson.edit", "lesson.copy", "lesson.home", "lesson.log", "home.continue", "app.help"}  # fmt: skip
+    important = {
+        "lesson.run",
+        "lesson.stop",
+        "lesson.next",
+        "lesson.previous",
+        "lesson.hint",
+        "lesson.shell",
+        "lesson.edit",
+        "lesson.copy",
+        "lesson.home",
+        "lesson.log",
+        "home.continue",
+        "app.help",
+    }
     screens = (HomeScreen, LessonScreen, LabMenuScreen, DoctorScreen, HelpScreen, Confirm, Choose, About)
     for kind in (PghalabApp, *screens):
         for binding in kind.BINDINGS:

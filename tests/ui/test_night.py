@@ -95,10 +95,14 @@ async def test_player_wins_with_hints_and_tries_the_solution(player):
         await see(app, "The shop is taking orders.", "It is over.")
         await pilot.press("enter")
         await see(
-            app, "You won the night", "0 orders lost, 31 s without the shop, 2 hints",
-            "✗ pgha4  patronictl list  error (status 1)", "↳ Here you could see who leads.", "◆ You go to bed.",
+            app,
+            "You won the night",
+            "0 orders lost, 31 s without the shop, 2 hints",
+            "✗ pgha4  patronictl list  error (status 1)",
+            "↳ Here you could see who leads.",
+            "◆ You go to bed.",
             "into a runbook.",
-        )  # fmt: skip
+        )
         assert "new best" not in read_screen(app), "there is no earlier result"
         assert [command.command for command in player.attempt.commands] == ["patronictl list"] * 2
         await waiting.until(lambda: player.lab.acted == ["stop"])
@@ -162,9 +166,11 @@ async def test_headline_says_that_something_is_still_broken(player):
         await see(player.app, "It is over.")
         await pilot.press("enter")
         await see(
-            player.app, "! You got through the night, but something is still broken · new best",
-            "31 s without the shop, 1 still broken", "pgha3 is not streaming: Patroni is not running.",
-        )  # fmt: skip
+            player.app,
+            "! You got through the night, but something is still broken · new best",
+            "31 s without the shop, 1 still broken",
+            "pgha3 is not streaming: Patroni is not running.",
+        )
 
 
 async def test_lost_shell_is_opened_again(player):
@@ -180,9 +186,14 @@ async def test_lost_shell_is_opened_again(player):
 
 @pytest.mark.parametrize(
     ("phase", "keys", "status"),
-    [("evening", ["ctrl+c"], 130), ("awake", ["ctrl+q", "y"], 0), ("ending", ["ctrl+c", "y"], 130),
-     ("over", ["enter", "q"], 0), ("ending", [], 143)],
-)  # fmt: skip
+    [
+        ("evening", ["ctrl+c"], 130),
+        ("awake", ["ctrl+q", "y"], 0),
+        ("ending", ["ctrl+c", "y"], 130),
+        ("over", ["enter", "q"], 0),
+        ("ending", [], 143),
+    ],
+)
 async def test_app_exits_only_when_the_nodes_have_stopped(player, phase, keys, status):
     app = player.app
     player.can_stop.clear()

@@ -435,9 +435,18 @@ async def test_failed_stage_work_is_readable_on_the_next_page(shop):
 async def test_recorded_run_is_marked(console, tmp_path, monkeypatch):
     head = RecordingHeader(1_700_000_000.0, 5, Versions("1.0", "abc", {"postgresql": "17.5"}))
     run = Run(
-        "second-start", head.made, "pgha1", "postgres", START, output="of another day", how="exited", status=0,
-        seconds=1, ended=head.made + 1, outcome="done",
-    )  # fmt: skip
+        "second-start",
+        head.made,
+        "pgha1",
+        "postgres",
+        START,
+        output="of another day",
+        how="exited",
+        status=0,
+        seconds=1,
+        ended=head.made + 1,
+        outcome="done",
+    )
     file = tmp_path / "some.gz"
     file.write_bytes(write_recording(head, [json.dumps(to_played(run)).encode()]))
     monkeypatch.setattr(recorded_playback, "SHIPPED", file)

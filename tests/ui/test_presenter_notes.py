@@ -22,19 +22,32 @@ NOTES = (
     "Point at: the Patroni pane."
 )
 STATUS = PresentationStatus(
-    "leader", 10, "The first leader", "leader-start", "Start Patroni on pgha1", 2, 9, "ready", "Enter",
+    lesson="leader",
+    number=10,
+    lesson_title="The first leader",
+    step="leader-start",
+    title="Start Patroni on pgha1",
+    at=2,
+    of=9,
+    phase="ready",
+    does="Enter",
     command=CommandStatus("leader-start", "postgres@pgha1", "nohup patroni /pgha/config/patroni.yaml &"),
-    next_step="leader-data", next_title="The data directory is made",
+    next_step="leader-data",
+    next_title="The data directory is made",
     next_command=CommandStatus("leader-data", "", "Waits until the checks below hold."),
-    elapsed=3725.0, planned=7200.0, remaining=3600.0, for_step=60.0,
+    elapsed=3725.0,
+    planned=7200.0,
+    remaining=3600.0,
+    for_step=60.0,
     headline="lab pgha · ● 5 of 5 nodes up · ★ pgha1 leads, timeline 1, 2 streaming",
     checks=(
         CheckStatus("etcd runs as postgres", True, True, "the server runs", "pgha1"),
         CheckStatus("Patroni runs as postgres", False, True, "it does not run", "pgha1"),
         CheckStatus("the login works", False, False, "nobody could look", "pgha2"),
     ),
-    warnings=("The leader is pgha3, but the text of the next step names pgha1.",), notes=NOTES,
-)  # fmt: skip
+    warnings=("The leader is pgha3, but the text of the next step names pgha1.",),
+    notes=NOTES,
+)
 
 
 @asynccontextmanager
@@ -62,20 +75,39 @@ async def test_notes_show_the_step_and_control_the_presentation(folder):
         host.shows(STATUS)
         await until(pilot, lambda: "Say: one Patroni" in shown(app))
         for words in (
-            "The first leader · step 2 of 9 · Start Patroni on pgha1", "ready: Enter comes next", "1:02:05",
-            "1:00:00 of 2:00:00 left in the plan", "1:05 behind the plan", "★ pgha1 leads",
-            "! The leader is pgha3", "Asked: Why two log files?", "Patroni writes patroni.log itself", "Point at: the",
-            "✗ Patroni runs as postgres: it does not run (pgha1)", "✓ 1 of 3 checks pass", "→ Enter",
-            "postgres@pgha1$ nohup patroni", "Then: The data directory is made",
-        ):  # fmt: skip
+            "The first leader · step 2 of 9 · Start Patroni on pgha1",
+            "ready: Enter comes next",
+            "1:02:05",
+            "1:00:00 of 2:00:00 left in the plan",
+            "1:05 behind the plan",
+            "★ pgha1 leads",
+            "! The leader is pgha3",
+            "Asked: Why two log files?",
+            "Patroni writes patroni.log itself",
+            "Point at: the",
+            "✗ Patroni runs as postgres: it does not run (pgha1)",
+            "✓ 1 of 3 checks pass",
+            "→ Enter",
+            "postgres@pgha1$ nohup patroni",
+            "Then: The data directory is made",
+        ):
             assert words in shown(app), words
         for part in app.screen.query(Static):
             assert not part.display or part.region.height > 0, f"{part.id} is not visible"
         keys = {
-            "next": ("right", "space", "pagedown", "enter"), "back": ("left", "pageup"), "pause": ("p",),
-            "again": ("x",), "mend": ("m",), "skip": ("S",), "darken": ("b", "full_stop"), "panes": ("c",),
-            "faster": ("plus",), "slower": ("minus",), "recorded": ("r",), "restart": ("R",),
-        }  # fmt: skip
+            "next": ("right", "space", "pagedown", "enter"),
+            "back": ("left", "pageup"),
+            "pause": ("p",),
+            "again": ("x",),
+            "mend": ("m",),
+            "skip": ("S",),
+            "darken": ("b", "full_stop"),
+            "panes": ("c",),
+            "faster": ("plus",),
+            "slower": ("minus",),
+            "recorded": ("r",),
+            "restart": ("R",),
+        }
         assert set(keys) == set(ORDERS)
         for pressed in keys.values():
             await pilot.press(*pressed)
@@ -123,11 +155,20 @@ HOSTILE = "\x1b]0;title\x07\x1b[2J[red]not markup[/red] \u202ewards\x9b31m"
 async def test_control_characters_and_markup_are_shown_as_text(folder):
     said = CommandStatus("s", HOSTILE, HOSTILE)
     hostile = replace(
-        STATUS, lesson_title=HOSTILE, title=HOSTILE, does=HOSTILE, command=said, next_title=HOSTILE,
-        next_command=said, headline=HOSTILE, checks=(CheckStatus(HOSTILE, False, True, HOSTILE, HOSTILE),),
-        warnings=(HOSTILE, "two\nlines"), notes=f"Say: {HOSTILE}\n\nAsked: {HOSTILE}? {HOSTILE}\n\n{HOSTILE}",
-        question=QuestionStatus(HOSTILE, (HOSTILE, HOSTILE), 1, (HOSTILE, HOSTILE), False, (1, 2)), looking=HOSTILE,
-    )  # fmt: skip
+        STATUS,
+        lesson_title=HOSTILE,
+        title=HOSTILE,
+        does=HOSTILE,
+        command=said,
+        next_title=HOSTILE,
+        next_command=said,
+        headline=HOSTILE,
+        checks=(CheckStatus(HOSTILE, False, True, HOSTILE, HOSTILE),),
+        warnings=(HOSTILE, "two\nlines"),
+        notes=f"Say: {HOSTILE}\n\nAsked: {HOSTILE}? {HOSTILE}\n\n{HOSTILE}",
+        question=QuestionStatus(HOSTILE, (HOSTILE, HOSTILE), 1, (HOSTILE, HOSTILE), False, (1, 2)),
+        looking=HOSTILE,
+    )
     async with notes_host(folder) as host, reading(folder, (120, 40)) as (app, pilot):
         host.shows(hostile)
         await until(pilot, lambda: "[red]not markup[/red]" in shown(app))

@@ -33,24 +33,30 @@ def nodes(
     *, etcd: int = 5, patroni: int = 3, containers: int = 5, leader: str = "pgha1", age: float = 0.0
 ) -> tuple[Literal["nodes"], Nodes]:
     """Return the state of the nodes. The services run on the first ones."""
-    rows = tuple(
-        NodeHealth(
+    rows = []
+    for index, name in enumerate(NAMES):
+        service = "stopped" if index < DATA_NODES else "none"
+        source = None
+        has_patroni = index < patroni
+        if has_patroni:
+            service = "running"
+            source = "" if name == leader else leader
+        row = NodeHealth(
             name,
-            "running" if index < containers else "exited",
-            f"192.168.50.{10 + index}",
-            "up" if index < containers else "down",
-            "running" if index < etcd else "stopped",
-            "running" if index < patroni else "stopped" if index < DATA_NODES else "none",
-            "running" if index < patroni else "stopped" if index < DATA_NODES else "none",
-            writes=name == leader if index < patroni else None,
-            source=None if index >= patroni else "" if name == leader else leader,
-            client_access=Access("open") if index < patroni else None,
-            replication_access=Access("open") if index < patroni and name != leader else None,
-            api_access=Access("open") if index < patroni else None,
+            container="running" if index < containers else "exited",
+            address=f"192.168.50.{10 + index}",
+            ssh="up" if index < containers else "down",
+            etcd="running" if index < etcd else "stopped",
+            patroni=service,
+            postgres=service,
+            writes=name == leader if has_patroni else None,
+            source=source,
+            client_access=Access("open") if has_patroni else None,
+            replication_access=Access("open") if has_patroni and name != leader else None,
+            api_access=Access("open") if has_patroni else None,
         )
-        for index, name in enumerate(NAMES)
-    )
-    return "nodes", Reading(rows, None, time.monotonic() - age)
+        rows.append(row)
+    return "nodes", Reading(tuple(rows), None, time.monotonic() - age)
 
 
 def etcd(*, alive: int = 5, leader: int = 1, silent: bool = False, age: float = 0.0) -> tuple[Literal["etcd"], Etcd]:

@@ -96,9 +96,14 @@ class PresentationTester:
         self.board = FakeBoard(session)
         tempo = options.pop("tempo", TypingSpeed(1.0, 0.0))
         self.show = Presentation(
-            session, Playlist(course, course.lessons[first:]), self.board, typing_speed=tempo, clock=lambda: self.now,
-            random=Random(1), **options,
-        )  # fmt: skip
+            session,
+            Playlist(course, course.lessons[first:]),
+            self.board,
+            typing_speed=tempo,
+            clock=lambda: self.now,
+            random=Random(1),
+            **options,
+        )
 
     @property
     def status(self):
@@ -156,6 +161,11 @@ def bench(tmp_path, lab, sources, monkeypatch):
     for node in lab.nodes.values():
         node.opens = BashTerminal
     return made
+
+
+def start_etcd_silently(node, command):
+    node.processes.update(etcd="postgres")
+    return [CommandResult("exited", 0, 0.1)]
 
 
 @asynccontextmanager
@@ -805,9 +815,7 @@ async def test_completed_or_chosen_presentation_starts_at_its_beginning(bench):
 async def test_jump_runs_the_prerequisites(bench):
     async with presentation(bench, START, READ, QUESTION) as tester:
         await tester.wait_for("say")
-        bench.lab.nodes["pgha1"].script = lambda node, command: (
-            node.processes.update(etcd="postgres"), [CommandResult("exited", 0, 0.1)],
-        )[1]  # fmt: skip
+        bench.lab.nodes["pgha1"].script = start_etcd_silently
         tester.show.jump("quorum")
         assert tester.is_at("moving")
         tester.show.jump("read")
@@ -829,9 +837,7 @@ async def test_half_a_presentation_does_not_stop_the_next_one(bench):
         await tester.wait_for("say", "prints")
         await tester.run_command()
         await tester.wait_for("seen")
-    bench.lab.nodes["pgha1"].script = lambda node, command: (
-        node.processes.update(etcd="postgres"), [CommandResult("exited", 0, 0.1)],
-    )[1]  # fmt: skip
+    bench.lab.nodes["pgha1"].script = start_etcd_silently
     async with presentation(bench, READ, first=1) as tester:
         await tester.wait_for("say", "read")
         assert tester.session.state.is_done("back")

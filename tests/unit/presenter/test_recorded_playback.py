@@ -25,9 +25,16 @@ class Room:
         self.notices = Notices(lambda: self.now, lambda: None)
         head = RecordingHeader(1_700_000_000.0, 5, Versions("1.0", "abc", {"postgresql": "17.5"}))
         played = Run(
-            BUILD.id, head.made, command="pghalab build", output=output, how="exited", status=0, seconds=seconds,
-            ended=head.made + seconds, outcome="done",
-        )  # fmt: skip
+            BUILD.id,
+            head.made,
+            command="pghalab build",
+            output=output,
+            how="exited",
+            status=0,
+            seconds=seconds,
+            ended=head.made + seconds,
+            outcome="done",
+        )
         path.write_bytes(write_recording(head, [json.dumps(to_played(played)).encode()]))
         self.recorded_playback = RecordedPlayback(lambda: self.now, self.notices)
 

@@ -19,7 +19,7 @@ def course():
 def warned(course, step, leader):
     return find_text_mismatches(
         "the next step", course.step(step), leader=leader, nodes=NODES, text=LabNames().adapt_text
-    )  # fmt: skip
+    )
 
 
 def test_leader_that_differs_from_the_text_is_a_warning(course):

@@ -58,8 +58,11 @@ async def test_waiting_steps_are_not_counted(bench):
         bench.lab.nodes["pgha2"].processes["etcd"] = "postgres"
         await session.task_runner.wait()
         assert session.task_runner.lab_output.lines == [
-            "2 steps are missing before “Step 4”", "1/2  Step 1", "    Step 2", "2/2  Step 3",
-        ]  # fmt: skip
+            "2 steps are missing before “Step 4”",
+            "1/2  Step 1",
+            "    Step 2",
+            "2/2  Step 3",
+        ]
 
 
 async def test_failed_step_ends_the_jump(bench):

@@ -29,7 +29,8 @@ async def run_drill(lab, created):
 async def kill_drill(lab):
     """Leave the state of a drill that was killed during its restore."""
     async with DRILL.claim(lab):
-        lab.created, lab.kept = "Tuesday", [SimpleNamespace(name=DRILL.start.snapshot)]
+        lab.created = "Tuesday"
+        lab.kept = [SimpleNamespace(name=DRILL.start.snapshot)]
         saved = {path: path.read_bytes() for path in state_dir(lab.name).iterdir()}
     for path in state_dir(lab.name).iterdir():
         path.write_bytes(saved[path]) if path in saved else path.unlink()

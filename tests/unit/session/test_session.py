@@ -132,9 +132,7 @@ async def test_step_is_run_and_done(bench):
         assert (run.outcome, run.buffer.lines, run.command) == ("done", ["starting"], "start etcd")
         assert run.status == 0
         assert session.state.statuses["start"].results[0].ok
-        assert bench.runner.statuses.states == session.state.steps == {
-            "read": "todo", "start": "done",
-        }  # fmt: skip
+        assert bench.runner.statuses.states == session.state.steps == {"read": "todo", "start": "done"}
         assert published.events.index(RunProgressed()) < published.events.index(RunFinished("start", "done"))
         # A second run does nothing.
         assert await finished(session, published, "start") == RunFinished("start", "already")

@@ -270,9 +270,9 @@ async def test_typed_command_is_in_the_journal(bench):
         typed = await tester.type(terminal, "ls \x1b[31m/nowhere", "ls: no such\x07 file\n", 2)
         assert typed.step == "start" and typed.command == "ls /nowhere" and typed.status == 2
         started, ended = list(bench.runner.journal.entries())[-2:]
-        assert (started["event"], started["typed"], started["node"], started["user"], started["command"]) == (
-            "CommandStarted", True, "pgha1", "root", "ls /nowhere",
-        )  # fmt: skip
+        assert started["event"] == "CommandStarted"
+        assert started["typed"] is True
+        assert (started["node"], started["user"], started["command"]) == ("pgha1", "root", "ls /nowhere")
         assert Path(started["log"]).read_text() == "ls: no such\x07 file\n"
         assert ended["event"] == "CommandEnded" and ended["ended"]["exit_status"] == 2
         assert "start" not in tester.session.task_runner.runs
@@ -504,8 +504,9 @@ async def test_parallel_commands_in_two_shells(bench):
         await tester.published.until(lambda: len(tester.typed) == 2)
         await tester.wait_for_checks()
         assert {(typed.node, typed.command, typed.status) for typed in tester.typed} == {
-            ("pgha2", "member", 0), ("pgha1", "ls", 1)
-        }  # fmt: skip
+            ("pgha2", "member", 0),
+            ("pgha1", "ls", 1),
+        }
         assert tester.session.state.steps["prints"] == "done"
         assert "postgres@pgha2" in tester.session.state.describe_completion("prints")
 

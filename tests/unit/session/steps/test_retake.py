@@ -17,8 +17,12 @@ from tests.unit.session.test_session import PublishedEvents
 
 END = "id: end\nkind: lab\nnode: pgha1\ncommand: start etcd\nsilent: true\nno_check: A test."
 STEPS = (
-    BREAK.replace("id: break", "id: first-break"), REPAIR.replace("id: repair", "id: first-repair"), BREAK, REPAIR, END
-)  # fmt: skip
+    BREAK.replace("id: break", "id: first-break"),
+    REPAIR.replace("id: repair", "id: first-repair"),
+    BREAK,
+    REPAIR,
+    END,
+)
 
 
 def obey(node, command):
