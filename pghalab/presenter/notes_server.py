@@ -95,7 +95,7 @@ def _to_message(status: PresentationStatus | None) -> dict[str, Any]:
         if status is not None:
             status = replace(
                 status,
-                commands=status.commands[len(status.commands) - commands :] if commands else (),
+                commands=status.commands[-commands:] if commands else (),
                 checks=status.checks[:items],
                 warnings=status.warnings[:items],
             )
