@@ -352,7 +352,10 @@ class SessionState:
     @property
     def skipped(self) -> set[str]:
         """The steps that the learner skipped."""
-        return {step.id for step in self.course.steps if self.get_record(step.id).skipped}
+        if self.backend is None:
+            return set()
+        progress = self.backend.runner.progress
+        return {step.id for step in self.course.steps if progress.record(step.id).skipped}
 
     def text(self, text: str) -> str:
         """Return lesson text with the lab's own names, the cluster's current members and the kept values."""

@@ -149,9 +149,9 @@ class StageWork:
         if self._queue and self._queue[0] != page.id:
             is_running = self._state.running_step == self._queue[0]
             return StageProgress(course.step(self._queue[0]), "running" if is_running else "queued")
-        started = (
-            [course.step(step) for step in self._step_ids] if page.id in (self._page_id, self._enter_held_on) else []
-        )
+        started = []
+        if page.id in (self._page_id, self._enter_held_on):
+            started = [course.step(step_id) for step_id in self._step_ids]
         due = self.list_due(page)
         for step in (*started, *due):
             if outcome := self._find_failure(step):
