@@ -40,7 +40,7 @@ CLOSE_SECONDS = 5.0
 """Seconds to wait for the lab to close before the console exits anyway."""
 STOP_SECONDS = 60.0
 """The limit while a command is running. A deployment must remove what it created, which takes a busy engine long."""
-LOADED_AFTER = 5.0
+LOADED_AFTER_SECONDS = 5.0
 """Seconds until most modules and the lessons are loaded."""
 
 
@@ -103,7 +103,7 @@ class PghalabApp(PresentingApp):
         """Paint the first screen, then open the session."""
         if not self.is_headless:
             shutdown.listen(self, self._leave)
-        self.set_timer(LOADED_AFTER, _start_collecting_garbage)
+        self.set_timer(LOADED_AFTER_SECONDS, _start_collecting_garbage)
         self.call_after_refresh(self._open_session)
         if self._notice:
             self.notify(self._notice, severity="error", timeout=30, markup=False)

@@ -13,7 +13,7 @@ T = TypeVar("T")
 
 KIND = "event"
 """The JSON key that holds the wire name of a value's class."""
-LARGEST = 1e12
+MAX_FLOAT = 1e12
 """Upper limit for floats, which are times in seconds; it also excludes infinity."""
 
 
@@ -60,7 +60,7 @@ def from_json(kind: Any, data: Any, longest: int | None = None) -> Any:
         if isinstance(data, str):
             return Path(data)
     elif kind is float:
-        if isinstance(data, (int, float)) and not isinstance(data, bool) and abs(data) < LARGEST:
+        if isinstance(data, (int, float)) and not isinstance(data, bool) and abs(data) < MAX_FLOAT:
             return float(data)
     elif kind is None or kind is type(None):
         if data is None:

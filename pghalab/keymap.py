@@ -9,10 +9,10 @@ from typing import NamedTuple
 
 from pghalab.actions import ACTIONS, Action, overlap
 from pghalab.lab.host import paths, user_settings
-from pghalab.lab.host.user_settings import SHOWN, InvalidSetting, UserSettings, quote
+from pghalab.lab.host.user_settings import MAX_QUOTED_CHARACTERS, InvalidSetting, UserSettings, quote
 from pghalab.text import one_line
 
-MOST_KEYS = 5
+MAX_KEYS = 5
 """The most keys that an action can have."""
 NO_KEY = "no key"
 """Stands for the key of an action that lost its only one."""
@@ -113,12 +113,14 @@ def _parse_line(number: int, row: str) -> KeymapLine:
         raise InvalidSetting('it is not of the form lesson.run = "ctrl+r, R"') from None
     [(name, value)] = parsed.items()
     if name not in ACTIONS:
-        raise InvalidSetting(f"there is no action {one_line(str(name))[:SHOWN]!r}; `pghalab keys` lists them")
+        raise InvalidSetting(
+            f"there is no action {one_line(str(name))[:MAX_QUOTED_CHARACTERS]!r}; `pghalab keys` lists them"
+        )
     if not isinstance(value, str):
         raise InvalidSetting("write all keys in one pair of quotation marks, separated by commas")
     names = [key.strip() for key in value.split(",")]
-    if len(names) > MOST_KEYS:
-        raise InvalidSetting(f"an action has {MOST_KEYS} keys at most")
+    if len(names) > MAX_KEYS:
+        raise InvalidSetting(f"an action has {MAX_KEYS} keys at most")
     keys = tuple(dict.fromkeys(map(normalize_key, names)))
     for key in keys:
         _require_free(name, ACTIONS[name], key)

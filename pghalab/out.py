@@ -56,7 +56,7 @@ PLAIN_TERMINALS = ("dumb", "unknown")
 """The values of TERM for a terminal without cursor control, such as the shell of an editor."""
 CANNOT_RUN_STATUSES = (126, 127)
 """The exit statuses of a shell that cannot start a program."""
-LONGEST_LINE = 100
+MAX_LINE_CHARACTERS = 100
 """Characters of a line of formatted text, which is hard to read if it is longer."""
 
 
@@ -73,7 +73,7 @@ def say_markdown(text: str) -> None:
     from rich.console import Console
     from rich.markdown import Markdown
 
-    console = Console(width=min(LONGEST_LINE, Console().width))
+    console = Console(width=min(MAX_LINE_CHARACTERS, Console().width))
     with console.capture() as capture:
         console.print(Markdown(clean(text), hyperlinks=False))
     _write(sys.stdout, capture.get())
@@ -88,7 +88,7 @@ def render_markdown(text: str, style: str) -> list[Text]:
 
     # By default, code in a sentence stands out more than a title or a warning.
     theme = Theme({"markdown.code": "cyan", "markdown.table.header": "bold", "markdown.table.border": "dim"})
-    console = Console(theme=theme, width=min(LONGEST_LINE, Console().width))
+    console = Console(theme=theme, width=min(MAX_LINE_CHARACTERS, Console().width))
     lines = []
     for segments in console.render_lines(Markdown(clean(text), style=style, hyperlinks=False), pad=False):
         line = Text.assemble(*((segment.text, segment.style or "") for segment in segments))

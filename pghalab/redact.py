@@ -19,11 +19,11 @@ if TYPE_CHECKING:
 
 MARK = "(removed)"
 """The replacement for a secret."""
-MAX_LINE = 16_384
+MAX_LINE_CHARACTERS = 16_384
 """Longest incomplete line that is buffered, in characters."""
-OVERLAP = 2_048
+OVERLAP_CHARACTERS = 2_048
 """Characters at the end of a longer line that stay buffered, because a secret may begin there."""
-LONGEST = 32_768
+MAX_SECRET_CHARACTERS = 32_768
 """Longest secret that is buffered; after that, everything up to the next blank counts as part of it."""
 
 _COMMON_WORDS = {
@@ -31,7 +31,7 @@ _COMMON_WORDS = {
     "scram-sha-256", "leader", "replica", "true", "false", "none", "test", "admin", "user", "database", "cluster",
 }  # fmt: skip
 """Common words in lessons. As passwords they are only recognized by their context."""
-_SHORTEST = 4
+_MIN_SECRET_CHARACTERS = 4
 """Shortest known value that is searched for everywhere, in characters."""
 
 _QUOTED = r""" "(?:[^"\\\r\n]|\\.)*(?:"|(?=[\r\n]|\Z)) | '(?:[^'\\\r\n]|\\.|'')*(?:'|(?=[\r\n]|\Z)) """
@@ -216,7 +216,7 @@ class StreamRedactor:
         whole = text[:cut]
         self._rest = text[cut:]
         ready = self._redact_lines(whole) if whole else ""
-        if len(self._rest) > MAX_LINE:
+        if len(self._rest) > MAX_LINE_CHARACTERS:
             ready += self._flush_long_line()
         return ready
 
@@ -240,11 +240,11 @@ class StreamRedactor:
         """Return the start of a long incomplete line, up to where a secret may begin."""
         text = self._rest
         secret_matches, _ = self._secrets._find_in_line(text, self._inside_key)
-        cut = len(text) - OVERLAP
+        cut = len(text) - OVERLAP_CHARACTERS
         for begin, _, end in secret_matches:
             if begin < cut < end:
                 cut = begin
-        if len(text) - cut > LONGEST:
+        if len(text) - cut > MAX_SECRET_CHARACTERS:
             cut = len(text)
             self._inside_word = True
         self._rest = text[cut:]
@@ -263,7 +263,7 @@ def _quoted_forms(values: Iterable[str]) -> tuple[str, ...]:
 
     forms: set[str] = set()
     for value in values:
-        if len(value) < _SHORTEST or value.lower() in _COMMON_WORDS:
+        if len(value) < _MIN_SECRET_CHARACTERS or value.lower() in _COMMON_WORDS:
             continue
         slashed = value.replace("\\", "\\\\")
         forms |= {

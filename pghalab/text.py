@@ -25,9 +25,9 @@ _INVISIBLE = re.compile(
     "\ufe00-\ufe0f\ufeff\ufff9-\ufffb\ufffe\uffff\U000e0000-\U000e0fff]"
 )
 _SURROGATE = re.compile("[\ud800-\udfff]")
-_MAX_INCOMPLETE = 4096
+_MAX_INCOMPLETE_CHARACTERS = 4096
 """Longest incomplete sequence that is buffered, in characters."""
-_LIMIT = 2000
+_MAX_LINE_CHARACTERS = 2000
 """Longest line that is shown, in characters."""
 
 GLYPHS = {
@@ -73,7 +73,7 @@ def truncate(text: str, width: int) -> str:
     return line if len(line) <= width else f"{line[: width - 1]}…"
 
 
-def shorten(line: str, limit: int = _LIMIT) -> str:
+def shorten(line: str, limit: int = _MAX_LINE_CHARACTERS) -> str:
     """Cut a line after `limit` characters and append the number of missing characters."""
     return line if len(line) <= limit else f"{line[:limit]}… ({len(line) - limit} more characters)"
 
@@ -88,7 +88,11 @@ class Cleaner:
         """Return the clean text, without an incomplete sequence at the end."""
         text = self._rest + piece
         incomplete = _UNFINISHED.search(text)
-        cut = incomplete.start() if incomplete and len(text) - incomplete.start() <= _MAX_INCOMPLETE else len(text)
+        cut = (
+            incomplete.start()
+            if incomplete and len(text) - incomplete.start() <= _MAX_INCOMPLETE_CHARACTERS
+            else len(text)
+        )
         self._rest = text[cut:]
         return clean(text[:cut])
 

@@ -11,7 +11,7 @@ from pghalab.lab.host.environment import prepare_grpc
 
 QUICK = {("tests", name) for name in ("unit", "ui", "ssh", "programs", "pages")}
 """Folders whose tests start no lab."""
-LONGEST_NAME = 200
+MAX_NAME_CHARACTERS = 200
 MAX_LABS = 3
 """With more labs at once, two cores are so busy that the leases of Patroni expire."""
 
@@ -56,9 +56,9 @@ def pytest_xdist_auto_num_workers(config):
 
 def pytest_make_parametrize_id(val):
     """Shorten the names of tests with long texts, which each process would send around."""
-    if not isinstance(val, (str, bytes)) or len(val) <= LONGEST_NAME:
+    if not isinstance(val, (str, bytes)) or len(val) <= MAX_NAME_CHARACTERS:
         return None
-    return f"{val[:LONGEST_NAME]!r}... {len(val)}"
+    return f"{val[:MAX_NAME_CHARACTERS]!r}... {len(val)}"
 
 
 @pytest.fixture

@@ -16,7 +16,7 @@ from pghalab.codec import from_json, to_json
 from pghalab.lab.host.json_lines import JsonLines, keep_connected
 from pghalab.presenter.audience.entries import PageEntry
 from pghalab.presenter.audience.feed import NAME, Estimates, Votes
-from pghalab.presenter.audience.feed_client import MAX_TEXT, REPORT_INTERVAL
+from pghalab.presenter.audience.feed_client import MAX_TEXT_CHARACTERS, REPORT_INTERVAL
 
 
 class ClassAudience:
@@ -61,7 +61,7 @@ class ClassAudience:
     def _receive(self, message: Any) -> None:
         match message:
             case {"entry": dict(data)}:
-                entry: PageEntry = from_json(PageEntry, data, MAX_TEXT)
+                entry: PageEntry = from_json(PageEntry, data, MAX_TEXT_CHARACTERS)
                 asked = entry.question or entry.estimate
                 if asked is not None and asked.open:
                     self._open_question = entry

@@ -15,7 +15,7 @@ from pghalab.course.audience_answers import AudienceAnswers, ValueCount, compare
 from pghalab.course.models import Course, Step
 from pghalab.course.steps import EstimateStep, QuestionStep
 
-SHORTEST_PLAN = 120.0
+MIN_PLANNED_SECONDS = 120.0
 """Seconds that every participant has for a step, even if less is planned: not everyone reads fast."""
 Presence = Literal["here", "away", "closed"]
 """`here`: a browser shows the console; `away`: the console runs without one; `closed`: the console is closed."""
@@ -172,7 +172,7 @@ def build_rows(
 
 
 def _allowed_seconds(status: ParticipantStatus) -> float:
-    return max(status.planned, SHORTEST_PLAN)
+    return max(status.planned, MIN_PLANNED_SECONDS)
 
 
 def _is_late(status: ParticipantStatus, now: float) -> bool:

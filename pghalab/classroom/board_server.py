@@ -21,7 +21,7 @@ from pghalab.lab.host.json_lines import JsonLines, keep_connected, serve_clients
 from pghalab.lab.types import LabError
 
 MAX_CLIENTS = 8
-LONGEST_TEXT = 10_000
+MAX_TEXT_CHARACTERS = 10_000
 """Characters of a text, and entries of a list, that a terminal accepts."""
 UPDATE_INTERVAL = 0.5
 """Seconds between two checks whether the board has changed."""
@@ -61,7 +61,7 @@ RunCommand = Callable[[Command], Awaitable[str]]
 
 async def answer_command(run: RunCommand, data: Any) -> str:
     """Run a command of the terminal or of the page, and return the answer; raises ValueError for an invalid one."""
-    command: Command = from_json(Command, data, LONGEST_TEXT)
+    command: Command = from_json(Command, data, MAX_TEXT_CHARACTERS)
     try:
         return await run(command)
     except LabError as error:
@@ -151,7 +151,7 @@ class BoardClient:
             async for message in server:
                 match message:
                     case {"board": dict(data)}:
-                        self._on_board(from_json(Board, data, LONGEST_TEXT))
+                        self._on_board(from_json(Board, data, MAX_TEXT_CHARACTERS))
                     case {"answer": str(answer), "id": int(number)} if number in self._answers:
                         self._answers.pop(number).set_result(answer)
                     case _:

@@ -11,7 +11,7 @@ from pghalab.presenter.audience.address import new_code
 FIRST_GROUP = "a"
 """The letter in the names of a class's labs: `class-a1`. Another class on the same engine has the next letter."""
 _LAB = re.compile(r"class-(?:(?P<group>[a-z])(?:\d+|-lesson-.+)|lesson-.+)")
-MOST_PARTICIPANTS = 200
+MAX_PARTICIPANTS = 200
 EARLIER_STATE = "earlier state"
 """The `target` of a lab that returns to its state from before the last move. No lesson has an id with a space."""
 

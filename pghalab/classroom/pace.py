@@ -8,11 +8,11 @@ from itertools import accumulate, pairwise
 from statistics import median
 
 from pghalab.classroom.board import ClassSnapshot
-from pghalab.classroom.timetable import BREAK_MINUTES, LUNCH, format_time
+from pghalab.classroom.timetable import BREAK_MINUTES, LUNCH_TIME, format_time
 from pghalab.course.models import Course
 from pghalab.course.reading.timing import plan_times
 
-LEAST_PLANNED = 600.0
+MIN_PLANNED_SECONDS = 600.0
 """Planned seconds that the group must have worked before its pace says anything."""
 
 
@@ -55,11 +55,11 @@ class GroupPace:
     def describe_lunch(self, now: float) -> str:
         """Return in which lesson the group will be at lunch; empty after it, or until the pace is known."""
         clock = time.localtime(now)
-        left = 60 * (LUNCH - 60 * clock.tm_hour - clock.tm_min) - clock.tm_sec
+        left = 60 * (LUNCH_TIME - 60 * clock.tm_hour - clock.tm_min) - clock.tm_sec
         if (
             self._last_advance is None
             or left <= 0
-            or self._planned_seconds < LEAST_PLANNED
+            or self._planned_seconds < MIN_PLANNED_SECONDS
             or not self._measured_seconds
         ):
             return ""
@@ -67,4 +67,4 @@ class GroupPace:
         reached = position + left * self._planned_seconds / self._measured_seconds
         lesson = next((lesson for lesson in self._lessons if reached < self._steps[lesson.steps[-1].id][1]), None)
         where = f"in lesson {lesson.number}, {lesson.title}," if lesson else "at the end of the course"
-        return f"At this pace, the group will be {where} at {format_time(LUNCH)}."
+        return f"At this pace, the group will be {where} at {format_time(LUNCH_TIME)}."

@@ -29,7 +29,7 @@ from pghalab.lab.host.files import unusable_file, write_atomic
 from pghalab.markdown import parse_line, to_html
 from pghalab.text import format_count, one_line
 
-MOST_QUESTIONS = 10
+MAX_QUESTIONS = 10
 """The most questions on the page."""
 _EXERCISES = ("Exercises solved alone", "With hints", "With the solution")
 """The headings of `_count_exercises`."""
@@ -168,7 +168,7 @@ def _render_questions(course: Course, answers: Iterable[AudienceAnswers]) -> Ite
             wrong = sum(tally.votes) - tally.votes[kind.right]
             if wrong:
                 questions.append((wrong / sum(tally.votes), wrong, sum(tally.votes), kind))
-    for _, wrong, votes, kind in sorted(questions, key=lambda question: -question[0])[:MOST_QUESTIONS]:
+    for _, wrong, votes, kind in sorted(questions, key=lambda question: -question[0])[:MAX_QUESTIONS]:
         right = _render_line(kind.choices[kind.right])
         yield f"<tr><td>{_render_line(kind.text)}</td><td>{wrong} of {votes}</td><td>{right}</td></tr>\n"
 

@@ -24,7 +24,7 @@ from pghalab.classroom.consoles.console_pool import ParticipantConsoles
 from pghalab.classroom.handouts import build_handout
 from pghalab.classroom.lab_changes import CREATING, REOPENS, LabChanges
 from pghalab.classroom.labs.engine_labs import EngineLabs
-from pghalab.classroom.models import EARLIER_STATE, MOST_PARTICIPANTS, Classroom, Participant, create_participant
+from pghalab.classroom.models import EARLIER_STATE, MAX_PARTICIPANTS, Classroom, Participant, create_participant
 from pghalab.classroom.pace import GroupPace
 from pghalab.classroom.state import ClassState
 from pghalab.classroom.status.client import StatusClient
@@ -38,7 +38,7 @@ from pghalab.text import format_count, one_line, truncate
 
 log = logging.getLogger(__name__)
 
-LONGEST_NAME = 40
+MAX_NAME_CHARACTERS = 40
 SAVE_INTERVAL = 5.0
 """Seconds between two times that the participants' statuses are saved."""
 HANDOUT_SECONDS = 60.0
@@ -117,7 +117,7 @@ class ClassService:
 
     def choose_name(self, typed: str) -> str:
         """Return a participant's name, with a number if another one has it; raises LabError if it is empty."""
-        name = truncate(one_line(typed), LONGEST_NAME)
+        name = truncate(one_line(typed), MAX_NAME_CHARACTERS)
         if not name:
             raise LabError("Type your name.", kind="bad-value")
         taken = {participant.name for participant in self.read_state().participants}
@@ -281,8 +281,8 @@ class ClassService:
 
     async def _add(self, count: str) -> str:
         """Create more places, and return the answer; raises LabError."""
-        if not count.isdecimal() or not 1 <= int(count) <= MOST_PARTICIPANTS - len(self.classroom.participants):
-            raise LabError(f"A class has at most {MOST_PARTICIPANTS} participants.", kind="bad-value")
+        if not count.isdecimal() or not 1 <= int(count) <= MAX_PARTICIPANTS - len(self.classroom.participants):
+            raise LabError(f"A class has at most {MAX_PARTICIPANTS} participants.", kind="bad-value")
         last = self.classroom.last_number
         for number in range(last + 1, last + 1 + int(count)):
             added = create_participant(number, self.classroom.group)

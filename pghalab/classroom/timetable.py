@@ -7,10 +7,10 @@ from dataclasses import dataclass
 
 from pghalab.course.models import Lesson
 
-LUNCH = 12 * 60 + 30
+LUNCH_TIME = 12 * 60 + 30
 """The time around which lunch begins, in minutes after midnight."""
 LUNCH_MINUTES = 60
-NEAR_LUNCH = 30
+NEAR_LUNCH_MINUTES = 30
 """Minutes before lunch in which there is no other break: lunch begins instead."""
 BREAK_MINUTES = 15
 WORK_MINUTES = 90
@@ -41,10 +41,12 @@ def build_timetable(lessons: Iterable[Lesson], start: int) -> Iterator[Timetable
     """
     now = start
     working_since = start
-    has_eaten = start >= LUNCH
+    has_eaten = start >= LUNCH_TIME
     for lesson in lessons:
         is_break_due = _is_nearer_now(now, lesson.minutes, working_since + WORK_MINUTES)
-        is_lunch_due = _is_nearer_now(now, lesson.minutes, LUNCH) or (is_break_due and now >= LUNCH - NEAR_LUNCH)
+        is_lunch_due = _is_nearer_now(now, lesson.minutes, LUNCH_TIME) or (
+            is_break_due and now >= LUNCH_TIME - NEAR_LUNCH_MINUTES
+        )
         if now > start and not has_eaten and is_lunch_due:
             yield TimetableEntry(now, LUNCH_MINUTES, "Lunch")
             now += LUNCH_MINUTES

@@ -25,7 +25,7 @@ from aiohttp import WSMsgType, web
 
 from pghalab.classroom.address import machine_address
 from pghalab.classroom.board_server import Command, answer_command, watch_changes
-from pghalab.classroom.consoles.browser_view import WRITE_TIMEOUT, BrowserView, read_size
+from pghalab.classroom.consoles.browser_view import WRITE_TIMEOUT_SECONDS, BrowserView, read_size
 from pghalab.classroom.consoles.console_pool import ParticipantConsoles
 from pghalab.classroom.models import Participant
 from pghalab.classroom.service import ClassService
@@ -45,11 +45,11 @@ from pghalab.presenter.audience.code_server import (
 
 log = logging.getLogger(__name__)
 
-MAX_REQUEST = 20_000
+MAX_REQUEST_BYTES = 20_000
 """Bytes of a request."""
-MAX_MESSAGE = 2_000_000
+MAX_MESSAGE_BYTES = 2_000_000
 """Bytes of a message to a console: the longest text that can be pasted."""
-HEARTBEAT = 15.0
+HEARTBEAT_SECONDS = 15.0
 """Seconds between two signs of life."""
 
 _PAGE = Path(__file__).parent / "page"
@@ -98,12 +98,12 @@ class ClassServer(CodeServer):
             web.post("/{code}/order", self._order),
             web.get("/{code}/{name:[a-z.-]+}", self._file, allow_head=False),
         )
-        await self.serve(listening, routes, MAX_REQUEST, context)
+        await self.serve(listening, routes, MAX_REQUEST_BYTES, context)
 
     async def stop(self) -> None:
         """Disconnect everyone, after the browsers have got the last messages. The consoles continue."""
         with suppress(TimeoutError):
-            await asyncio.wait_for(asyncio.gather(*(view.flush() for view in self._views)), WRITE_TIMEOUT)
+            await asyncio.wait_for(asyncio.gather(*(view.flush() for view in self._views)), WRITE_TIMEOUT_SECONDS)
         for connection in self._connections:
             connection.cancel()
         await super().stop()
@@ -271,7 +271,7 @@ class ClassServer(CodeServer):
         if size is None:
             raise web.HTTPBadRequest
         console = self.consoles.find(participant.lab)
-        browser = web.WebSocketResponse(heartbeat=HEARTBEAT, compress=False, max_msg_size=MAX_MESSAGE)
+        browser = web.WebSocketResponse(heartbeat=HEARTBEAT_SECONDS, compress=False, max_msg_size=MAX_MESSAGE_BYTES)
         await browser.prepare(request)
 
         def set_help(needed: bool) -> None:
@@ -321,7 +321,7 @@ class ClassServer(CodeServer):
         read = self._read_machine if is_machine else self._read_board
 
         async def send(event: object) -> None:
-            async with asyncio.timeout(WRITE_TIMEOUT):
+            async with asyncio.timeout(WRITE_TIMEOUT_SECONDS):
                 await response.write(f"data: {json.dumps(event)}\n\n".encode())
 
         try:

@@ -16,7 +16,7 @@ PATRONI_MARKER: Final = "patroni.dynamic.json"
 """Patroni creates this file in every data directory that it manages."""
 PATRONI_MARKER_PATH: Final = f"{PGDATA}/{PATRONI_MARKER}"
 PATRONI_CONFIG: Final = "/pgha/config/patroni.yaml"
-COMMAND_TIMEOUT: Final = 3.0
+COMMAND_TIMEOUT_SECONDS: Final = 3.0
 """Seconds for the command on a node."""
 _DONE: Final = "checked"
 _HAS_OTHER_SCOPE: Final = f"grep -s ^scope: {PATRONI_CONFIG} | grep -qv {SCOPE}"
@@ -58,7 +58,7 @@ class DataDirProbe:
             self._other_scopes.pop(name, None)
             return node.link == "up" and "unknown" not in states
         try:
-            lines = (await node.run(_COMMAND, timeout=COMMAND_TIMEOUT)).stdout.splitlines()
+            lines = (await node.run(_COMMAND, timeout=COMMAND_TIMEOUT_SECONDS)).stdout.splitlines()
         except LabError:
             lines = []
         if _DONE not in lines:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Final
 
-from pghalab.cluster.data_dirs import COMMAND_TIMEOUT
+from pghalab.cluster.data_dirs import COMMAND_TIMEOUT_SECONDS
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import LabError, Node
 
@@ -35,7 +35,7 @@ class DiskProbe:
     async def poll(self, name: str) -> bool:
         """Check a node; return False if it must be checked again soon, because its disk is full."""
         try:
-            output = await self._nodes[name].run(build_space_command(*SERVER_PATHS), timeout=COMMAND_TIMEOUT)
+            output = await self._nodes[name].run(build_space_command(*SERVER_PATHS), timeout=COMMAND_TIMEOUT_SECONDS)
         except LabError:
             return not self.full.get(name)
         self.full[name] = find_full_disk(output.stdout, 1) or ""

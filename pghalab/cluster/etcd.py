@@ -29,23 +29,23 @@ log = logging.getLogger(__name__)
 
 PORT: Final = 2379
 PEER_PORT: Final = 2380
-TIMEOUT: Final = 3.0
+TIMEOUT_SECONDS: Final = 3.0
 """Seconds for one call."""
-ASK_PEER_AFTER: Final = 0.7
+ASK_PEER_AFTER_SECONDS: Final = 0.7
 """Seconds without an answer after which a member is also asked over its peer port."""
 _SERVICE: Final = "etcd"
 _NO_USER: Final = "user name is empty"
 """Part of etcd's error if authentication is enabled (`etcdctl auth enable`)."""
 WAITING_TEXT: Final = "is waiting for a majority of the members"
-FIRST_PAUSE: Final = 0.5
-LONGEST_PAUSE: Final = 5.0
+FIRST_PAUSE_SECONDS: Final = 0.5
+MAX_PAUSE_SECONDS: Final = 5.0
 """Seconds between attempts on all nodes while no member serves the watch."""
 MEMBERS_EVERY: Final = 15.0
 """Seconds between two requests for the member list, while no member changes."""
-FIRST_ANSWERS_TIMEOUT: Final = 3.0
+FIRST_ANSWERS_TIMEOUT_SECONDS: Final = 3.0
 """Seconds from the first answer of any member until the others count as silent."""
-CONFIRM_AFTER: Final = 0.3
-PUBLISH_AFTER: Final = 1.0
+CONFIRM_AFTER_SECONDS: Final = 0.3
+PUBLISH_AFTER_SECONDS: Final = 1.0
 """Seconds until a changed state is polled again, and until a state that keeps changing is published anyway."""
 CHANNEL_OPTIONS: Final = (
     # Otherwise the path of the socket is sent as the name of the host.
@@ -78,7 +78,7 @@ async def fetch_endpoint(node: Node) -> EtcdEndpoint:
     """
     rpc = _import_etcd3()
     async with _connect(node) as channel:
-        status = await rpc.MaintenanceStub(channel).Status(rpc.StatusRequest(), timeout=TIMEOUT)
+        status = await rpc.MaintenanceStub(channel).Status(rpc.StatusRequest(), timeout=TIMEOUT_SECONDS)
     newer = _read_newer_fields(status)
     errors = "; ".join(error.decode() for error in newer.get(_STATUS_ERRORS, ()))
     if not errors and not status.leader:
@@ -103,7 +103,7 @@ async def fetch_member(node: Node) -> tuple[EtcdEndpoint, tuple[EtcdMember, ...]
     """Return the member's status, and its member list if it waits for the cluster's first majority.
 
     Before that majority, the client port accepts connections but does not answer, so the peer port is asked after
-    `ASK_PEER_AFTER`. Raises NodeUnreachable, ServiceNotRunning or NoAnswer.
+    `ASK_PEER_AFTER_SECONDS`. Raises NodeUnreachable, ServiceNotRunning or NoAnswer.
     """
 
     async def ask_client_port() -> tuple[EtcdEndpoint, tuple[EtcdMember, ...] | None]:
@@ -136,7 +136,7 @@ async def is_unformed(node: Node) -> bool:
 
 async def _request_as_peer(node: Node, path: str) -> http.HttpReply:
     """Send a request to the member's peer port."""
-    reply = await http.get(node, PEER_PORT, path, service=_SERVICE, host=node.address, timeout=TIMEOUT)
+    reply = await http.get(node, PEER_PORT, path, service=_SERVICE, host=node.address, timeout=TIMEOUT_SECONDS)
     try:
         if reply.status != 200 or not reply.json():
             raise ValueError
@@ -152,11 +152,11 @@ async def fetch_lease_ttl(node: Node, key: str) -> int | None:
     """
     rpc = _import_etcd3()
     async with _connect(node) as channel:
-        answer = await rpc.KVStub(channel).Range(rpc.RangeRequest(key=key.encode()), timeout=TIMEOUT)
+        answer = await rpc.KVStub(channel).Range(rpc.RangeRequest(key=key.encode()), timeout=TIMEOUT_SECONDS)
         if not answer.kvs or not answer.kvs[0].lease:
             return None
         request = rpc.LeaseTimeToLiveRequest(ID=answer.kvs[0].lease)
-        lease = await rpc.LeaseStub(channel).LeaseTimeToLive(request, timeout=TIMEOUT)
+        lease = await rpc.LeaseStub(channel).LeaseTimeToLive(request, timeout=TIMEOUT_SECONDS)
         return max(0, int(lease.TTL))
 
 
@@ -176,7 +176,7 @@ async def _ask_both_ports(client_port: Coroutine[Any, Any, T], ask_peer_port: Ca
     """Return the answer of the client port, or of the peer port if the client port stays silent."""
     request = asyncio.create_task(client_port)
     try:
-        await asyncio.wait({request}, timeout=ASK_PEER_AFTER)
+        await asyncio.wait({request}, timeout=ASK_PEER_AFTER_SECONDS)
         # After a failed connection, gRPC reports a silent member at once.
         if not request.done() or isinstance(request.exception(), NoAnswer):
             with contextlib.suppress(LabError):
@@ -192,7 +192,7 @@ async def _ask_both_ports(client_port: Coroutine[Any, Any, T], ask_peer_port: Ca
 async def _list_members(node: Node) -> tuple[EtcdMember, ...]:
     rpc = _import_etcd3()
     async with _connect(node) as channel:
-        listed = await rpc.ClusterStub(channel).MemberList(rpc.MemberListRequest(), timeout=TIMEOUT)
+        listed = await rpc.ClusterStub(channel).MemberList(rpc.MemberListRequest(), timeout=TIMEOUT_SECONDS)
     return _sort_members(
         EtcdMember(
             member_id=f"{member.ID:x}",
@@ -225,7 +225,7 @@ def _sort_members(members: Iterable[EtcdMember]) -> tuple[EtcdMember, ...]:
 
 async def check_health(node: Node) -> bool:
     """Whether the member has no alarm and serves reads that need a majority; raises as `fetch_endpoint` does."""
-    reply = await http.get(node, PORT, "/health", service=_SERVICE, timeout=TIMEOUT)
+    reply = await http.get(node, PORT, "/health", service=_SERVICE, timeout=TIMEOUT_SECONDS)
     try:
         return reply.status == 200 and str(reply.json().get("health")) == "true"
     except (ValueError, AttributeError):
@@ -242,7 +242,7 @@ async def get_prefix(node: Node, prefix: str, *, serializable: bool = False) -> 
     key, range_end = _prefix_range(prefix)
     request = rpc.RangeRequest(key=key, range_end=range_end, serializable=serializable)
     async with _connect(node) as channel:
-        answer = await rpc.KVStub(channel).Range(request, timeout=TIMEOUT)
+        answer = await rpc.KVStub(channel).Range(request, timeout=TIMEOUT_SECONDS)
     return dict(map(_decode_item, answer.kvs))
 
 
@@ -254,7 +254,9 @@ async def follow_prefix(node: Node, prefix: str) -> AsyncGenerator[dict[str, str
     rpc = _import_etcd3()
     key, range_end = _prefix_range(prefix)
     async with _connect(node) as channel:
-        answer = await rpc.KVStub(channel).Range(rpc.RangeRequest(key=key, range_end=range_end), timeout=TIMEOUT)
+        answer = await rpc.KVStub(channel).Range(
+            rpc.RangeRequest(key=key, range_end=range_end), timeout=TIMEOUT_SECONDS
+        )
         values = dict(map(_decode_item, answer.kvs))
         # Without `hasleader`, a member without a leader keeps the watch open but sends no changes.
         watch = rpc.WatchStub(channel).Watch(metadata=(("hasleader", "true"),))
@@ -336,7 +338,7 @@ class PrefixWatch:
                     self._lost(error)
             if failures % len(self._nodes) == 0:
                 rounds = failures // len(self._nodes)
-                pause = min(LONGEST_PAUSE, FIRST_PAUSE * 2 ** min(rounds - 1, 8))
+                pause = min(MAX_PAUSE_SECONDS, FIRST_PAUSE_SECONDS * 2 ** min(rounds - 1, 8))
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(pause):
                         await self._retry.wait()
@@ -366,7 +368,7 @@ async def _connect(node: Node) -> AsyncGenerator[Any, None]:
         reason = error.details() or error.code().name
         if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
             http.require_link(node)
-            raise NoAnswer(f"etcd does not answer within {TIMEOUT:g} s", node=node.name) from None
+            raise NoAnswer(f"etcd does not answer within {TIMEOUT_SECONDS:g} s", node=node.name) from None
         if error.code() is grpc.StatusCode.UNAVAILABLE and not reason.startswith("etcdserver:"):
             raise http.explain_failure(node, _SERVICE, tunnel.failure or OSError(0, "the connection ended")) from error
         raise _explain_refusal(node, reason) from error
@@ -441,7 +443,7 @@ class EtcdMemberReader:
                 self._listed_at[row.cluster_id] = time.monotonic()
         self._rows[name] = row
         self._awaited.discard(name)
-        self._awaited_until = min(self._awaited_until, time.monotonic() + FIRST_ANSWERS_TIMEOUT)
+        self._awaited_until = min(self._awaited_until, time.monotonic() + FIRST_ANSWERS_TIMEOUT_SECONDS)
         self._services.mark_answered("etcd", name, "waiting" if row.waits else "running")
         return row.follows
 
@@ -500,7 +502,7 @@ class EtcdMemberReader:
             return True
         if not self._changing_since:
             self._changing_since = now
-        if self._published_state and state != previous and now - self._changing_since < PUBLISH_AFTER:
+        if self._published_state and state != previous and now - self._changing_since < PUBLISH_AFTER_SECONDS:
             return False
         self._published_state = state
         self._changing_since = 0.0

@@ -12,7 +12,7 @@ from pghalab.lab.types import LabError, Node
 
 log = logging.getLogger(__name__)
 
-COMMAND_TIMEOUT: Final = 3.0
+COMMAND_TIMEOUT_SECONDS: Final = 3.0
 """Seconds for the command on a node."""
 _PRINT_RULESET: Final = (
     "read -r < /proc/net/ip_tables_names || read -r < /proc/net/ip6_tables_names || nft -as list ruleset"
@@ -39,10 +39,10 @@ class FirewallProbe:
         """Check a node; return False if it must be checked again soon, because a rule blocks packets."""
         node = self._nodes[name]
         try:
-            ruleset = (await node.run(_PRINT_RULESET, timeout=COMMAND_TIMEOUT)).stdout
+            ruleset = (await node.run(_PRINT_RULESET, timeout=COMMAND_TIMEOUT_SECONDS)).stdout
             # The listing starts a dozen programs, and every node is checked at each stage of a failover.
             if not ruleset or ruleset != self._rulesets.get(name):
-                listing = await node.run(build_command("list"), timeout=COMMAND_TIMEOUT)
+                listing = await node.run(build_command("list"), timeout=COMMAND_TIMEOUT_SECONDS)
                 self._rules[name] = find_blocking_rule(listing.stdout)
                 self._rulesets[name] = ruleset
         except LabError as error:

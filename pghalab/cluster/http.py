@@ -14,7 +14,7 @@ from pghalab.lab.types import ErrorKind, LabError, Node, Tunnel
 
 log = logging.getLogger(__name__)
 
-LONGEST_BODY: Final = 8 * 1024 * 1024
+MAX_BODY_BYTES: Final = 8 * 1024 * 1024
 """Bytes of a response; a longer one is an error."""
 
 _use_tls: WeakKeyDictionary[Node, dict[tuple[str, int], bool]] = WeakKeyDictionary()
@@ -121,8 +121,8 @@ async def _get(node: Node, port: int, host: str, path: str, *, tls: bool) -> Htt
         body = bytearray()
         async for data in response.content.iter_any():
             body += data
-            if len(body) > LONGEST_BODY:
-                raise OSError(0, f"it is longer than {LONGEST_BODY} bytes")
+            if len(body) > MAX_BODY_BYTES:
+                raise OSError(0, f"it is longer than {MAX_BODY_BYTES} bytes")
         return HttpReply(response.status, bytes(body), response.headers)
 
 

@@ -432,7 +432,7 @@ SOURCES: Final[tuple[Source, ...]] = get_args(Source)
 """The sources of the cluster's state, as stored in the journal and printed by `pghalab status --json`."""
 NOT_READ: Final[Reading[Any]] = Reading(None, None, taken_at=0.0, at=0.0)
 """The reading of a source that was not polled yet."""
-EVENTS_KEPT: Final = 1000
+MAX_KEPT_EVENTS: Final = 1000
 """The number of events to keep. About half of them are decisions."""
 
 
@@ -445,7 +445,7 @@ class ClusterState:
     patroni: Patroni = NOT_READ
     writes: Writes = NOT_READ
     events: tuple[ClusterEvent, ...] = ()
-    """The last `EVENTS_KEPT` events, oldest first."""
+    """The last `MAX_KEPT_EVENTS` events, oldest first."""
     recorded: bool = False
     """The state of an earlier moment. Its readings have no age."""
     taught: bool = True

@@ -14,13 +14,13 @@ from pghalab.cluster import etcd, events, postgres
 from pghalab.cluster.access import VALID_SECONDS, AccessProbe
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, DataDirProbe
 from pghalab.cluster.disks import DiskProbe
-from pghalab.cluster.etcd import CONFIRM_AFTER, EtcdMemberReader, PrefixWatch
+from pghalab.cluster.etcd import CONFIRM_AFTER_SECONDS, EtcdMemberReader, PrefixWatch
 from pghalab.cluster.firewall import FirewallProbe
 from pghalab.cluster.health import assess_cluster, judge_health
 from pghalab.cluster.health.etcd import describe_lost_quorum
 from pghalab.cluster.member_config import MemberConfigReader
 from pghalab.cluster.models import (
-    EVENTS_KEPT,
+    MAX_KEPT_EVENTS,
     ClusterEvent,
     ClusterState,
     Etcd,
@@ -33,7 +33,7 @@ from pghalab.cluster.models import (
     Source,
 )
 from pghalab.cluster.patroni import PREFIX, PatroniDcsReader
-from pghalab.cluster.polling import FIRST_RETRY, NodePoller, ServiceName, ServiceTracker
+from pghalab.cluster.polling import FIRST_RETRY_SECONDS, NodePoller, ServiceName, ServiceTracker
 from pghalab.cluster.postgres import WriteRoleTracker
 from pghalab.cluster.story.log_lines import LogLine
 from pghalab.cluster.story.log_watch import LogWatch
@@ -51,16 +51,16 @@ DATA_EVERY: Final = 30.0
 CONFIG_EVERY: Final = 60.0
 CONTAINERS_EVERY: Final = 15.0
 """Seconds between two polls of each source. The lab reports changes of its containers itself."""
-CONTAINERS_RETRY: Final = 3.0
+CONTAINERS_RETRY_SECONDS: Final = 3.0
 """Seconds between two polls of the containers while that fails."""
-CONTAINERS_TIMEOUT: Final = 6.0
+CONTAINERS_TIMEOUT_SECONDS: Final = 6.0
 """Seconds to wait for the container engine."""
-RESTART_AFTER: Final = 5.0
-REFRESH_AGE: Final = 5.0
+RESTART_AFTER_SECONDS: Final = 5.0
+REFRESH_AGE_SECONDS: Final = 5.0
 """Seconds after which an unchanged reading is published again, to show its age."""
-FIRST_READING_TIMEOUT: Final = 8.0
+FIRST_READING_TIMEOUT_SECONDS: Final = 8.0
 """The most seconds for which the first readings wait for each other. A part of them would look like an outage."""
-LEASE_TICK: Final = 1.0
+LEASE_TICK_SECONDS: Final = 1.0
 """Seconds between two readings while the leader key runs out."""
 
 
@@ -124,7 +124,7 @@ class Monitor:
     async def run(self) -> None:
         """Monitor until cancelled; if the lab's nodes are replaced, start again from an empty state."""
         unsubscribe = self._lab.subscribe(self._lab_changed)
-        timeout = asyncio.get_running_loop().call_later(FIRST_READING_TIMEOUT, self._publish_first_readings)
+        timeout = asyncio.get_running_loop().call_later(FIRST_READING_TIMEOUT_SECONDS, self._publish_first_readings)
         try:
             while True:
                 loops = (
@@ -217,7 +217,7 @@ class Monitor:
         """Ask only these servers, for their sources and whether WAL arrives."""
         try:
             await asyncio.gather(self._update_containers(), *map(self._configs.poll, names))
-            await asyncio.gather(*(self._roles.poll(name, timeout=postgres.TIMEOUT) for name in names))
+            await asyncio.gather(*(self._roles.poll(name, timeout=postgres.TIMEOUT_SECONDS) for name in names))
             await self._roles.wait_for_wal()
         finally:
             await self._stop([])
@@ -244,7 +244,7 @@ class Monitor:
         servers.update(filter(self._may_listen_elsewhere, self._names))
         servers.difference_update(self._stopped_nodes())
         # With more patience, because a slow primary must not count as an outage.
-        await asyncio.gather(*(self._roles.poll(name, timeout=postgres.TIMEOUT) for name in servers))
+        await asyncio.gather(*(self._roles.poll(name, timeout=postgres.TIMEOUT_SECONDS) for name in servers))
 
     async def _read_keys(self) -> None:
         self._etcd.reading()  # determines which cluster is the own one
@@ -271,17 +271,17 @@ class Monitor:
                 await self._update_containers()
                 self._nodes_changed()
             try:
-                async with asyncio.timeout(CONTAINERS_RETRY if self._containers_error else CONTAINERS_EVERY):
+                async with asyncio.timeout(CONTAINERS_RETRY_SECONDS if self._containers_error else CONTAINERS_EVERY):
                     await self._containers_due.wait()
             except TimeoutError:
                 continue
 
     async def _update_containers(self) -> None:
         try:
-            async with asyncio.timeout(CONTAINERS_TIMEOUT):
+            async with asyncio.timeout(CONTAINERS_TIMEOUT_SECONDS):
                 self._containers = {container.name: container for container in await self._lab.containers()}
         except TimeoutError:
-            self._containers_error = f"The container engine does not answer within {CONTAINERS_TIMEOUT:g} s."
+            self._containers_error = f"The container engine does not answer within {CONTAINERS_TIMEOUT_SECONDS:g} s."
         except LabError as error:
             self._containers_error = str(error)
         else:
@@ -419,7 +419,7 @@ class Monitor:
             self._narrators[name].confirm_promotion(asked_at)
         # Patroni takes the leader key before PostgreSQL accepts writes.
         if self._patroni.leader == name and self._roles.answers.writes(name) is False:
-            asyncio.get_running_loop().call_later(FIRST_RETRY, self._postgres_poller.refresh, name)
+            asyncio.get_running_loop().call_later(FIRST_RETRY_SECONDS, self._postgres_poller.refresh, name)
         if self._may_listen_elsewhere(name):
             self._config_poller.refresh(name)
         return succeeded
@@ -492,7 +492,7 @@ class Monitor:
     def _etcd_polled(self) -> None:
         if not self._etcd.is_stable():
             # Members often change together: poll all of them again before publishing any change.
-            asyncio.get_running_loop().call_later(CONFIRM_AFTER, self._etcd_poller.refresh)
+            asyncio.get_running_loop().call_later(CONFIRM_AFTER_SECONDS, self._etcd_poller.refresh)
             return
         self._etcd_changed()
         self._nodes_changed()
@@ -538,7 +538,7 @@ class Monitor:
             while self._patroni.is_leader_silent() and not self._paused:
                 await self._patroni.update_lease()
                 self._patroni_changed()
-                await asyncio.sleep(LEASE_TICK)
+                await asyncio.sleep(LEASE_TICK_SECONDS)
         finally:
             self._counts_down = False
 
@@ -626,7 +626,7 @@ class Monitor:
     def _poll_soon_if_starting(self, service: ServiceName, name: str, poller: NodePoller) -> None:
         """Poll a starting service again soon, instead of less and less often."""
         if self._services.state(service, name) == "starting":
-            asyncio.get_running_loop().call_later(FIRST_RETRY, poller.refresh, name)
+            asyncio.get_running_loop().call_later(FIRST_RETRY_SECONDS, poller.refresh, name)
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
         task = asyncio.create_task(work)
@@ -634,7 +634,7 @@ class Monitor:
         task.add_done_callback(self._tasks.discard)
 
     def _publish_event(self, event: ClusterEvent) -> None:
-        self._cluster = replace(self._cluster, events=(*self._cluster.events, event)[-EVENTS_KEPT:])
+        self._cluster = replace(self._cluster, events=(*self._cluster.events, event)[-MAX_KEPT_EVENTS:])
         self._publish(self._cluster, event)
 
     def _has_read_everything(self, sources: Collection[Source]) -> bool:
@@ -670,7 +670,7 @@ class Monitor:
             return
         last = self._cluster.readings[source]
         now = time.monotonic()
-        is_recent = now - self._published_at.get(source, float("-inf")) < REFRESH_AGE
+        is_recent = now - self._published_at.get(source, float("-inf")) < REFRESH_AGE_SECONDS
         if is_recent and (last.value, last.error) == (reading.value, reading.error):
             return
         self._published_at[source] = now
@@ -686,4 +686,4 @@ async def _run_forever(loop: Callable[[], Awaitable[None]]) -> None:
             await loop()
         except Exception:
             log.exception("a loop of the monitor failed and is restarted")
-        await asyncio.sleep(RESTART_AFTER)
+        await asyncio.sleep(RESTART_AFTER_SECONDS)

@@ -15,10 +15,10 @@ from pghalab.lab.types import LabError, Node
 
 log = logging.getLogger(__name__)
 
-ROUND_TIMEOUT: Final = 0.4
+ROUND_TIMEOUT_SECONDS: Final = 0.4
 """Seconds to wait for the slowest node before a round is published without it."""
-FIRST_RETRY: Final = 1.0
-LONGEST_RETRY: Final = 6.0
+FIRST_RETRY_SECONDS: Final = 1.0
+MAX_RETRY_SECONDS: Final = 6.0
 """The longest pause between polls of a node that keeps failing, seconds."""
 
 
@@ -91,7 +91,7 @@ class NodePoller:
             if name not in self._pending and self._due[name] <= began + 0.1:
                 self._pending[name] = asyncio.create_task(self._poll_node(name, began), name=f"poll {name}")
         if self._pending:
-            await asyncio.wait(self._pending.values(), timeout=ROUND_TIMEOUT)
+            await asyncio.wait(self._pending.values(), timeout=ROUND_TIMEOUT_SECONDS)
         self._late = set(self._pending)
         self._done()
 
@@ -108,9 +108,9 @@ class NodePoller:
             if succeeded:
                 pause = self._every
             elif failures == 1:
-                pause = FIRST_RETRY
+                pause = FIRST_RETRY_SECONDS
             else:
-                pause = min(LONGEST_RETRY, self._every * (failures - 1))
+                pause = min(MAX_RETRY_SECONDS, self._every * (failures - 1))
             self._due[name] = min(self._due[name], began + pause)
             self._pending.pop(name, None)
         if name in self._late:

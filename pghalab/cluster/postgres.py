@@ -29,13 +29,13 @@ log = logging.getLogger(__name__)
 
 PORT: Final = 5432
 LOOPBACK_HOSTS: Final = ("localhost", "127.0.0.1", "::1")
-TIMEOUT: Final = 5.0
+TIMEOUT_SECONDS: Final = 5.0
 """Seconds for connecting, and again for the statement."""
-CANCEL_TIMEOUT: Final = 1.0
+CANCEL_TIMEOUT_SECONDS: Final = 1.0
 """Seconds to cancel a query that timed out; psycopg would wait up to 10 s."""
-LOCK_TIMEOUT: Final = 0.2
+LOCK_TIMEOUT_SECONDS: Final = 0.2
 """Seconds to wait for a shared connection, so that a blocked query does not delay the others for longer."""
-ROLE_TIMEOUT: Final = 1.5
+ROLE_TIMEOUT_SECONDS: Final = 1.5
 """Seconds for the role query, which every server gets about once a second."""
 _SERVICE: Final = "PostgreSQL"
 _PREFIX: Final = "PostgreSQL: "
@@ -47,10 +47,10 @@ The server logs nothing if the client then leaves. After a request for TLS, it w
 _UNLOGGED: Final = "-c log_min_duration_statement=-1 -c log_statement=none"
 """On a busy machine, each poll would otherwise be logged as a slow statement."""
 _PREAMBLE: Final = re.compile(r"^(?:connection failed: )?(?:connection to server on .*? failed: )?", re.DOTALL)
-FIRST_PAUSE: Final = 1.0
-LONGEST_PAUSE: Final = 15.0
+FIRST_PAUSE_SECONDS: Final = 1.0
+MAX_PAUSE_SECONDS: Final = 15.0
 """Seconds before the next login after a refused one, as each writes a line into the server's log."""
-PROBE_TIMEOUT: Final = 2.0
+PROBE_TIMEOUT_SECONDS: Final = 2.0
 PROBE_EVERY: Final = 10.0
 """Seconds between two new connections to a primary. An open one still works while the postmaster hangs."""
 WAL_POLL_SECONDS: Final = 0.25
@@ -179,7 +179,7 @@ _connections: WeakKeyDictionary[Node, psycopg.AsyncConnection[tuple[Any, ...]]] 
 
 
 async def fetch_role(
-    lab: Lab, node: str, *, timeout: float = ROLE_TIMEOUT, listener: Listener = DEFAULT_LISTENER
+    lab: Lab, node: str, *, timeout: float = ROLE_TIMEOUT_SECONDS, listener: Listener = DEFAULT_LISTENER
 ) -> ServerRole:
     """Return a server's role; the connection stays open for the next call.
 
@@ -261,7 +261,7 @@ def _timeout_error(node: Node, timeout: float) -> LabError:
 
 
 async def query(
-    lab: Lab, node: str, sql: str, *, database: str = "postgres", timeout: float = TIMEOUT
+    lab: Lab, node: str, sql: str, *, database: str = "postgres", timeout: float = TIMEOUT_SECONDS
 ) -> list[tuple[Any, ...]]:
     """Run one statement as postgres on a node and return its rows, if any.
 
@@ -277,7 +277,7 @@ async def query(
 class SharedConnections:
     """Runs queries over one connection to each database, as a login costs more than a query."""
 
-    def __init__(self, lock_timeout: float = LOCK_TIMEOUT) -> None:
+    def __init__(self, lock_timeout: float = LOCK_TIMEOUT_SECONDS) -> None:
         self._lock_timeout = lock_timeout
         self._connections: dict[tuple[str, str], psycopg.AsyncConnection[tuple[Any, ...]]] = {}
         """The connections by node and database."""
@@ -301,14 +301,14 @@ class SharedConnections:
             existing = self._connections.get((node, database))
             if existing is not None:
                 try:
-                    return await _execute(existing, node, sql, TIMEOUT)
+                    return await _execute(existing, node, sql, TIMEOUT_SECONDS)
                 except LabError:
                     if not existing.closed:
                         raise
                     # The server may have restarted since the last query.
-            connection = await _connect_as_postgres(lab, node, database, TIMEOUT)
+            connection = await _connect_as_postgres(lab, node, database, TIMEOUT_SECONDS)
             self._connections[node, database] = connection
-            return await _execute(connection, node, sql, TIMEOUT)
+            return await _execute(connection, node, sql, TIMEOUT_SECONDS)
         finally:
             lock.release()
 
@@ -345,14 +345,14 @@ async def try_login(lab: Lab, *, via: str, to: str, user: str, database: str, pa
     lab_node = lab.nodes[via]
     tunnel = await http.open_tunnel(lab_node, PORT, host=to)
     try:
-        connection = await _connect(lab_node, tunnel, user, database, password, TIMEOUT, server=to)
+        connection = await _connect(lab_node, tunnel, user, database, password, TIMEOUT_SECONDS, server=to)
     except LoginRefused as error:
         return False, error.what.removeprefix(_PREFIX)
     await connection.close()
     return True, ""
 
 
-async def probe(node: Node, *, timeout: float = PROBE_TIMEOUT, listener: Listener = DEFAULT_LISTENER) -> None:
+async def probe(node: Node, *, timeout: float = PROBE_TIMEOUT_SECONDS, listener: Listener = DEFAULT_LISTENER) -> None:
     """Check that PostgreSQL answers on a node, without a login and without an entry in its log.
 
     Raises NodeUnreachable, ServiceNotRunning or NoAnswer.
@@ -435,10 +435,10 @@ def _connection_class() -> type[psycopg.AsyncConnection[tuple[Any, ...]]]:
     psycopg = _import_psycopg()
 
     class Connection(psycopg.AsyncConnection[tuple[Any, ...]]):  # type: ignore[misc, name-defined]
-        async def cancel_safe(self, *, timeout: float = CANCEL_TIMEOUT) -> None:
+        async def cancel_safe(self, *, timeout: float = CANCEL_TIMEOUT_SECONDS) -> None:
             """Cancel the running query, or else close the connection."""
             try:
-                await super().cancel_safe(timeout=min(timeout, CANCEL_TIMEOUT))
+                await super().cancel_safe(timeout=min(timeout, CANCEL_TIMEOUT_SECONDS))
             except psycopg.Error:
                 self.pgconn.finish()
                 raise
@@ -574,7 +574,7 @@ class WriteRoleTracker:
         self._patroni_answers: dict[str, float] = {}
         """When each node's Patroni last reported the role."""
 
-    async def poll(self, name: str, *, timeout: float = ROLE_TIMEOUT) -> bool:
+    async def poll(self, name: str, *, timeout: float = ROLE_TIMEOUT_SECONDS) -> bool:
         """Ask one server; return whether to ask it again soon."""
         node = self._lab.nodes[name]
         asked = time.monotonic()
@@ -582,7 +582,7 @@ class WriteRoleTracker:
             is_due = self.answers.writes(name) and asked >= self._next_probe.get(name, 0.0)
             if is_due or self._services.state("postgres", name) != "running" or asked < self._next_login.get(name, 0.0):
                 # Cheaper than a login, and not logged by the server.
-                await probe(node, timeout=max(timeout, PROBE_TIMEOUT), listener=self._get_listener(name))
+                await probe(node, timeout=max(timeout, PROBE_TIMEOUT_SECONDS), listener=self._get_listener(name))
                 self._next_probe[name] = asked + PROBE_EVERY
             if asked < self._next_login.get(name, 0.0):
                 self._services.mark_answered("postgres", name)
@@ -615,7 +615,7 @@ class WriteRoleTracker:
         """Ask each server that is behind its source again, until it has received more WAL or counts as stalled."""
 
         async def wait(name: str, position: int) -> None:
-            while await self.poll(name, timeout=TIMEOUT):
+            while await self.poll(name, timeout=TIMEOUT_SECONDS):
                 if self.replication.find_behind().get(name) != position:
                     return
                 await asyncio.sleep(WAL_POLL_SECONDS)
@@ -651,7 +651,7 @@ class WriteRoleTracker:
     def describe_refusal(self, name: str) -> str:
         """Return a reason if this server keeps leaving new connections from its own node unanswered."""
         since, until = self._silences.get(name, (0.0, 0.0))
-        return "new connections get no answer" if until - since >= TIMEOUT else ""
+        return "new connections get no answer" if until - since >= TIMEOUT_SECONDS else ""
 
     def archive_problem(self, name: str) -> str:
         """Return why this server cannot archive its WAL; empty if unknown or if it can."""
@@ -672,7 +672,7 @@ class WriteRoleTracker:
         self._services.mark_answered("postgres", name)
         since, until = self._silences.get(name, (0.0, 0.0))
         # If Patroni was silent too, the whole machine was frozen, and the timeouts prove nothing about the present.
-        if until - since >= TIMEOUT and until - self._patroni_answers.get(name, since) >= TIMEOUT:
+        if until - since >= TIMEOUT_SECONDS and until - self._patroni_answers.get(name, since) >= TIMEOUT_SECONDS:
             del self._silences[name]
         self._patroni_answers[name] = time.monotonic()
         self.answers.record(name, writes, asked, time.monotonic())
@@ -694,7 +694,7 @@ class WriteRoleTracker:
 
     def _delay_login(self, name: str, error: LabError) -> None:
         """Delay the next login: the server is starting, or its pg_hba.conf or the password is wrong."""
-        pause = min(LONGEST_PAUSE, 2 * self._pauses.get(name, FIRST_PAUSE / 2))
+        pause = min(MAX_PAUSE_SECONDS, 2 * self._pauses.get(name, FIRST_PAUSE_SECONDS / 2))
         self._pauses[name] = pause
         log.debug("%s: %s; the next login in %g s", name, error.what, pause)
         self._next_login[name] = time.monotonic() + pause

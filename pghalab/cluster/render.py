@@ -15,7 +15,7 @@ from pghalab.cluster.health.etcd import describe_wait, has_stopped
 from pghalab.cluster.health.nodes import are_all_silent
 from pghalab.cluster.health.writes import describe_silent_leader
 from pghalab.cluster.models import (
-    EVENTS_KEPT,
+    MAX_KEPT_EVENTS,
     ClusterAlert,
     ClusterEvent,
     ClusterState,
@@ -324,9 +324,9 @@ def build_tables(cluster: ClusterState) -> list[tuple[str, Reading[Any], TableVi
     return tables
 
 
-NARROW: Final = 44
+MIN_DETAIL_COLUMNS: Final = 44
 """The width below which the nodes have only their services."""
-ROOM_FOR_ROLES: Final = 56
+MIN_ROLE_COLUMNS: Final = 56
 """The width from which on the role of a member of another cluster fits beside the cluster's name."""
 
 
@@ -338,10 +338,10 @@ def build_node_table(cluster: ClusterState, width: int = 0) -> TableView:
         return TableView(_lines_above(reading, (Cell(NO_NODES, "quiet"),)), NODE_COLUMNS, ())
     writing = find_writers(rows)
     above = _lines_above(reading, *((cell,) for cell in _primary_cells(rows)))
-    if 0 < width < NARROW:
+    if 0 < width < MIN_DETAIL_COLUMNS:
         services = tuple(_narrow_node_row(row, cluster, len(writing)) for row in rows)
         return TableView(above, (NODE_COLUMNS[0], *NODE_COLUMNS[-3:]), services)
-    brief = 0 < width < ROOM_FOR_ROLES
+    brief = 0 < width < MIN_ROLE_COLUMNS
     return TableView(above, NODE_COLUMNS, tuple(_node_row(row, cluster, len(writing), brief) for row in rows))
 
 
@@ -624,9 +624,9 @@ def _lag_cell(count: int | None) -> Cell:
     return Cell("0", "ok") if count == 0 else Cell(format_size(count), "warn")
 
 
-ENOUGH: Final = 0.75
+MIN_RATE_SHARE: Final = 0.75
 """The part of its rate from which on a writer counts as on time: the figures of single seconds vary."""
-SHORT_STRIP: Final = 20
+MIN_STRIP_SECONDS: Final = 20
 """The least number of seconds that are shown beside other facts."""
 
 
@@ -637,7 +637,7 @@ def build_events(events: Sequence[ClusterEvent]) -> TableView:
 
 
 # The panes ask for all events with every poll.
-@lru_cache(EVENTS_KEPT)
+@lru_cache(MAX_KEPT_EVENTS)
 def _event_line(event: ClusterEvent) -> Line:
     clock = time.strftime("%H:%M:%S", time.localtime(event.at))
     return (
@@ -670,7 +670,7 @@ def _writer_lines(writers: Sequence[WriterStatus], width: int) -> list[Line]:
         facts = [describe_writer(writer, count) for writer in writers]
         longest = max((measure_line(line) for line in facts), default=0)
         space = width - names - longest - 4
-        if space >= SHORT_STRIP:
+        if space >= MIN_STRIP_SECONDS:
             break
     length = max(1, min(space, HISTORY_SECONDS))
     return [
@@ -689,7 +689,7 @@ def draw_seconds(writer: WriterStatus, length: int, before: str = " ") -> Line:
 def _mark_second(rows: int, rate: int) -> tuple[str, Tone]:
     if not rows:
         return "×", "bad"
-    return ("▄", "warn") if rows < int(rate * ENOUGH) else ("█", "ok")
+    return ("▄", "warn") if rows < int(rate * MIN_RATE_SHARE) else ("█", "ok")
 
 
 def describe_writer(writer: WriterStatus, count: int = 4) -> Line:

@@ -9,7 +9,7 @@ from typing import Final
 from pghalab.cluster.models import Receiver
 from pghalab.lab.types import Node
 
-STALLED_AFTER: Final = 2.0
+STALLED_AFTER_SECONDS: Final = 2.0
 """Seconds for which a server may rest behind its source, as it does when it follows a new leader."""
 
 
@@ -53,7 +53,7 @@ class ReplicationTracker:
             receivers=tuple(replace(receiver, node=node) for node, receiver in sorted(named.items())),
             position=position,
             behind_since=behind_since,
-            stalled=behind_since is not None and at - behind_since >= STALLED_AFTER,
+            stalled=behind_since is not None and at - behind_since >= STALLED_AFTER_SECONDS,
         )
 
     def forget(self, name: str) -> None:

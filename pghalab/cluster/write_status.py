@@ -10,7 +10,7 @@ from pghalab.cluster.models import ClusterState, NodeHealth, WriterStatus
 from pghalab.cluster.tables import Cell
 from pghalab.text import join_words
 
-SILENT: Final = 2.0
+OUTAGE_AFTER_SECONDS: Final = 2.0
 """Seconds without a confirmed row after which an outage is shown."""
 DEFAULT_WRITER: Final = "writer"
 """The name of a writer that was started without one. The lessons call it the shop."""
@@ -34,7 +34,7 @@ class WriteStatus:
 
 def is_down(writer: WriterStatus) -> bool:
     """Whether a writer runs, but its rows are not confirmed."""
-    return writer.runs and writer.silent >= SILENT
+    return writer.runs and writer.silent >= OUTAGE_AFTER_SECONDS
 
 
 def name_writer(writer: WriterStatus) -> str:

@@ -17,17 +17,17 @@ from pghalab.lab.types import CommandResult, LabError, Node, Output
 
 log = logging.getLogger(__name__)
 
-SHOWN_FOR: Final = 60.0
+MAX_SHOWN_AGE_SECONDS: Final = 60.0
 """Seconds for which a writer is shown after its last status."""
 HISTORY_SECONDS: Final = 60
 """The number of seconds in `WriterStatus.per_second`."""
-RUNS_FOR: Final = 3.0
+MAX_RUNNING_AGE_SECONDS: Final = 3.0
 """Seconds after its last status for which a writer counts as running. It saves one twice a second."""
-CHECK_AGAIN_AFTER: Final = 1.0
+CHECK_AGAIN_AFTER_SECONDS: Final = 1.0
 """Seconds before the next check for a writer, since another program may have connected under that name."""
-TIMEOUT: Final = 3.0
+TIMEOUT_SECONDS: Final = 3.0
 """Seconds for a single check."""
-LONGEST: Final = 10_000
+MAX_TEXT_CHARACTERS: Final = 10_000
 """The longest text that is accepted from a status file."""
 _READ: Final = (
     "find ~postgres/writer /var/lib/shop -name '*.json' -mmin -1 -printf '%T@/%f/' -exec cat {} ';' -printf '\\n'"
@@ -80,7 +80,7 @@ def parse_statuses(text: str) -> tuple[WriterStatus, ...]:
     for line in lines:
         try:
             saved_at, file, status = line.split("/", 2)
-            saved = from_json(_SavedStatus, json.loads(status), LONGEST)
+            saved = from_json(_SavedStatus, json.loads(status), MAX_TEXT_CHARACTERS)
             writers.append(_build_status(file.removesuffix(".json"), saved, float(saved_at), float(now)))
         except (ValueError, RecursionError):
             log.debug("not a writer's status: %.80r", line)
@@ -91,7 +91,7 @@ def _build_status(name: str, saved: _SavedStatus, at: float, now: float) -> Writ
     end = int(at)
     # The first second is left out, as it is not a whole one.
     seconds = range(max(end - HISTORY_SECONDS, int(saved.started) + 1), end)
-    runs = now - at < RUNS_FOR
+    runs = now - at < MAX_RUNNING_AGE_SECONDS
     silent = max(0.0, at - (saved.last or saved.started))
     return WriterStatus(
         name=name,
@@ -115,7 +115,7 @@ async def fetch_writers(nodes: Mapping[str, Node], data_nodes: int) -> Writes:
     if node is None:
         return Reading((), None, time.monotonic())
     try:
-        output = await node.run(_ONCE, timeout=TIMEOUT)
+        output = await node.run(_ONCE, timeout=TIMEOUT_SECONDS)
     except LabError as error:
         return Reading(None, str(error).splitlines()[0], time.monotonic())
     return Reading(parse_statuses(output.stdout), None, time.monotonic())
@@ -143,7 +143,7 @@ class WriterWatch:
         """Watch until cancelled."""
         while self._node is not None:
             try:
-                async with asyncio.timeout(SHOWN_FOR if self._reading.value else None):
+                async with asyncio.timeout(MAX_SHOWN_AGE_SECONDS if self._reading.value else None):
                     await self._due.wait()
             except TimeoutError:
                 self.forget()
@@ -151,7 +151,7 @@ class WriterWatch:
             self._due.clear()
             if self._node.link == "up":
                 await self._follow(self._node)
-                await asyncio.sleep(CHECK_AGAIN_AFTER)
+                await asyncio.sleep(CHECK_AGAIN_AFTER_SECONDS)
         await asyncio.Event().wait()
 
     async def _follow(self, node: Node) -> None:

@@ -31,7 +31,7 @@ from pghalab.classroom.labs.clones import create_instructor_lab
 from pghalab.classroom.labs.engine_labs import EngineLabs, choose_group, list_class_labs, list_other_labs
 from pghalab.classroom.labs.isolation import describe_missing_isolation
 from pghalab.classroom.labs.lesson_snapshots import prepare_lesson
-from pghalab.classroom.models import MOST_PARTICIPANTS, Classroom, create_participant
+from pghalab.classroom.models import MAX_PARTICIPANTS, Classroom, create_participant
 from pghalab.classroom.server import serve_class
 from pghalab.classroom.server_process import end_server, ensure_server, lock_server, send_command
 from pghalab.classroom.store import class_folder, copy_course, delete_classroom, load_classroom, save_classroom
@@ -164,9 +164,9 @@ async def _create_own_lab(classroom: Classroom) -> None:
 
 def _plan_classroom(arguments: argparse.Namespace) -> Classroom:
     """Return the class that the arguments describe; raises LabError."""
-    if not 1 <= arguments.number <= MOST_PARTICIPANTS:
+    if not 1 <= arguments.number <= MAX_PARTICIPANTS:
         raise LabError(
-            f"A class cannot have {arguments.number} labs.", todo=f"Choose 1 to {MOST_PARTICIPANTS}.", kind="bad-value"
+            f"A class cannot have {arguments.number} labs.", todo=f"Choose 1 to {MAX_PARTICIPANTS}.", kind="bad-value"
         )
     if arguments.swarm and (arguments.cert or arguments.public_url):
         option = "--cert" if arguments.cert else "--public-url"

@@ -15,7 +15,7 @@ from pghalab.lab.host.desktop import open_window
 from pghalab.lab.host.paths import STATE_DIR, state_root
 from pghalab.lab.types import LabError
 from pghalab.presenter.playlist import create_playlist
-from pghalab.presenter.typing_simulator import FASTEST, SLOWEST, TypingSpeed
+from pghalab.presenter.typing_simulator import MAX_SPEED_FACTOR, MIN_SPEED_FACTOR, TypingSpeed
 
 if TYPE_CHECKING:
     from pghalab.presenter.screens.app import PresentingApp
@@ -24,10 +24,10 @@ if TYPE_CHECKING:
 def demo(arguments: argparse.Namespace) -> int:
     """Open the console and start the presentation once the lab is open; raises LabError for invalid arguments."""
     speed: float | None = arguments.speed
-    if speed is not None and not SLOWEST <= speed <= FASTEST:
+    if speed is not None and not MIN_SPEED_FACTOR <= speed <= MAX_SPEED_FACTOR:
         raise LabError(
             f"The speed {speed:g} is out of range.",
-            todo=f"Choose a number from {SLOWEST:g} to {FASTEST:g}.",
+            todo=f"Choose a number from {MIN_SPEED_FACTOR:g} to {MAX_SPEED_FACTOR:g}.",
             kind="bad-value",
         )
     create_playlist(open_course(), arguments.lessons)

@@ -17,7 +17,7 @@ from pghalab.course.journal.journal import read_info
 from pghalab.course.journal.recordings import to_asciicast, to_recording
 from pghalab.course.journal.runbook import to_markdown
 from pghalab.course.journal.sheet import to_sheet
-from pghalab.course.journal.storage import LOGS_SIZE, MAX_AGE
+from pghalab.course.journal.storage import MAX_AGE_SECONDS, MAX_TOTAL_LOG_BYTES
 from pghalab.course.reading.loader import load_course
 from pghalab.course.templating import LabNames
 from pghalab.lab.host import files
@@ -61,8 +61,9 @@ def _show_info(lab: str) -> int:
     if info.since:
         since = format_time(info.since)
         say(
-            f"since {since}. Entries are deleted after {MAX_AGE / 86_400:.0f} days, and the oldest outputs above "
-            f"{format_size(LOGS_SIZE)}"
+            f"since {since}. Entries are deleted after {MAX_AGE_SECONDS / 86_400:.0f} days, "
+            "and the oldest outputs above "
+            f"{format_size(MAX_TOTAL_LOG_BYTES)}"
         )
     say(complete_commands(f"To export it: pghalab journal export [--format {'|'.join(JOURNAL_FORMATS)}] [FILE]"))
     return 0

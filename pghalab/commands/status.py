@@ -30,7 +30,7 @@ from pghalab.out import clear, say, say_json
 from pghalab.session.steps.fault_concealment import hide_story
 from pghalab.text import one_line
 
-_REDRAW = 1.0
+_REDRAW_SECONDS = 1.0
 """`--watch` collects changes for so many seconds before it prints again."""
 _EXIT_STATUSES = {"healthy": 0, "degraded": DEGRADED, "broken": BROKEN, "unknown": UNKNOWN, "empty": EMPTY}
 
@@ -104,7 +104,7 @@ async def _follow(lab: LocalLab, *, as_json: bool) -> None:
                 clear()
                 say(format_tables(cluster))
                 say("\n".join(map(_describe_event, cluster.events[-10:])))
-                await asyncio.sleep(_REDRAW)  # changes come in bursts
+                await asyncio.sleep(_REDRAW_SECONDS)  # changes come in bursts
     finally:
         watching.cancel()
         await asyncio.gather(watching, return_exceptions=True)

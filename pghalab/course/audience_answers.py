@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from pghalab.course.estimates import format_value
 
-MOST_VALUES = 12
+MAX_VALUES = 12
 """Different estimates that are listed on each side of the measured value: the closest ones."""
 
 
@@ -42,11 +42,11 @@ def compare_estimates(estimates: Sequence[float], measured: float, unit: str) ->
     lower = count_estimates((value for value in estimates if value < measured), unit)
     higher = count_estimates((value for value in estimates if value >= measured), unit)
     return (
-        *_sum("less", lower[:-MOST_VALUES]),
-        *lower[-MOST_VALUES:],
+        *_sum("less", lower[:-MAX_VALUES]),
+        *lower[-MAX_VALUES:],
         ValueCount(format_value(measured, unit), 0),
-        *higher[:MOST_VALUES],
-        *_sum("more", higher[MOST_VALUES:]),
+        *higher[:MAX_VALUES],
+        *_sum("more", higher[MAX_VALUES:]),
     )
 
 

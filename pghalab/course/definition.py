@@ -21,7 +21,7 @@ BUILTIN: Final = "builtin"
 """The id of the course that comes with pghalab."""
 SEPARATOR: Final = "/"
 """Separates a course's id from the id of its lesson or step. Ids of the built-in course have no course in front."""
-LARGEST: Final = 1_000_000
+MAX_FILE_BYTES: Final = 1_000_000
 """The most bytes of a definition."""
 WIDGETS: Final = ("quorum-table", "failover")
 """The widgets that a course can declare."""
@@ -161,7 +161,7 @@ def find_packaged_course(folder: Path) -> Path | None:
 
 def read_definition(path: Path) -> CourseDefinition:
     """Read a `course.yaml`; raises LessonError, OSError or UnusableFile."""
-    text = normalize_spaces(read_text(path, LARGEST))
+    text = normalize_spaces(read_text(path, MAX_FILE_BYTES))
     try:
         block = parse_yaml(text, 1).with_known_keys(_READERS)
         if isinstance(prefix := block.data.get("node_prefix"), str) and prefix:

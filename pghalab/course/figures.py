@@ -17,8 +17,8 @@ from pghalab.lab.types import LabError, Node, User
 log = logging.getLogger(__name__)
 
 READ: Final = "head -c 1M ~/.figures.json"
-TIMEOUT: Final = 10.0
-LONGEST: Final = 10_000
+TIMEOUT_SECONDS: Final = 10.0
+MAX_TEXT_CHARACTERS: Final = 10_000
 """The most characters of a text, and entries of a list."""
 
 
@@ -51,10 +51,10 @@ async def fetch_figures(node: Node, user: User, output: str) -> Figures:
     """Return the figures of the lines in an output; none if they cannot be read."""
     printed = {line.strip() for line in output.splitlines()}
     try:
-        text = (await node.run(READ, user=user, timeout=TIMEOUT)).stdout
+        text = (await node.run(READ, user=user, timeout=TIMEOUT_SECONDS)).stdout
         saved = from_json(dict[str, dict[str, Any]], json.loads(text))
         values = {name: value for line in saved if line in printed for name, value in saved[line].items()}
-        figures: Figures = from_json(Figures, values, LONGEST)
+        figures: Figures = from_json(Figures, values, MAX_TEXT_CHARACTERS)
     except (LabError, ValueError, RecursionError) as error:
         log.info("no figures on %s: %s", node.name, error)
         return Figures()

@@ -14,7 +14,7 @@ from pghalab.text import clean
 if TYPE_CHECKING:
     from pghalab.course.models import Course, Step
 
-TIMEOUT: Final = 0.2
+TIMEOUT_SECONDS: Final = 0.2
 """The most seconds to search an output, because anyone can write a lesson."""
 VALUE: Final = re.compile(r"[A-Za-z0-9/][A-Za-z0-9_ .:/+@-]{0,79}")
 """A value comes from a node, so it must mean nothing to Markdown, and must not look like an option."""
@@ -26,10 +26,10 @@ def search_output(pattern: str, output: str) -> str | None:
     import regex
 
     try:
-        match = regex.search(pattern, clean(output), regex.MULTILINE, timeout=TIMEOUT)
+        match = regex.search(pattern, clean(output), regex.MULTILINE, timeout=TIMEOUT_SECONDS)
         return match[1] if match else None
     except (TimeoutError, regex.error, IndexError) as error:
-        _log.warning("the pattern %r cannot be used: %s", pattern, error or f"no result within {TIMEOUT:g} s")
+        _log.warning("the pattern %r cannot be used: %s", pattern, error or f"no result within {TIMEOUT_SECONDS:g} s")
         return None
 
 

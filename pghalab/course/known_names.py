@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-MOST_SIMILAR = 5
+MAX_SIMILAR_NAMES = 5
 
 
 def find_similar(name: str, known_names: Iterable[str]) -> list[str]:
@@ -13,8 +13,8 @@ def find_similar(name: str, known_names: Iterable[str]) -> list[str]:
     from difflib import get_close_matches
 
     names = list(known_names)
-    similar = [other for other in names if name and name in other] or get_close_matches(name, names, MOST_SIMILAR)
-    return similar[:MOST_SIMILAR]
+    similar = [other for other in names if name and name in other] or get_close_matches(name, names, MAX_SIMILAR_NAMES)
+    return similar[:MAX_SIMILAR_NAMES]
 
 
 def suggest(name: str, known_names: Iterable[str]) -> str:

@@ -20,7 +20,7 @@ ClusterCondition = Literal[
     "image", "nodes", "etcd-config", "etcd", "patroni-config", "leader", "replicas", "cluster", "free"
 ]
 """What a lesson needs at its start, see `course/running/conditions.py`."""
-MAX_WAIT_AFTER_FAILURE = 5.0
+MAX_WAIT_AFTER_FAILURE_SECONDS = 5.0
 """The most seconds to wait for checks after a command has failed, when they seldom pass."""
 
 FIRST_FAILURE = "first-failure"
@@ -42,7 +42,7 @@ class CheckSpec:
 
     def max_wait(self, *, failed: bool) -> float:
         """Return how many seconds to wait for the check after the step's command has ended."""
-        return min(self.within, MAX_WAIT_AFTER_FAILURE) if failed else self.within
+        return min(self.within, MAX_WAIT_AFTER_FAILURE_SECONDS) if failed else self.within
 
 
 @dataclass(frozen=True, slots=True)

@@ -17,7 +17,7 @@ from pghalab.lab.image.sources import IMAGE_FOLDER, PACKAGE, ROOT, list_sources
 from pghalab.lab.types import Container, Lab, LabError, LinkChanged, Node
 
 FOLDER: Final = "files"
-LARGEST: Final = 5_000_000
+MAX_TOTAL_BYTES: Final = 5_000_000
 """The most bytes of all files."""
 _PROGRAMS: Final = (
     "usr/local/bin/",
@@ -62,8 +62,8 @@ def pack_files(files: dict[str, Path], names: LabNames) -> str:
                 content = path.read_bytes()
             else:
                 size += path.stat().st_size
-                if size > LARGEST:
-                    raise LabError(f"The files of the course are larger than {LARGEST / 1e6:g} MB.")
+                if size > MAX_TOTAL_BYTES:
+                    raise LabError(f"The files of the course are larger than {MAX_TOTAL_BYTES / 1e6:g} MB.")
                 content = _adapt(path.read_bytes(), names)
             entry = tarfile.TarInfo(name)
             entry.size = len(content)

@@ -30,12 +30,12 @@ FORMAT = "pghalab-recording"
 VERSION = 1
 SHIPPED = Path(__file__).parents[1] / "recordings" / "course.gz"
 """The recording of the whole course that comes with pghalab."""
-LARGEST = 50_000_000
+MAX_FILE_BYTES = 50_000_000
 """The most bytes of a recording, compressed or not."""
 _GZIP = b"\x1f\x8b"
 """The first bytes of a gzip file."""
 _PLAYED = b'{"event": "Played"'
-_LONGEST = 200_000
+_MAX_TEXT_CHARACTERS = 200_000
 """Characters of a text and entries of a list in it."""
 
 
@@ -92,12 +92,12 @@ def read_recording(path: Path) -> CourseRecording:
     """Read a recording; raises LabError if it is damaged or has an unknown version."""
     try:
         with open_regular(path) as file:
-            packed = file.read(LARGEST + 1)
+            packed = file.read(MAX_FILE_BYTES + 1)
         if not packed.startswith(_GZIP):
             raise UnusableFile("it is not a pghalab recording")
         unpacker = zlib.decompressobj(31)
-        data = unpacker.decompress(packed, LARGEST)
-        if len(packed) > LARGEST or unpacker.unconsumed_tail or not unpacker.eof:
+        data = unpacker.decompress(packed, MAX_FILE_BYTES)
+        if len(packed) > MAX_FILE_BYTES or unpacker.unconsumed_tail or not unpacker.eof:
             raise UnusableFile("it is incomplete or too large")
         lines = data.split(b"\n")
         first = _read_first_line(lines[0])
@@ -105,7 +105,7 @@ def read_recording(path: Path) -> CourseRecording:
             raise UnusableFile("it is not a pghalab recording")
         if first.get("version") != VERSION:
             raise UnusableFile(f"its version is {first.get('version')!r:.20}, but this pghalab reads version {VERSION}")
-        head: RecordingHeader = from_json(RecordingHeader, first, _LONGEST)
+        head: RecordingHeader = from_json(RecordingHeader, first, _MAX_TEXT_CHARACTERS)
         steps = {step.step: step for step in _read_runs(lines[1:])}
     except FileNotFoundError:
         raise LabError(f"The recording {path} does not exist.", kind="bad-value") from None
@@ -152,7 +152,7 @@ def from_played(data: Mapping[str, Any]) -> Run:
     run: Run = from_json(
         Run,
         {"step": data["step"], "at": data["began"], **{name: data[name] for name in _RUN_FIELDS if name in data}},
-        _LONGEST,
+        _MAX_TEXT_CHARACTERS,
     )
     return run
 

@@ -9,9 +9,9 @@ from dataclasses import dataclass, field
 from functools import cache
 from typing import Any
 
-DEEPEST = 16
+MAX_NESTING_LEVELS = 16
 """The most levels of nested lists and mappings."""
-MOST_EVENTS = 20_000
+MAX_EVENTS = 20_000
 """The most parser events, which is about the number of values, lists and mappings."""
 
 
@@ -46,7 +46,7 @@ _EXPLAINED = {
     "could not find expected ':'": "write `key: value`, with a space after the colon",
     "block sequence entries are not allowed in this context": "begin a list on the next line",
     "did not find expected comment or line break": "begin the text on the next line",
-    "exceeded maximum nesting depth": f"nested deeper than {DEEPEST} levels",
+    "exceeded maximum nesting depth": f"nested deeper than {MAX_NESTING_LEVELS} levels",
 }
 """Clearer texts for messages of the parser about common mistakes."""
 _INDENTATION = re.compile(r"^\t+", re.MULTILINE)
@@ -220,7 +220,7 @@ class _Reader:
         self._loader = loader
         self._first = first_line
         self._line = first_line
-        self._events_left = MOST_EVENTS
+        self._events_left = MAX_EVENTS
         self._lines: dict[str, int] = {}
         self._entries: dict[str, tuple[int, ...]] = {}
         self._ends: dict[str, int] = {}
@@ -279,8 +279,8 @@ class _Reader:
                 # A text in a block ends at the start of the next line.
                 self._ends[name] = self._first + event.end_mark.line + (1 if event.end_mark.column else 0)
             return self._scalar(event)
-        if depth > DEEPEST:
-            raise YamlError(f"nested deeper than {DEEPEST} levels", self._line)
+        if depth > MAX_NESTING_LEVELS:
+            raise YamlError(f"nested deeper than {MAX_NESTING_LEVELS} levels", self._line)
         if isinstance(event, yaml.MappingStartEvent):
             return self._mapping(depth, name)
         entries: list[Any] = []

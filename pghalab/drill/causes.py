@@ -13,7 +13,7 @@ from pghalab.drill.remedies import list_remedies
 from pghalab.failures import FAILURES
 from pghalab.text import format_count, join_words
 
-QUOTED_LINES = 5
+MAX_QUOTED_LINES = 5
 _WAITING = ("waits-for-frozen-server", "waits-for-dead-server", "idle-connection")
 _ERROR = re.compile(r"error\b|exception\b|fatal|panic", re.IGNORECASE)
 
@@ -145,7 +145,7 @@ def _quote_all(evidence: Evidence) -> list[str]:
 
 def _quote_output(output: Sequence[str]) -> Sequence[str]:
     """Return the last lines. Some runtimes print a stack after the error, so an earlier error comes first."""
-    last = output[-QUOTED_LINES:]
+    last = output[-MAX_QUOTED_LINES:]
     errors = [line for line in output if _ERROR.search(line)]
     if errors and errors[-1] not in last:
         return [errors[-1], *last[1:]]

@@ -19,12 +19,12 @@ from pghalab.text import clean, one_line
 
 NAME = "drill"
 """The name of the program's database and of its user."""
-HEALTHY_WITHIN = 240.0
+HEALTHY_WITHIN_SECONDS = 240.0
 """Seconds that a repair may take, in addition to a few of Patroni's cycles."""
 POLL_EVERY = 0.5
 READ_ONLY = "in a read-only transaction"
 """The end of a replica's error for a write."""
-SERVER_ERRORS = 3
+MAX_SERVER_ERRORS = 3
 """How many errors of each server are kept."""
 _REPLICAS = """
 select count(*), count(*) filter (where sync_state in ('sync', 'quorum')) from pg_stat_replication
@@ -76,7 +76,7 @@ class DrillCluster:
 
     async def wait_for(self, condition: Callable[[], Awaitable[object]], goal: str) -> None:
         """Repeat a question until its answer is true. Errors are expected meanwhile, and the last one is reported."""
-        until = time.monotonic() + HEALTHY_WITHIN + 2 * self.cycle
+        until = time.monotonic() + HEALTHY_WITHIN_SECONDS + 2 * self.cycle
         reason = ""
         while time.monotonic() < until:
             try:
@@ -163,7 +163,7 @@ class DrillCluster:
             f"cat {PGDATA}/log/*.log /tmp/pgbouncer.log 2> /dev/null | grep -aE {shlex.quote(pattern)}"
             " | grep -av 'is not permitted to log in' | sort"
             f" | awk '$1 \" \" $2 >= \"{start}\"' | sed -E 's/.*(host=[0-9.]+|C-0x[^ ]+ [^ ]+) //' | uniq"
-            f" | tail -n {SERVER_ERRORS}"
+            f" | tail -n {MAX_SERVER_ERRORS}"
         )
         logs = await asyncio.gather(*(run(node, command) for node in self.nodes))
         pairs = zip(self.nodes, logs, strict=True)

@@ -13,7 +13,7 @@ from typing import NoReturn
 from pghalab.lab.types import LabError, Node, Output
 from pghalab.text import one_line
 
-SLACK = 1.0
+SLACK_SECONDS = 1.0
 """Seconds by which a commit of the program may precede the cluster's first confirmed one, or follow its last."""
 
 
@@ -90,7 +90,7 @@ class CommitLog:
     def list_writes(self) -> list[Commit]:
         """Return the program's commits in their order, without those that still waited for a synchronous replica."""
         begin, end = find_longest_gap([beat.at for beat in self.beats])
-        writes = [commit for commit in self.commits if not begin + SLACK < commit.at < end - SLACK]
+        writes = [commit for commit in self.commits if not begin + SLACK_SECONDS < commit.at < end - SLACK_SECONDS]
         return sorted(writes, key=lambda commit: commit.at)
 
     async def follow(self, node: Node, database: int) -> NoReturn:

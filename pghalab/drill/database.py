@@ -12,7 +12,7 @@ from pghalab.drill.cluster import NAME, DrillCluster, run
 from pghalab.lab.types import LabError, Node
 from pghalab.text import join_words, one_line
 
-LONGEST_SCRIPT = 600.0
+MAX_SCRIPT_SECONDS = 600.0
 """Seconds for a file of the user."""
 _PSQL = "psql -qAtX -v ON_ERROR_STOP=1"
 _AS_OWNER = f"{_PSQL} -d {NAME} -c 'set role {NAME}'"
@@ -37,7 +37,9 @@ async def load_schema(leader: Node, script: str) -> None:
     """Run the file of `--init`. The program's user owns all that it creates."""
     # Most extensions need a superuser, and a dump also comments on them as their owner.
     await run(leader, _PSQL, stdin=f"alter role {NAME} superuser")
-    output = await leader.run(f"{_AS_OWNER} -f - > /dev/null", user="postgres", stdin=script, timeout=LONGEST_SCRIPT)
+    output = await leader.run(
+        f"{_AS_OWNER} -f - > /dev/null", user="postgres", stdin=script, timeout=MAX_SCRIPT_SECONDS
+    )
     await run(leader, _PSQL, stdin=f"alter role {NAME} nosuperuser")
     if not output.exit_status:
         return
@@ -55,7 +57,7 @@ async def load_schema(leader: Node, script: str) -> None:
 async def run_check(leader: Node, script: str) -> list[str]:
     """Run the file of `--check` without the right to write, and return the rows of its queries."""
     command = f"{_AS_OWNER} -c 'set default_transaction_read_only = on' -0 -F ' | ' -P null=NULL -f -"
-    output = await leader.run(command, user="postgres", stdin=script, timeout=LONGEST_SCRIPT)
+    output = await leader.run(command, user="postgres", stdin=script, timeout=MAX_SCRIPT_SECONDS)
     if output.exit_status:
         todo = "It needs queries that only read, and that return no row if the data is right."
         raise LabError(f"The file of --check failed: {_find_error(output.stderr)}", todo=todo, kind="bad-value")

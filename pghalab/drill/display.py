@@ -8,16 +8,16 @@ from collections.abc import Sequence
 
 from rich.text import Text
 
-from pghalab.course.running.activity import LONGEST_SILENCE
+from pghalab.course.running.activity import MAX_SILENCE_SECONDS
 from pghalab.drill.models import Outcome
 from pghalab.drill.trial import Trial
 from pghalab.lab.types import CauseText, ProgressText
 from pghalab.out import LiveLines, say_error, supports_utf8
 from pghalab.text import one_line
 
-BEFORE = 3
+SECONDS_BEFORE_FAILURE = 3
 """Seconds before the failure that a strip shows."""
-DELAY = 1.0
+DELAY_SECONDS = 1.0
 """Seconds until a write is known."""
 LABEL_WIDTH = 11
 
@@ -43,7 +43,9 @@ def draw_trial(trial: Trial, width: int) -> Text:
         strips["program"] = trial.monitor.work_times
     lines = [Text.assemble((name, "bold"), f"  {now - trial.failed_at:.0f} s")]
     for label, times in strips.items():
-        strip = draw_strip(times, trial.failed_at - BEFORE, now - DELAY, max(1, width - LABEL_WIDTH))
+        strip = draw_strip(
+            times, trial.failed_at - SECONDS_BEFORE_FAILURE, now - DELAY_SECONDS, max(1, width - LABEL_WIDTH)
+        )
         lines.append(Text(f"  {label}".ljust(LABEL_WIDTH)) + strip)
     return Text("\n").join(lines)
 
@@ -66,7 +68,7 @@ class DrillDisplay:
 
     def report(self, text: str) -> None:
         """Show the progress of a lab command."""
-        is_due = self.lines.is_shown or time.monotonic() - self._since > LONGEST_SILENCE
+        is_due = self.lines.is_shown or time.monotonic() - self._since > MAX_SILENCE_SECONDS
         if isinstance(text, CauseText):
             self.show_activity(f"The cluster is not ready. {one_line(text)}" if text else "Preparing the cluster")
         elif isinstance(text, ProgressText) and is_due:

@@ -10,7 +10,7 @@ from functools import partial
 from pghalab.drill.cluster import POLL_EVERY, DrillCluster, run
 from pghalab.failures import FAILURES, Failure, build_undo_script
 
-LAG = 3.0
+LAG_SECONDS = 3.0
 """Seconds for which the replicas receive nothing."""
 
 
@@ -49,7 +49,7 @@ async def lose_etcd(cluster: DrillCluster) -> None:
 async def cut_power_during_lag(cluster: DrillCluster) -> None:
     """Hold back the WAL from both replicas, as a slow network does, and then cut the leader's power."""
     await cause("cut-replicas", cluster)
-    await asyncio.sleep(LAG)
+    await asyncio.sleep(LAG_SECONDS)
     await cause("power-cut", cluster)
 
 

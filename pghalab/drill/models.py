@@ -13,7 +13,7 @@ PROXY_NAMES: Mapping[Via, str] = {"haproxy": "HAProxy", "pgbouncer": "PgBouncer"
 WRITES = "writes"
 ANSWERS = "answers"
 """Kinds of work. The writes to each table are one, too, and so are its inserts, updates and deletes."""
-SLOW = 2.0
+SLOW_AFTER_SECONDS = 2.0
 """Seconds after which an answer is late."""
 SLOW_SHARE = 0.6
 """A share of an earlier rate. Less than this is slow, and fails if a connection hangs."""
@@ -137,7 +137,7 @@ class Comparison:
     @property
     def is_slow(self) -> bool:
         """Whether its answers are late, or some work is much rarer than before."""
-        return any(rate.has_fallen for rate in self.rates) or (self.answer_time or 0) > SLOW
+        return any(rate.has_fallen for rate in self.rates) or (self.answer_time or 0) > SLOW_AFTER_SECONDS
 
     @property
     def reads_only(self) -> bool:

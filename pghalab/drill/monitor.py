@@ -11,13 +11,13 @@ from dataclasses import dataclass
 from pghalab.drill.cluster import POLL_EVERY, DrillCluster
 from pghalab.drill.commits import Commit, CommitLog
 from pghalab.drill.database import fetch_table_names
-from pghalab.drill.models import SLOW, Plan, Probe, Program, Target
+from pghalab.drill.models import SLOW_AFTER_SECONDS, Plan, Probe, Program, Target
 from pghalab.drill.workload import Activity, Operation
 from pghalab.lab.background import run_beside
 
-RESTART_AFTER = 1.0
+RESTART_AFTER_SECONDS = 1.0
 """Seconds between the end of a program and its restart."""
-OPEN_REQUESTS = 3
+MAX_OPEN_REQUESTS = 3
 """With more, a program that answers slowly and in turn would never catch up."""
 
 
@@ -115,13 +115,13 @@ class Monitor:
         while True:
             await asyncio.sleep(POLL_EVERY)
             if await self.program.fetch_exit_status() is not None:
-                await asyncio.sleep(RESTART_AFTER)
+                await asyncio.sleep(RESTART_AFTER_SECONDS)
                 await self.program.restart()
                 self.restarts += 1
 
     async def _send_requests(self, probe: Probe) -> None:
         """Send one request after the other. A late one stays open, but does not hold back the next."""
-        slots = asyncio.Semaphore(OPEN_REQUESTS)
+        slots = asyncio.Semaphore(MAX_OPEN_REQUESTS)
 
         async def send() -> None:
             began = self.setup.log.now()
@@ -132,7 +132,7 @@ class Monitor:
         try:
             async with asyncio.TaskGroup() as group:
                 while await slots.acquire():
-                    await asyncio.wait([group.create_task(send())], timeout=SLOW)
+                    await asyncio.wait([group.create_task(send())], timeout=SLOW_AFTER_SECONDS)
                     await asyncio.sleep(POLL_EVERY / 2)
         except ExceptionGroup as errors:
             raise errors.exceptions[0] from None

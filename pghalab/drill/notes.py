@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from pghalab.drill.models import SLOW, DrillResult, Outcome
+from pghalab.drill.models import SLOW_AFTER_SECONDS, DrillResult, Outcome
 from pghalab.drill.verdict import describe_connections, describe_rate
 from pghalab.text import format_count, join_words
 
-NOTICEABLE_PAUSE = 2.0
+NOTICEABLE_PAUSE_SECONDS = 2.0
 """Seconds between a program's writes above which its outages are imprecise."""
 MAX_LISTED_NAMES = 5
 NOT_PRODUCTION = (
@@ -25,7 +25,7 @@ def list_remarks(outcome: Outcome) -> list[str]:
     work = outcome.work
     if not work or not work.is_back or not work.is_slow:
         return remarks
-    if work.answer_time is not None and work.answer_time > SLOW:
+    if work.answer_time is not None and work.answer_time > SLOW_AFTER_SECONDS:
         return [*remarks, f"It is back, but slow: an answer takes {work.answer_time:.1f} s."]
     slowest = min(work.rates, key=lambda rate: rate.after / rate.before)
     return [*remarks, "It is back, but slow.", describe_rate(slowest), *describe_connections(work)]
@@ -41,7 +41,7 @@ def list_notes(result: DrillResult) -> Iterator[str]:
         yield from _list_notes_on_writes(result)
     if result.program and result.probed:
         yield "Your program's outage is the longest time without a successful request of the probe."
-    if result.program and result.usual_pause > NOTICEABLE_PAUSE:
+    if result.program and result.usual_pause > NOTICEABLE_PAUSE_SECONDS:
         yield (
             f"Even without a failure, up to {result.usual_pause:.1f} s passed between your program's "
             f"{'answers' if result.probed else 'writes'}. Its outages can be off by that much."

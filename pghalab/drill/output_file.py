@@ -7,7 +7,7 @@ from pathlib import Path
 from pghalab.lab.host import files
 from pghalab.redact import MARK
 
-LARGEST = 100_000_000
+MAX_RUN_BYTES = 100_000_000
 """Bytes for each run of the program."""
 
 
@@ -17,7 +17,7 @@ class OutputFile:
     def __init__(self, path: Path) -> None:
         self.path = path
         self._password = self._held_back = b""
-        self._bytes_left = LARGEST
+        self._bytes_left = MAX_RUN_BYTES
         self._error: OSError | None = None
         try:
             files.write_atomic(path, "")
@@ -27,7 +27,7 @@ class OutputFile:
     def begin(self, title: str, password: str) -> None:
         """Write the heading of a run."""
         self._password = password.encode()
-        self._bytes_left = LARGEST
+        self._bytes_left = MAX_RUN_BYTES
         self._append(f"--- pghalab: {title} ---\n".encode())
 
     def add(self, chunk: bytes) -> None:
@@ -37,7 +37,9 @@ class OutputFile:
         self._held_back = text[-len(self._password) :]
         text = text[: -len(self._password)]
         if 0 <= self._bytes_left < len(text):
-            self._append(text[: self._bytes_left] + f"\n--- pghalab: cut off after {LARGEST / 1e6:g} MB ---".encode())
+            self._append(
+                text[: self._bytes_left] + f"\n--- pghalab: cut off after {MAX_RUN_BYTES / 1e6:g} MB ---".encode()
+            )
         elif self._bytes_left > 0:
             self._append(text)
         self._bytes_left -= len(text)

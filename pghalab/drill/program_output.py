@@ -5,9 +5,9 @@ from __future__ import annotations
 from pghalab.redact import Secrets
 from pghalab.text import clean, shorten
 
-LINES = 20
+MAX_LINES = 20
 BUFFER_BYTES = 65_536
-LINE_LENGTH = 500
+MAX_LINE_CHARACTERS = 500
 
 
 class ProgramOutput:
@@ -32,4 +32,4 @@ class ProgramOutput:
             text = text.partition("\n")[2]
         # Redacting is slow for a long run of empty lines.
         text = "\n".join(line.rstrip() for line in clean(text).splitlines() if line.strip())
-        return [shorten(line, LINE_LENGTH) for line in self._secrets.redact(text).splitlines()[-LINES:]]
+        return [shorten(line, MAX_LINE_CHARACTERS) for line in self._secrets.redact(text).splitlines()[-MAX_LINES:]]

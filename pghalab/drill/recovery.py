@@ -12,12 +12,12 @@ from pghalab.drill.cluster import POLL_EVERY
 from pghalab.drill.models import Cause, Comparison, Evidence
 from pghalab.drill.monitor import Monitor
 from pghalab.drill.startup import watch_start
-from pghalab.drill.workload import LASTING, Workload, compare_work
+from pghalab.drill.workload import MIN_LASTING_SECONDS, Workload, compare_work
 from pghalab.failures import FAILURES, Failure
 
-PATIENCE = 60.0
+MAX_RECOVERY_SECONDS = 60.0
 """Seconds that the program has after the cluster is back, unless the user sets a limit."""
-LATE = 15.0
+LATE_AFTER_SECONDS = 15.0
 """Seconds after the cluster at which the program's connections are examined."""
 
 
@@ -67,8 +67,8 @@ async def wait_for_recovery(
     log = monitor.setup.log
     limit = monitor.setup.plan.limits.outage
     workload = baseline.workload
-    allowed = cluster_back + PATIENCE + workload.pause if limit is None else began + limit
-    deadline = max(cluster_back + LATE, allowed)
+    allowed = cluster_back + MAX_RECOVERY_SECONDS + workload.pause if limit is None else began + limit
+    deadline = max(cluster_back + LATE_AFTER_SECONDS, allowed)
     cause_of_delay = None
     # A program with time limits also tries the silent server, but with a new connection each time.
     waiting_ports = await _list_waiting_ports(monitor) if FAILURES[failure].is_silent else set()
@@ -86,7 +86,7 @@ async def wait_for_recovery(
                 cause = cause_of_delay
             return Recovery(now, work, cause)
         # Once the program is back, its sockets no longer show why it was late.
-        if cause_of_delay is None and not has_resumed and now > cluster_back + LATE + workload.pause:
+        if cause_of_delay is None and not has_resumed and now > cluster_back + LATE_AFTER_SECONDS + workload.pause:
             cause_of_delay = await _find_cause(monitor, failure, began, None)
         await asyncio.sleep(POLL_EVERY)
 
@@ -99,7 +99,7 @@ async def _compare(
     workload = baseline.workload
     activity = await monitor.read_activity()
     now = setup.log.now()
-    lately = max(since, now - LASTING)
+    lately = max(since, now - MIN_LASTING_SECONDS)
     failed_requests = _count_failed_requests(monitor, lately)
     durations = [request.ended - request.began for request in monitor.requests if request.began > lately]
     rates = compare_work(workload, activity, since, now)

@@ -17,7 +17,7 @@ from pghalab.redact import Secrets
 from pghalab.text import clean, one_line, shorten
 
 WIDTH = 80
-_LONGEST_QUOTE = 300
+_MAX_QUOTE_CHARACTERS = 300
 
 
 def format_report(result: DrillResult) -> str:
@@ -215,7 +215,7 @@ def _work_to_json(work: Comparison) -> dict[str, Any]:
 def _list_quotes(quotes: Sequence[str]) -> list[str]:
     # A private key is only recognized with all its lines.
     lines = _redact("\n".join(quotes)).split("\n")
-    return [shorten(line, _LONGEST_QUOTE) for line in lines if line.strip()]
+    return [shorten(line, _MAX_QUOTE_CHARACTERS) for line in lines if line.strip()]
 
 
 def _sanitize(text: str) -> str:

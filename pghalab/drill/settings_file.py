@@ -21,15 +21,15 @@ from pghalab.lab.host.files import UnusableFile, read_stream, read_text
 from pghalab.lab.types import LabError
 from pghalab.text import SEQUENCE, one_line, remove_control_characters
 
-LARGEST = 1_000_000
+MAX_FILE_BYTES = 1_000_000
 """Bytes of a file."""
-MOST_VALUES = 20_000
+MAX_VALUES = 20_000
 """Values of a file. An alias counts with all that it stands for."""
-DEEPEST = 20
+MAX_NESTING_LEVELS = 20
 """Levels of nested lists and mappings."""
 USE_SHOW_CONFIG = "Save the output of `patronictl show-config` to a file, and use that."
 
-_TOO_DEEP = f"the values are nested deeper than {DEEPEST} levels"
+_TOO_DEEP = f"the values are nested deeper than {MAX_NESTING_LEVELS} levels"
 _LOADER: Any = getattr(yaml, "CBaseLoader", yaml.BaseLoader)
 _FENCE = re.compile(r" {0,3}(?:```|~~~)")
 _KEY = re.compile(r"""\s*["']?[\w.<-]+["']?\s*:(?:\s|$)""")
@@ -83,10 +83,10 @@ def _read(name: str) -> str:
     # A comment in another encoding must not prevent the drill.
     try:
         if name != "-":
-            return read_text(Path(name), LARGEST, errors="replace")
+            return read_text(Path(name), MAX_FILE_BYTES, errors="replace")
         if sys.stdin is None:
             raise SettingsError("it is closed")
-        return read_stream(sys.stdin.buffer, LARGEST, errors="replace")
+        return read_stream(sys.stdin.buffer, MAX_FILE_BYTES, errors="replace")
     except OSError as error:
         raise SettingsError(f"it cannot be read: {error.strerror}") from error
     except UnusableFile as error:
@@ -135,9 +135,9 @@ def _check_size(text: str) -> None:
 
 
 def _check_limits(count: int, depth: int, line: int) -> None:
-    if count > MOST_VALUES:
-        raise SettingsError(f"the file has more than {MOST_VALUES} values, including those of aliases", line)
-    if depth > DEEPEST:
+    if count > MAX_VALUES:
+        raise SettingsError(f"the file has more than {MAX_VALUES} values, including those of aliases", line)
+    if depth > MAX_NESTING_LEVELS:
         raise SettingsError(_TOO_DEEP, line)
 
 

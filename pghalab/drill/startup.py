@@ -6,15 +6,15 @@ import asyncio
 from pathlib import PurePath
 
 from pghalab.drill.cluster import POLL_EVERY
-from pghalab.drill.database import LONGEST_SCRIPT, lock_out
+from pghalab.drill.database import MAX_SCRIPT_SECONDS, lock_out
 from pghalab.drill.models import Program
 from pghalab.drill.monitor import Monitor, Setup
-from pghalab.drill.workload import LONGEST_PERIOD, Workload, learn_workload
+from pghalab.drill.workload import MAX_PERIOD_SECONDS, Workload, learn_workload
 from pghalab.lab.types import LabError
 
-REFUSED_FOR = 15.0
+MAX_REFUSED_SECONDS = 15.0
 """Seconds after which a program that has only been refused is given up."""
-CACHED_FOR = 15.0
+MAX_CACHED_SECONDS = 15.0
 """Seconds for which a probe may still be answered without the database."""
 LAST_LINES = 10
 _THREE_HOSTS = (
@@ -31,8 +31,8 @@ async def run_setup(setup: Setup, program: Program) -> None:
     monitor = Monitor(setup, program)
     await program.start(setup.target, "setup", setup.plan.setup)
     while (status := await program.fetch_exit_status()) is None:
-        if setup.log.now() > monitor.started + LONGEST_SCRIPT:
-            problem = f"--setup has not ended within {LONGEST_SCRIPT:.0f} s"
+        if setup.log.now() > monitor.started + MAX_SCRIPT_SECONDS:
+            problem = f"--setup has not ended within {MAX_SCRIPT_SECONDS:.0f} s"
             raise await _build_error(monitor, problem, ["It has to end by itself, as a migration does."])
         await asyncio.sleep(POLL_EVERY)
     if status:
@@ -49,9 +49,12 @@ async def check_probe(setup: Setup, program: Program) -> None:
             since = setup.log.now()
             # One request can fail by chance.
             while sum(bool(request.error) for request in monitor.requests if request.began > since) < 2:
-                if any(request.began > since + CACHED_FOR and not request.error for request in monitor.requests):
+                if any(
+                    request.began > since + MAX_CACHED_SECONDS and not request.error for request in monitor.requests
+                ):
                     raise LabError(
-                        f"Not tested: the probe was still answered {CACHED_FOR:.0f} s after {program.name} had been "
+                        f"Not tested: the probe was still answered {MAX_CACHED_SECONDS:.0f} s "
+                        f"after {program.name} had been "
                         "cut off from all servers. Either the request does not use the database, or your program "
                         "hides the error and drops the request.",
                         todo="Check that your program answers with an error when it cannot reach the database. If it "
@@ -66,8 +69,8 @@ async def watch_start(monitor: Monitor) -> Workload:
     await _wait_for_first_work(monitor)
     while (workload := learn_workload(await monitor.read_activity(), monitor.setup.log.now())) is None:
         await _check_running(monitor)
-        if monitor.setup.log.now() > monitor.work_times[-1] + LONGEST_PERIOD:
-            problem = f"{monitor.program.name} has {_name_work(monitor)}, but then not again for {LONGEST_PERIOD} s"
+        if monitor.setup.log.now() > monitor.work_times[-1] + MAX_PERIOD_SECONDS:
+            problem = f"{monitor.program.name} has {_name_work(monitor)}, but then not again for {MAX_PERIOD_SECONDS} s"
             hint = "It has to work at least once a minute. If it only works on request, add --probe or --probe-command."
             raise await _build_error(monitor, problem, [hint])
         await asyncio.sleep(POLL_EVERY)
@@ -80,7 +83,7 @@ async def _wait_for_first_work(monitor: Monitor) -> None:
     while not monitor.work_times:
         await _check_running(monitor)
         waited = monitor.setup.log.now() - monitor.started
-        if waited > limit or (waited > REFUSED_FOR and await _is_refused(monitor)):
+        if waited > limit or (waited > MAX_REFUSED_SECONDS and await _is_refused(monitor)):
             hints = await _list_start_hints(monitor)
             if waited > limit:
                 hints.append("If it needs longer to start, add --start-timeout SECONDS.")

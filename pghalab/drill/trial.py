@@ -11,13 +11,13 @@ from pghalab.drill.database import run_check
 from pghalab.drill.failures import TRIGGERS
 from pghalab.drill.models import Check, Outcome, Program
 from pghalab.drill.monitor import Monitor, Setup
-from pghalab.drill.recovery import PATIENCE, count_connections, measure_baseline, wait_for_recovery
+from pghalab.drill.recovery import MAX_RECOVERY_SECONDS, count_connections, measure_baseline, wait_for_recovery
 from pghalab.failures import Failure
 from pghalab.lab.types import LabError
 
-STEADY = 3.0
+STEADY_SECONDS = 3.0
 """Seconds for which the cluster has to accept writes, before and after a failure."""
-QUOTED_ROWS = 5
+MAX_QUOTED_ROWS = 5
 
 
 class Trial:
@@ -83,7 +83,7 @@ class Trial:
             cause=recovery.cause,
             work=recovery.work,
             restarts=monitor.restarts - restarts,
-            check=Check(len(rows), len(rows_before), tuple(rows[:QUOTED_ROWS])) if setup.plan.check else None,
+            check=Check(len(rows), len(rows_before), tuple(rows[:MAX_QUOTED_ROWS])) if setup.plan.check else None,
         )
 
     async def _cause_failure(self) -> float:
@@ -95,9 +95,9 @@ class Trial:
         """Return when a server has accepted writes again; None if none has in the time that Patroni can need."""
         while True:
             times = [at for at in self.cluster_writes if at > since]
-            if times and max(times) >= min(times) + STEADY:
+            if times and max(times) >= min(times) + STEADY_SECONDS:
                 return min(times)
-            if self.setup.log.now() > since + self.setup.cluster.cycle + PATIENCE:
+            if self.setup.log.now() > since + self.setup.cluster.cycle + MAX_RECOVERY_SECONDS:
                 return None
             await asyncio.sleep(POLL_EVERY)
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from pghalab.drill.models import Check, Comparison, DrillResult, Outcome, Rate
 from pghalab.text import format_count, join_words
 
-NAMED_RATES = 4
+MAX_NAMED_RATES = 4
 
 
 def passes(outcome: Outcome, result: DrillResult) -> bool:
@@ -79,8 +79,8 @@ def _explain_work(work: Comparison) -> Iterator[str]:
     # The parts explain their sum.
     sums = {rate.part_of for rate in missing}
     missing = [rate for rate in missing if rate.work not in sums]
-    yield from map(describe_rate, missing[:NAMED_RATES])
-    if rest := missing[NAMED_RATES:]:
+    yield from map(describe_rate, missing[:MAX_NAMED_RATES])
+    if rest := missing[MAX_NAMED_RATES:]:
         yield f"That also applies to {format_count(len(rest), 'other kind')} of write."
     if missing:
         yield from describe_connections(work)

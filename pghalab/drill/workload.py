@@ -16,18 +16,18 @@ from itertools import pairwise
 from pghalab.drill.commits import find_longest_gap
 from pghalab.drill.models import ANSWERS, SLOW_SHARE, WRITES, Rate
 
-PERIODS = 3
+MIN_REGULAR_PERIODS = 3
 """Work is regular if it occurs in each of so many periods in a row."""
-SHORTEST_PERIOD = 6
-LONGEST_PERIOD = 90
+MIN_PERIOD_SECONDS = 6
+MAX_PERIOD_SECONDS = 90
 """Seconds. The period of a program is its longest pause."""
-STARTING = 60.0
+MAX_STARTUP_SECONDS = 60.0
 """Seconds after the first work in which a write to another table shows that the program is still starting."""
-LASTING = 12.0
+MIN_LASTING_SECONDS = 12.0
 """Seconds for which work has to continue after a failure."""
 CHANCES = 20
 """Rare work may be random, so it is waited for until it was due this many times."""
-LONGEST_WAIT = 60.0
+MAX_WAIT_SECONDS = 60.0
 """The most seconds to wait for rare work."""
 MIN_UNEVEN_COMMITS = 10
 """Fewer commits of an operation can fill each period by chance, so they are regular only at even intervals."""
@@ -87,13 +87,13 @@ class Workload:
     @property
     def window(self) -> int:
         """The seconds over which rates are measured."""
-        return PERIODS * self.period
+        return MIN_REGULAR_PERIODS * self.period
 
     @property
     def patience(self) -> float:
         """The seconds that a comparison can need after the program has begun to work again."""
         rarest = min(map(min, [*self.counts.values(), *self.counts_by_operation.values()]))
-        return max(self.window, min(CHANCES * self.period / rarest, LONGEST_WAIT))
+        return max(self.window, min(CHANCES * self.period / rarest, MAX_WAIT_SECONDS))
 
 
 def learn_workload(activity: Activity, now: float) -> Workload | None:
@@ -102,11 +102,11 @@ def learn_workload(activity: Activity, now: float) -> Workload | None:
     if not measured:
         return None
     # A program with a probe may write only at its start, as a migration does.
-    still_writes = bool(_select(activity.writes, max(measured[0] + SHORTEST_PERIOD, now - LONGEST_PERIOD), now))
+    still_writes = bool(_select(activity.writes, max(measured[0] + MIN_PERIOD_SECONDS, now - MAX_PERIOD_SECONDS), now))
     regular = [measured, activity.writes] if still_writes else [measured]
-    first_writes = [times[0] for times in activity.tables.values() if times[0] < measured[0] + STARTING]
-    for period in range(SHORTEST_PERIOD, LONGEST_PERIOD + 1):
-        begin = now - PERIODS * period
+    first_writes = [times[0] for times in activity.tables.values() if times[0] < measured[0] + MAX_STARTUP_SECONDS]
+    for period in range(MIN_PERIOD_SECONDS, MAX_PERIOD_SECONDS + 1):
+        begin = now - MIN_REGULAR_PERIODS * period
         if begin < measured[0]:
             break
         is_starting = any(at > begin + period for at in first_writes)
@@ -132,7 +132,9 @@ def compare_work(workload: Workload, activity: Activity, since: float, now: floa
         resumed = _select(times, since, now)
         latest = _select(resumed, begin, now)
         is_rare_part = min(counts) == 1 and bool(part_of)
-        is_back = len(latest) >= count_required(counts) and (is_rare_part or resumed[-1] - resumed[0] >= LASTING)
+        is_back = len(latest) >= count_required(counts) and (
+            is_rare_part or resumed[-1] - resumed[0] >= MIN_LASTING_SECONDS
+        )
         seconds = max(workload.period, now - max(begin, resumed[0])) if latest else math.inf
         return Rate(name, sum(counts) / workload.window, len(latest) / seconds, is_back, part_of)
 
@@ -155,8 +157,8 @@ def compare_work(workload: Workload, activity: Activity, since: float, now: floa
 
 
 def _describe(activity: Activity, period: int, now: float) -> Workload:
-    begin = now - PERIODS * period
-    begins = [begin + number * period for number in range(PERIODS)]
+    begin = now - MIN_REGULAR_PERIODS * period
+    begins = [begin + number * period for number in range(MIN_REGULAR_PERIODS)]
 
     def count(times: Sequence[float]) -> list[int]:
         return [len(_select(times, at, at + period)) for at in begins]

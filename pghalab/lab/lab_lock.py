@@ -45,9 +45,9 @@ NIGHT = "plays a night"
 """Activity of `pghalab night`, during which other programs hide the lab. Processes compare it too."""
 WHAT_IF = "has What if open"
 """Activity of `pghalab play`. Processes compare it too."""
-WAIT = 90.0
+MAX_WAIT_SECONDS = 90.0
 """Seconds to wait for another program's change."""
-POLL = 0.5
+POLL_SECONDS = 0.5
 UNLOCK_ADVICE = "If that process is no longer running, remove its lock:"
 
 Right = Literal["driver", "change"]
@@ -149,7 +149,7 @@ class LabLock:
                 log.warning("%s", error)
 
     async def _wait_for(self, volume: _VolumeLock, engine: Engine, doing: str, report: Report) -> None:
-        deadline = time.monotonic() + WAIT
+        deadline = time.monotonic() + MAX_WAIT_SECONDS
         reported = False
         while other := await engine.call("Locking the lab", volume.acquire, engine.api, doing):
             late = time.monotonic() > deadline and not other.is_this_process
@@ -158,7 +158,7 @@ class LabLock:
             if not reported:
                 reported = True
                 report(f"waiting for {other}, which {other.doing}\n")
-            await asyncio.sleep(POLL)
+            await asyncio.sleep(POLL_SECONDS)
 
 
 _changing: ContextVar[LabLock | None] = ContextVar("changing", default=None)
@@ -233,9 +233,9 @@ def _ask_engine(question: Callable[[Any], ProcessIdentity | None]) -> ProcessIde
 class _FileLock:
     """A lock on a file in the lab's state folder; the file names the process that holds it."""
 
-    LONGEST = 10_000
+    MAX_FILE_BYTES = 10_000
     """Largest content that is read, in bytes."""
-    PATIENCE = 0.2
+    MAX_RETRY_SECONDS = 0.2
     """Seconds to try again, because `holder` locks the file for a moment, too."""
 
     def __init__(self, lab: str) -> None:
@@ -248,7 +248,7 @@ class _FileLock:
             return None
         paths.state_dir(self._path.parent.name)
         file = self._open()
-        deadline = time.monotonic() + self.PATIENCE
+        deadline = time.monotonic() + self.MAX_RETRY_SECONDS
         while not try_lock(file, fcntl.LOCK_EX):
             if time.monotonic() > deadline:
                 with file:
@@ -285,7 +285,7 @@ class _FileLock:
     def _read_holder(self, file: IO[str]) -> ProcessIdentity:
         file.seek(0)
         # The file is empty if the holder has just taken the lock.
-        return ProcessIdentity.from_json(file.read(self.LONGEST)) or ProcessIdentity(0, "", time.time())
+        return ProcessIdentity.from_json(file.read(self.MAX_FILE_BYTES)) or ProcessIdentity(0, "", time.time())
 
     def _open(self) -> IO[str]:
         flags = os.O_RDWR | os.O_CREAT | os.O_NONBLOCK | os.O_NOCTTY | os.O_CLOEXEC
@@ -308,7 +308,7 @@ _released: set[str] = set()
 class _VolumeLock:
     """A lock in the form of an empty volume; the methods with `api` block and raise the SDK's exceptions."""
 
-    ATTEMPTS = 20
+    MAX_ATTEMPTS = 20
     """Attempts when several processes take the lock at the same moment."""
 
     def __init__(self, lab: str, right: Right) -> None:
@@ -328,7 +328,7 @@ class _VolumeLock:
         # A new name each time, because the volume of a released lock may still exist.
         self._name = self._prefix + secrets.token_hex(6)
         try:
-            for _ in range(self.ATTEMPTS):
+            for _ in range(self.MAX_ATTEMPTS):
                 if other := self._find_other_holder(api):
                     return other
                 self._marker = LockMarker(self._name)

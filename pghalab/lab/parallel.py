@@ -8,7 +8,7 @@ from contextlib import aclosing
 
 from pghalab.lab.types import CommandResult, CommandStream, HowEnded, LabError, Node, Output, User
 
-BUFFERED_CHUNKS = 256
+MAX_BUFFERED_CHUNKS = 256
 """Chunks of output that are buffered for each node until its turn; after that, its command has to wait."""
 _HOW: tuple[HowEnded, ...] = ("lost", "timeout", "stopped")
 """Results other than an exit, the most severe first."""
@@ -23,7 +23,7 @@ async def run_on_all(nodes: Sequence[Node], command: str, *, user: User, timeout
     the most severe one, with the first nonzero status and the longest time. If a node cannot run the command, the
     others still do; its LabError is raised at the end. Closing the generator stops the command on all nodes.
     """
-    queues: dict[str, asyncio.Queue[_Piece]] = {node.name: asyncio.Queue(BUFFERED_CHUNKS) for node in nodes}
+    queues: dict[str, asyncio.Queue[_Piece]] = {node.name: asyncio.Queue(MAX_BUFFERED_CHUNKS) for node in nodes}
     tasks = [asyncio.create_task(_feed(node, command, user, timeout, queues[node.name])) for node in nodes]
     results: list[CommandResult] = []
     errors: list[LabError] = []

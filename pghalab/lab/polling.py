@@ -5,10 +5,10 @@ from __future__ import annotations
 import asyncio
 import time
 
-LONGEST_REST = 3.0
+MAX_PAUSE_SECONDS = 3.0
 
 
-async def rest_after(began: float, shortest: float, longest: float = LONGEST_REST, *, factor: float = 4.0) -> None:
+async def rest_after(began: float, shortest: float, longest: float = MAX_PAUSE_SECONDS, *, factor: float = 4.0) -> None:
     """Pause `factor` times as long as the attempt that began at this `time.monotonic`, within some limits in seconds.
 
     On a busy machine, attempts without a pause would take the processor from the service that they wait for.

@@ -19,7 +19,7 @@ DEFAULT_IMAGE = "pghalab-pg17:latest"
 DEFAULT_SUBNET = "192.168.50"
 DEFAULT_NODES = 5
 MAX_NODES = 50
-LIMIT = 100_000
+MAX_FILE_BYTES = 100_000
 """Largest settings file that is read, in bytes."""
 FIRST_HOST = 10
 """Node 1 has the address `<subnet>.10`."""
@@ -185,7 +185,7 @@ def load_settings(lab: str = DEFAULT_LAB, *, read_only: bool = False) -> LabSett
         paths.state_dir(lab)
     path = settings_file(lab)
     try:
-        return _from_mapping(lab, files.read_json(path, LIMIT))
+        return _from_mapping(lab, files.read_json(path, MAX_FILE_BYTES))
     except FileNotFoundError:
         return defaults
     except OSError as error:

@@ -19,9 +19,9 @@ from pghalab.lab.types import LabError, Node
 from pghalab.night.attempt import Attempt
 from pghalab.text import join_words
 
-PATIENCE = 60.0
+MAX_RECOVERY_SECONDS = 60.0
 """Seconds that a server whose Patroni runs has to come back."""
-ANSWERS_WITHIN = 15.0
+ANSWERS_WITHIN_SECONDS = 15.0
 """Seconds for which a server that gives no answer is asked again."""
 CHECK_EVERY = 1.0
 POWER_OFF_RULE = "OUTPUT ! -p tcp ! -o lo -j DROP"
@@ -104,7 +104,7 @@ class Inspection:
                 self._attempt.unchecked.append(fault.text)
 
     async def _ask_servers(self) -> dict[str, _Server]:
-        deadline = time.monotonic() + ANSWERS_WITHIN
+        deadline = time.monotonic() + ANSWERS_WITHIN_SECONDS
         while True:
             began = time.monotonic()
             async with aclosing(self._runner.evaluator.new_probe()) as probe:

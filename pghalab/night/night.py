@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pghalab.course.definition import to_local_id
 from pghalab.course.models import Course, Lesson, Step
 
-SHORT = 5
+MAX_SHORT_NIGHT_MINUTES = 5
 """The most minutes of a short night, unless all nights are longer."""
 
 
@@ -45,5 +45,5 @@ def list_nights(course: Course) -> list[Night]:
 
 def draw_night(nights: Sequence[Night]) -> Night:
     """Return one of the short nights at random. If none is short, return one of the shortest."""
-    limit = max(SHORT, min(night.lesson.minutes for night in nights))
+    limit = max(MAX_SHORT_NIGHT_MINUTES, min(night.lesson.minutes for night in nights))
     return random.choice([night for night in nights if night.lesson.minutes <= limit])

@@ -17,9 +17,9 @@ from pghalab.night.attempt import Attempt, Mark
 CHECK_EVERY = 2.0
 """Seconds between two checks of the marks."""
 LAPSED = "That was no longer true when you went to bed."
-CLOSED_AFTER = 2.0
+CLOSED_AFTER_SECONDS = 2.0
 """Seconds without an order after which the shop counts as closed."""
-LATE_STATUS = 5.0
+STATUS_TIMEOUT_SECONDS = 5.0
 """Seconds to wait for a status that shows the orders after the ending."""
 _STOPS = "The orders stop."
 _SELLS = "The shop is taking orders on {}."
@@ -60,7 +60,7 @@ class NightObserver:
     async def wait_for_orders(self) -> None:
         """Wait until the shop's status, which is a second or two late, shows that the orders have returned."""
         with suppress(TimeoutError):
-            async with asyncio.timeout(LATE_STATUS):
+            async with asyncio.timeout(STATUS_TIMEOUT_SECONDS):
                 await self._shows_orders.wait()
 
     async def check_marks(self) -> None:
@@ -103,7 +103,7 @@ class NightObserver:
 
     def _mark_seller(self, shop: WriterStatus) -> None:
         before = self._seller
-        self._seller = shop.server if shop.silent < CLOSED_AFTER else ""
+        self._seller = shop.server if shop.silent < CLOSED_AFTER_SECONDS else ""
         if before is None or before == self._seller:
             return
         now = time.time()

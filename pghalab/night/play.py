@@ -12,19 +12,19 @@ from pghalab.course.running.reporting import Reporter, SilentReporter, StepRepor
 from pghalab.course.running.runner import Runner
 from pghalab.lab.types import LabError
 from pghalab.night.attempt import Attempt
-from pghalab.night.inspection import PATIENCE, Inspection
+from pghalab.night.inspection import MAX_RECOVERY_SECONDS, Inspection
 from pghalab.night.observation import NightObserver
 from pghalab.text import Cleaner
 
 Act = Callable[[Attempt], Awaitable[object]]
 """The player works until they go to bed. At the deadline, this is cancelled."""
-SELLS_WITHIN = 3
+SELLS_WITHIN_SECONDS = 3
 """The shop is open if it had an order in this many seconds."""
 _NOT_STARTED = (126, 127)
 """The exit statuses of a shell that cannot run a command."""
 
 
-async def play(runner: Runner, attempt: Attempt, act: Act, *, patience: float = PATIENCE) -> Attempt:
+async def play(runner: Runner, attempt: Attempt, act: Act, *, patience: float = MAX_RECOVERY_SECONDS) -> Attempt:
     """Play a night whose cluster is ready, and return the finished attempt; raises LabError if it cannot begin.
 
     After the ending, a replica that did not stream at bedtime has `patience` seconds to come back.
@@ -54,7 +54,7 @@ async def play(runner: Runner, attempt: Attempt, act: Act, *, patience: float = 
             await _wake_player(attempt, act, observer, inspection)
         attempt.phase = "counting"
         # While the shop is closed, the wait would count against the player.
-        sells = ending.ok or (attempt.shop is not None and any(attempt.shop.per_second[-SELLS_WITHIN:]))
+        sells = ending.ok or (attempt.shop is not None and any(attempt.shop.per_second[-SELLS_WITHIN_SECONDS:]))
         # Before the count, because the last step may clean up.
         await inspection.finish(patience if sells else 0.0)
     if not attempt.error:

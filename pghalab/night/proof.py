@@ -13,7 +13,7 @@ from pghalab.course.running.runner import Runner
 from pghalab.lab.types import LabError
 from pghalab.night.attempt import Attempt
 from pghalab.night.debrief import describe_result
-from pghalab.night.inspection import PATIENCE
+from pghalab.night.inspection import MAX_RECOVERY_SECONDS
 from pghalab.night.night import Night
 from pghalab.night.play import play, run_night_step
 
@@ -41,7 +41,7 @@ async def prove_night(
         title = f"{night.name}: {claim}"
         try:
             await return_to_evening()
-            result = await play(runner, Attempt(night), act, patience=PATIENCE if wins else 0.0)
+            result = await play(runner, Attempt(night), act, patience=MAX_RECOVERY_SECONDS if wins else 0.0)
         except LabError as error:
             yield Proof(StepReport(step, Run(step.id)), faults=(f"the night cannot be played: {error}",), title=title)
             return

@@ -26,7 +26,7 @@ OpenLab = Callable[[], AbstractAsyncContextManager[tuple[LocalLab, Runner]]]
 
 FILES = ("note", "runbook")
 """The files in the home of postgres that are shown with the alert, if they exist."""
-LONGEST_FILE = 20_000
+MAX_FILE_BYTES = 20_000
 """Bytes of such a file that are shown."""
 READ_SECONDS = 5.0
 """The time limit for reading a file, and for asking the cluster for its leader."""
@@ -106,7 +106,7 @@ class NightSession:
 
     async def _read_files(self, node: Node) -> None:
         for name in FILES:
-            command = f"[ -f ~postgres/{name} ] && head -c {LONGEST_FILE} ~postgres/{name}"
+            command = f"[ -f ~postgres/{name} ] && head -c {MAX_FILE_BYTES} ~postgres/{name}"
             try:
                 text = (await node.run(command, user="postgres", timeout=READ_SECONDS)).stdout
             except LabError as error:

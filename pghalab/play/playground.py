@@ -8,7 +8,7 @@ import time
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
 
-from pghalab.cluster.models import EVENTS_KEPT, Change, ClusterEvent, ClusterState
+from pghalab.cluster.models import MAX_KEPT_EVENTS, Change, ClusterEvent, ClusterState
 from pghalab.cluster.monitor import Monitor
 from pghalab.failures import Failure
 from pghalab.lab.speed import Deadline
@@ -256,4 +256,4 @@ class Playground:
     def _add_to_story(self, actor: str, text: str, command: str = "", *, good: bool = True) -> None:
         evidence = f"$ {command}" if command else ""
         event = ClusterEvent(time.time(), "action", text, good, node=actor, evidence=evidence)
-        self.actions = (*self.actions, event)[-EVENTS_KEPT:]
+        self.actions = (*self.actions, event)[-MAX_KEPT_EVENTS:]

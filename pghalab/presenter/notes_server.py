@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
 from pghalab.codec import from_json, to_json
-from pghalab.lab.host.ipc import LONGEST_LINE
+from pghalab.lab.host.ipc import MAX_LINE_BYTES
 from pghalab.lab.host.json_lines import JsonLines, encode, keep_connected
 from pghalab.presenter.status import PresentationChanged, PresentationStatus
 from pghalab.session.events import Bus, SessionEvent
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 NAME = "notes"
 MAX_CLIENTS = 4
-LONGEST_TEXT = 20_000
+MAX_TEXT_CHARACTERS = 20_000
 """Maximum characters of a text, and items of a list, that a client accepts."""
 _FITS = ((8, 40, 8_000), (1, 8, 1_000), (0, 0, 100))
 """Number of commands, checks and warnings, and characters of a text; reduced step by step until the line fits."""
@@ -100,7 +100,7 @@ def _to_message(status: PresentationStatus | None) -> dict[str, Any]:
                 warnings=status.warnings[:items],
             )
         message = {"standing": map_texts(to_json(status), itemgetter(slice(longest)))}
-        if len(encode(message)) < LONGEST_LINE:
+        if len(encode(message)) < MAX_LINE_BYTES:
             break
     return message
 
@@ -144,7 +144,7 @@ class NotesClient:
                     self._last = None
                     return NotesUpdate("idle")
                 case {"standing": dict(status)}:
-                    self._last = from_json(PresentationStatus, status, LONGEST_TEXT)
+                    self._last = from_json(PresentationStatus, status, MAX_TEXT_CHARACTERS)
                     return NotesUpdate("shows", self._last)
                 case _:
                     raise ValueError("not a presentation status")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-MOST_NOTICES = 3
+MAX_NOTICES = 3
 NOTICE_SECONDS = 60.0
 """Seconds for which a message without a condition is shown."""
 
@@ -31,4 +31,4 @@ class Notices:
         self._conditions_by_message = {
             text: applies for text, applies in self._conditions_by_message.items() if applies()
         }
-        return list(self._conditions_by_message)[-MOST_NOTICES:]
+        return list(self._conditions_by_message)[-MAX_NOTICES:]

@@ -7,7 +7,7 @@ from typing import Literal
 
 from pghalab.lab.host import paths, user_settings
 from pghalab.lab.host.user_settings import InvalidSetting, UserSettings, quote
-from pghalab.presenter.typing_simulator import FASTEST, SLOWEST, TypingSpeed
+from pghalab.presenter.typing_simulator import MAX_SPEED_FACTOR, MIN_SPEED_FACTOR, TypingSpeed
 
 Light = Literal["dark", "light"]
 _FORM = 'expected speed = 1.5, jitter = 0.3 or background = "light"'
@@ -63,7 +63,8 @@ def _with(settings: PresenterSettings, name: str, value: object) -> PresenterSet
     match name:
         case "speed":
             return replace(
-                settings, typing_speed=replace(settings.typing_speed, speed=_number(value, SLOWEST, FASTEST))
+                settings,
+                typing_speed=replace(settings.typing_speed, speed=_number(value, MIN_SPEED_FACTOR, MAX_SPEED_FACTOR)),
             )
         case "jitter":
             return replace(settings, typing_speed=replace(settings.typing_speed, jitter=_number(value, 0.0, 1.0)))

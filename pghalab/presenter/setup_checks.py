@@ -27,9 +27,9 @@ async def check_setup(settings: LabSettings) -> list[Finding]:
     return [*facts, check_second_terminal(_terminals(), in_terminal=is_terminal())]
 
 
-NODE_MEMORY = 150
+NODE_MEMORY_MIB = 150
 """MiB that a node takes in a presentation. docs/performance.md has the measurement of these values."""
-PROGRAM_MEMORY = 200
+PROGRAM_MEMORY_MIB = 200
 """MiB that the console, the notes and the audience's page take."""
 PROCESSOR_CORES = 1.0
 """Cores that all of them use in their busiest seconds."""
@@ -60,7 +60,7 @@ def _available_memory() -> int | None:
 
 def check_free_memory(available: int | None, stopped: int) -> Finding:
     """Check the available memory in MiB; `stopped` nodes will take some of it. None if it is unknown."""
-    needed = PROGRAM_MEMORY + stopped * NODE_MEMORY
+    needed = PROGRAM_MEMORY_MIB + stopped * NODE_MEMORY_MIB
     if available is None:
         return Finding("free memory", True, f"not checked on this system; a presentation needs {needed / 1024:.1f} GiB")
     text = f"{available / 1024:.1f} GiB; a presentation needs {needed / 1024:.1f} GiB"

@@ -207,8 +207,8 @@ def _first_named_node(text: str, nodes: Collection[str]) -> str:
     return next((name for name in named if name in nodes), "")
 
 
-MOST_COMMANDS = 100
-LONGEST_COMMAND = 1_000
+MAX_COMMANDS = 100
+MAX_COMMAND_CHARACTERS = 1_000
 """Maximum characters of an earlier command."""
 
 
@@ -227,8 +227,8 @@ def build_status(presentation: Presentation) -> PresentationStatus:
         for result in results
     )
     commands = tuple(
-        CommandStatus(command.step, command.who, command.text[:LONGEST_COMMAND])
-        for command in presentation.player.commands[-MOST_COMMANDS:]
+        CommandStatus(command.step, command.who, command.text[:MAX_COMMAND_CHARACTERS])
+        for command in presentation.player.commands[-MAX_COMMANDS:]
     )
     return PresentationStatus(
         lesson=lesson.id,

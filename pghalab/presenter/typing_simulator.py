@@ -7,22 +7,22 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from random import Random
 
-RATE = 11.0
+CHARACTERS_PER_SECOND = 11.0
 """Characters per second at speed 1, for easy keys."""
-LONGEST = 20.0
+MAX_COMMAND_SECONDS = 20.0
 """Maximum seconds for one command at speed 1; longer commands are typed faster."""
-FASTEST = 8.0
-SLOWEST = 0.25
-STEP = 1.25
+MAX_SPEED_FACTOR = 8.0
+MIN_SPEED_FACTOR = 0.25
+SPEED_STEP_FACTOR = 1.25
 """Factor by which one key press changes the speed."""
 _SPREAD = 0.7
 """Standard deviation of the logarithm of a delay, at jitter 1."""
-_NEW_LINE = 4.0
+_NEW_LINE_FACTOR = 4.0
 """Factor for the first character of a line."""
-_NEW_WORD = 1.3
-_HARD = 1.4
+_NEW_WORD_FACTOR = 1.3
+_HARD_KEY_FACTOR = 1.4
 """Factor for characters that need Shift or are at the edge of the keyboard."""
-_SAME = 0.7
+_SAME_KEY_FACTOR = 0.7
 """Factor for repeating a key."""
 
 
@@ -39,26 +39,27 @@ class TypingSpeed:
 
     def faster(self, by: int) -> TypingSpeed:
         """Return a speed changed by this many key presses; negative is slower."""
-        speed = min(FASTEST, max(SLOWEST, self.speed * STEP**by))
+        speed = min(MAX_SPEED_FACTOR, max(MIN_SPEED_FACTOR, self.speed * SPEED_STEP_FACTOR**by))
         return TypingSpeed(speed, self.jitter, self.instant)
 
 
 def simulate_delays(text: str, jitter: float, random: Random) -> list[float]:
     """Return the seconds before each character, at speed 1."""
     delays = [
-        _weight(before, char) * _spread(jitter, random) / RATE for before, char in zip(" " + text, text, strict=False)
+        _weight(before, char) * _spread(jitter, random) / CHARACTERS_PER_SECOND
+        for before, char in zip(" " + text, text, strict=False)
     ]
     total = sum(delays)
-    return [delay * LONGEST / total for delay in delays] if total > LONGEST else delays
+    return [delay * MAX_COMMAND_SECONDS / total for delay in delays] if total > MAX_COMMAND_SECONDS else delays
 
 
 def _weight(before: str, char: str) -> float:
     if before == "\n":
-        return _NEW_LINE
+        return _NEW_LINE_FACTOR
     if char == before:
-        return _SAME
-    weight = _NEW_WORD if before == " " else 1.0
-    return weight if char.islower() or char in " -/." else weight * _HARD
+        return _SAME_KEY_FACTOR
+    weight = _NEW_WORD_FACTOR if before == " " else 1.0
+    return weight if char.islower() or char in " -/." else weight * _HARD_KEY_FACTOR
 
 
 def _spread(jitter: float, random: Random) -> float:

@@ -43,7 +43,7 @@ from pghalab.session.backend import Backend, Connect
 
 SETTLE_SECONDS = 3.0
 """Seconds after a lesson's last command that still belong to it: the monitor sees a change only at its next poll."""
-_INSTANT = 0.001
+_PRECISION_SECONDS = 0.001
 """The precision of the times in a recording, in seconds."""
 
 
@@ -91,7 +91,7 @@ class RecordedRunner(Runner):
             return now
         end = self._find_end(runs)
         upcoming = self._list_runs(steps[steps.index(step) :])
-        moment = upcoming[0].at - _INSTANT if upcoming else end
+        moment = upcoming[0].at - _PRECISION_SECONDS if upcoming else end
         return max(now, moment) if now <= end else moment
 
     def _list_runs(self, steps: Iterable[Step]) -> list[Run]:
@@ -100,7 +100,7 @@ class RecordedRunner(Runner):
     def _find_end(self, runs: Iterable[Run]) -> float:
         """Return the moment at which the cluster has settled after some runs, and the next one has not begun."""
         ended = max(run.ended for run in runs)
-        later = (max(ended, run.at - _INSTANT) for run in self._recorded_steps.values() if run.at >= ended)
+        later = (max(ended, run.at - _PRECISION_SECONDS) for run in self._recorded_steps.values() if run.at >= ended)
         return min([ended + SETTLE_SECONDS, *later])
 
     async def check(self, step_ids: Iterable[str]) -> dict[str, tuple[CheckResult, ...]]:

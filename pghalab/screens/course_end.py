@@ -33,7 +33,7 @@ from pghalab.widgets.keys import KeyLine, bindings, find_named_actions, format_k
 from pghalab.widgets.lesson.estimate import format_predictions
 from pghalab.widgets.text import plain
 
-MOST_STEPS_AFTER_ROUTE = 5
+MAX_STEPS_AFTER_ROUTE = 5
 """The most next steps after a route, whose user has come for a selection."""
 _HOME = ("{end.home}", "the list of lessons; you can repeat every step")
 _DRILL = ("pghalab drill", "does your own application survive a failover?")
@@ -110,7 +110,7 @@ class CourseEndScreen(ConsoleScreen):
             if all(map(policy.allows, find_named_actions(key)))
         ]
         steps += course.definition.links.items()
-        return steps if self._route is None else steps[:MOST_STEPS_AFTER_ROUTE]
+        return steps if self._route is None else steps[:MAX_STEPS_AFTER_ROUTE]
 
     def on_mount(self) -> None:
         """Fill in the summary."""

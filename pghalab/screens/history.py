@@ -29,9 +29,9 @@ from pghalab.widgets.keys import KeyLine, bindings
 from pghalab.widgets.live_pane import PaneColumn
 from pghalab.widgets.text import plain
 
-NEARBY = 5
+MAX_NEARBY_COMMANDS = 5
 """The number of commands shown before and after the current one."""
-LINES = 200
+MAX_OUTPUT_LINES = 200
 """The number of lines that are shown of an output, from its end."""
 READ_MORE_FACTOR = 8
 """The factor by which more of the journal is read when the user goes further back."""
@@ -213,8 +213,8 @@ class HistoryScreen(ConsoleScreen):
             lines = [self._describe_command(last)]
         else:
             lines = self._describe_run(last, at)
-        earlier = history.commands[max(0, count - 1 - NEARBY) : max(0, count - 1)]
-        later = history.commands[count : count + NEARBY]
+        earlier = history.commands[max(0, count - 1 - MAX_NEARBY_COMMANDS) : max(0, count - 1)]
+        later = history.commands[count : count + MAX_NEARBY_COMMANDS]
         for heading, commands in (("Before", earlier), ("After", later)):
             if commands:
                 lines += [Content(""), plain(heading, f"bold {QUIET}")]
@@ -233,7 +233,7 @@ class HistoryScreen(ConsoleScreen):
         if is_running:
             lines.append(plain("still running", WARN))
         if self._output:
-            lines += [plain(shorten(line), QUIET) for line in self._output.split("\n")[-LINES:]]
+            lines += [plain(shorten(line), QUIET) for line in self._output.split("\n")[-MAX_OUTPUT_LINES:]]
         if not is_running:
             for result in run.results:
                 text = f"{one_line(result.check)}: {one_line(result.saw)}"

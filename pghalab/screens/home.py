@@ -46,7 +46,7 @@ from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import KeyLine, bindings
 from pghalab.widgets.text import plain
 
-NOTICES_SHOWN = 3
+MAX_NOTICES = 3
 TAGLINE = "PostgreSQL high availability, on a real cluster"
 CREDIT = "Follows the training by Jorge Torralba, postgressolutions.com"
 _LOGO = (
@@ -190,9 +190,9 @@ class HomeScreen(ConsoleScreen):
             )
         if session.state.read_only:
             lines.insert(0, plain(f"‖ Read-only. {session.state.read_only_reason}", WARN))
-        if len(lines) > NOTICES_SHOWN:
-            more = len(lines) - NOTICES_SHOWN + 1
-            lines = [*lines[: NOTICES_SHOWN - 1], link_keys(self, f"… {more} more; {{home.doctor}} lists all", WARN)]
+        if len(lines) > MAX_NOTICES:
+            more = len(lines) - MAX_NOTICES + 1
+            lines = [*lines[: MAX_NOTICES - 1], link_keys(self, f"… {more} more; {{home.doctor}} lists all", WARN)]
         notices = self.query_one("#notices", Static)
         notices.display = bool(lines)
         notices.update(Content("\n").join(lines))

@@ -10,7 +10,7 @@ from pghalab import __version__
 from pghalab.lab.host.files import UnusableFile, read_json, write_atomic
 
 VERSION = 1
-LIMIT = 10_000
+MAX_FILE_BYTES = 10_000
 """Maximum bytes of the file."""
 TABLES = ("nodes", "etcd", "patroni", "events")
 PANES = ("map", *TABLES)
@@ -44,7 +44,7 @@ class Layout:
         """Read the file; invalid parts are ignored."""
         layout = cls(path)
         try:
-            data = read_json(path, LIMIT)
+            data = read_json(path, MAX_FILE_BYTES)
         except FileNotFoundError:
             return layout
         except (OSError, UnusableFile) as error:

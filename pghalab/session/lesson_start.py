@@ -34,7 +34,7 @@ REPLICA_SECONDS = 60.0
 """Longest wait for the replicas of a restored lab."""
 _STAMP = "prepared"
 """The file in the state folder with the date of the data."""
-_LONGEST_STEM = 32
+_MAX_STEM_CHARACTERS = 32
 """With the hash, this is the longest name of a snapshot."""
 
 
@@ -70,11 +70,11 @@ class LessonStart:
             [(step.id, step.kind.target.who, step.kind.target.command) for step in steps],
             [(name, sha256(path.read_bytes()).hexdigest()) for name, path in files.items()],
         )
-        return f"{self.stem[:_LONGEST_STEM]}-{sha256(repr(content).encode()).hexdigest()[:8]}"
+        return f"{self.stem[:_MAX_STEM_CHARACTERS]}-{sha256(repr(content).encode()).hexdigest()[:8]}"
 
     def is_outdated(self, snapshot: str) -> bool:
         """Return whether a snapshot of this start was built from other content, or from unknown content."""
-        has_hash = re.fullmatch(rf"{re.escape(self.stem[:_LONGEST_STEM])}-[0-9a-f]{{8}}", snapshot) is not None
+        has_hash = re.fullmatch(rf"{re.escape(self.stem[:_MAX_STEM_CHARACTERS])}-[0-9a-f]{{8}}", snapshot) is not None
         return snapshot == self.stem or (has_hash and snapshot != self.snapshot)
 
 

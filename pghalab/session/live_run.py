@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from pghalab.course.output_diff.models import Comparison
 
 
-LONG_CHECK = 1.0
+LONG_CHECK_SECONDS = 1.0
 """Seconds from which the checks' time is shown beside the command's time."""
 
 
@@ -159,7 +159,7 @@ class LiveRun(Run):
         took = self.elapsed if self.how is None else self.seconds
         # A run that ended with a crash of its console has no duration.
         parts.append(f"{took:.1f} s" if self.ended or self.outcome is None else "duration unknown")
-        if self.elapsed - took >= LONG_CHECK:
+        if self.elapsed - took >= LONG_CHECK_SECONDS:
             parts.append(f"{self.elapsed:.1f} s with the checks")
         return " · ".join(parts)
 

@@ -6,18 +6,18 @@ from collections import deque
 
 from pghalab.text import clean, shorten
 
-SHOWN_LINES = 2000
+MAX_SHOWN_LINES = 2000
 """Lines kept for the screen; the log file has all of them."""
 FIRST_LINES = 200
 """How many of them are kept from the beginning, which lessons often refer to."""
-LONGEST = 8192
+MAX_LINE_CHARACTERS = 8192
 """Characters kept of one line."""
 
 
 class OutputBuffer:
     """The first and the last lines of a stream of text."""
 
-    def __init__(self, limit: int = SHOWN_LINES) -> None:
+    def __init__(self, limit: int = MAX_SHOWN_LINES) -> None:
         self.total = 0
         """Completed lines, including dropped ones."""
         self.pieces = 0
@@ -78,7 +78,7 @@ class OutputBuffer:
 
 def _redrawn(line: str) -> str:
     """Return the last state of a line that is redrawn with carriage returns, such as a progress bar."""
-    return line.rstrip("\r").rsplit("\r", 1)[-1][:LONGEST]
+    return line.rstrip("\r").rsplit("\r", 1)[-1][:MAX_LINE_CHARACTERS]
 
 
 def _shown(line: str) -> str:

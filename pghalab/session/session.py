@@ -46,7 +46,7 @@ RETRY_SECONDS = 5.0
 """Seconds between two attempts to reach the container engine."""
 CONTROL_INTERVAL = 1.0
 """Seconds between two checks whether another console still controls the lab."""
-TAKEOVER_WINDOW = 60.0
+TAKEOVER_WINDOW_SECONDS = 60.0
 """Seconds after its start within which a read-only console takes control as soon as the other console closes.
 
 The other console was just being closed in that case. Later the user may prefer to stay read-only, and is asked.
@@ -210,7 +210,7 @@ class Session:
             await asyncio.sleep(CONTROL_INTERVAL)
             await asyncio.to_thread(backend.runner.progress.reload)
             backend.runner.tracker.update_statuses()
-        if time.monotonic() - self._started_at < TAKEOVER_WINDOW:
+        if time.monotonic() - self._started_at < TAKEOVER_WINDOW_SECONDS:
             self._spawn_reopening(self._take_over_when_idle(), "taking control")
             return
         self.state.read_only_reason = "The other console was closed. Press T to take control."

@@ -93,7 +93,7 @@ UPDATE_SECONDS = 0.2
 
 
 class _Throttle:
-    """Calls a function at most every `UPDATE_SECONDS` seconds, and always once more after the last request."""
+    """Calls a function at most every `UPDATE_SECONDS`, and always once more after the last request."""
 
     def __init__(self, call: Callable[[], object]) -> None:
         self._call = call

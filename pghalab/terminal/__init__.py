@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from pghalab.terminal.keys import InputEncoder
-from pghalab.terminal.screen import MIN_SIZE, Screen
+from pghalab.terminal.screen import MIN_SIZE_CELLS, Screen
 from pghalab.terminal.selection import Selection
 
 
@@ -39,7 +39,7 @@ def warm_up() -> None:
 
     Takes about 0.3 s.
     """
-    terminal = Terminal(MIN_SIZE, MIN_SIZE)
+    terminal = Terminal(MIN_SIZE_CELLS, MIN_SIZE_CELLS)
     terminal.encoder.key("a")
     terminal.screen.feed(b"a\x1b[1mb")
     terminal.screen.update()

@@ -111,7 +111,7 @@ character in the last column is joined to one that makes it wide. The mode is of
 _SET_MODES = re.compile(rb"\x1b\[[^\x1b\x40-\x7e]*h")
 """A sequence that sets modes. A terminal ignores control characters inside of it."""
 _UNFINISHED = re.compile(rb"\x1b(?:\[[^\x1b\x40-\x7e]*)?\Z")
-_MAX_UNFINISHED = 1024
+_MAX_UNFINISHED_BYTES = 1024
 """The length in bytes from which an unfinished sequence is dropped."""
 
 
@@ -128,7 +128,7 @@ class InputFilter:
         data = self._rest + data
         start = data.rfind(b"\x1b")
         cut = start if start >= 0 and _UNFINISHED.match(data, start) else len(data)
-        self._rest = data[cut:] if len(data) - cut <= _MAX_UNFINISHED else b""
+        self._rest = data[cut:] if len(data) - cut <= _MAX_UNFINISHED_BYTES else b""
         return _SET_MODES.sub(_remove_mode, data[:cut])
 
 

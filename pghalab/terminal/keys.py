@@ -21,7 +21,7 @@ _CTRL_ALIASES = {"i": "tab", "m": "enter", "[": "escape"}
 BUTTONS = {"left": 1, "right": 2, "middle": 3, "wheel up": 4, "wheel down": 5}
 """The engine's numbers of the mouse's buttons."""
 
-_BUFFER_SIZE = 128
+_BUFFER_BYTES = 128
 """The size of the buffer in bytes. Keys and mouse reports are shorter."""
 
 
@@ -63,7 +63,7 @@ class InputEncoder:
         self._size = engine.pyghostty.core.init_sized("GhosttyMouseEncoderSize")
         self._size.cell_width = self._size.cell_height = 1
         self._button_pressed = new("bool*")
-        self._buffer = new("char[]", _BUFFER_SIZE)
+        self._buffer = new("char[]", _BUFFER_BYTES)
         self._length = new("size_t*")
 
     def key(self, name: str, modifiers: Modifiers = NO_MODIFIERS) -> bytes:
@@ -93,7 +93,7 @@ class InputEncoder:
         lib.ghostty_key_event_set_consumed_mods(event, int(modifiers.shift and bool(letter)))
         lib.ghostty_key_event_set_unshifted_codepoint(event, ord(letter.lower()[0]) if letter else 0)
         lib.ghostty_key_encoder_setopt_from_terminal(self._key_encoder[0], self._screen.handle)
-        result = lib.ghostty_key_encoder_encode(self._key_encoder[0], event, self._buffer, _BUFFER_SIZE, self._length)
+        result = lib.ghostty_key_encoder_encode(self._key_encoder[0], event, self._buffer, _BUFFER_BYTES, self._length)
         return self._read(result, self._buffer)
 
     def press(self, button: str, x: int, y: int, modifiers: Modifiers = NO_MODIFIERS) -> bytes:
@@ -127,7 +127,7 @@ class InputEncoder:
         lib.ghostty_mouse_encoder_setopt(
             encoder, lib.GHOSTTY_MOUSE_ENCODER_OPT_ANY_BUTTON_PRESSED, self._button_pressed
         )
-        result = lib.ghostty_mouse_encoder_encode(encoder, event, self._buffer, _BUFFER_SIZE, self._length)
+        result = lib.ghostty_mouse_encoder_encode(encoder, event, self._buffer, _BUFFER_BYTES, self._length)
         return self._read(result, self._buffer)
 
     def paste(self, text: str) -> bytes:
@@ -151,7 +151,9 @@ class InputEncoder:
         if not self._screen.modes.focus:
             return b""
         event = self._lib.GHOSTTY_FOCUS_GAINED if gained else self._lib.GHOSTTY_FOCUS_LOST
-        return self._read(self._lib.ghostty_focus_encode(event, self._buffer, _BUFFER_SIZE, self._length), self._buffer)
+        return self._read(
+            self._lib.ghostty_focus_encode(event, self._buffer, _BUFFER_BYTES, self._length), self._buffer
+        )
 
     def _read(self, result: int, buffer: Any) -> bytes:
         """Return what a call of the engine wrote to a buffer; raises GhosttyError if its `result` is a failure."""

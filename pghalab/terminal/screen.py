@@ -192,19 +192,19 @@ def _unpack_color(engine: Engine, color: Any) -> Color:
     return None
 
 
-SCROLLBACK = 10_000
+MIN_SCROLLBACK_LINES = 10_000
 """The minimum number of lines in the scrollback, if they have a usual number of styles."""
 
-_MAX_LINES = 4 * SCROLLBACK
+_MAX_LINES = 4 * MIN_SCROLLBACK_LINES
 """The engine's limit in lines. It must not be reached before the limit in bytes: feeding would be ten times slower."""
 
 
 def _max_bytes(columns: int) -> int:
     """Return the engine's limit in bytes: 8 for each cell, and the overhead of lines and pages."""
-    return SCROLLBACK * (9 * columns + 256)
+    return MIN_SCROLLBACK_LINES * (9 * columns + 256)
 
 
-MIN_SIZE = 2
+MIN_SIZE_CELLS = 2
 """The minimum number of columns and rows. A smaller pane shows a part of the screen."""
 
 
@@ -254,8 +254,8 @@ class Screen:
         self._lib = engine.lib
         new = self._ffi.new
         lib = self._lib
-        self.columns = max(MIN_SIZE, columns)
-        self.rows = max(MIN_SIZE, rows)
+        self.columns = max(MIN_SIZE_CELLS, columns)
+        self.rows = max(MIN_SIZE_CELLS, rows)
         self._terminal = engine.pyghostty.Terminal(cols=self.columns, rows=self.rows, scrollback=_MAX_LINES)
         self._terminal.on_reply(reply)
         self._filter = InputFilter()
@@ -300,8 +300,8 @@ class Screen:
     def resize(self, columns: int, rows: int) -> None:
         """Change the size, and wrap long lines again."""
         wider = columns > self.columns
-        self.columns = max(MIN_SIZE, columns)
-        self.rows = max(MIN_SIZE, rows)
+        self.columns = max(MIN_SIZE_CELLS, columns)
+        self.rows = max(MIN_SIZE_CELLS, rows)
         if wider:
             self._limit_scrollback()
         self._terminal.resize(self.columns, self.rows)

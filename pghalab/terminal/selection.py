@@ -9,7 +9,7 @@ from pghalab.terminal.engine import load_engine
 from pghalab.terminal.screen import Screen
 from pghalab.text import remove_control_characters
 
-MAX_NEEDLE = 1000
+MAX_NEEDLE_CHARACTERS = 1000
 """The maximum length of a searched text."""
 
 
@@ -153,7 +153,7 @@ class Selection:
         """
         lib = self._lib
         new = self._ffi.new
-        needle = needle[:MAX_NEEDLE]
+        needle = needle[:MAX_NEEDLE_CHARACTERS]
         if needle != self._needle or self._search is None:
             self.end_search()
             if not needle:

@@ -10,14 +10,14 @@ from textual.geometry import Offset
 from textual.message import Message
 
 from pghalab import theme
-from pghalab.cluster.map.drawing import LEAST_WIDTH, MapLayout, draw_map, lay_out_map
+from pghalab.cluster.map.drawing import MIN_MAP_COLUMNS, MapLayout, draw_map, lay_out_map
 from pghalab.cluster.map.overlay import Overlay
 from pghalab.cluster.map.strip import draw_strip
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.tables import Cell, Line, measure_line
 from pghalab.widgets.common import StableStatic
 
-SHARE = 0.4
+MAX_HEIGHT_SHARE = 0.4
 """The part of the screen's height up to which a map without a height of its own draws large boxes."""
 
 
@@ -53,10 +53,10 @@ class MapView(StableStatic):
 
     def draw(self, cluster: ClusterState, width: int, height: int) -> tuple[Line, ...]:
         """Return the lines for this size."""
-        if width < LEAST_WIDTH:
+        if width < MIN_MAP_COLUMNS:
             return draw_strip(cluster, width)
         if self.styles.height is None or self.styles.height.is_auto:
-            return draw_map(cluster, width, int(self.screen.size.height * SHARE))
+            return draw_map(cluster, width, int(self.screen.size.height * MAX_HEIGHT_SHARE))
         lines = draw_map(cluster, width, height)
         if len(lines) > height:
             return draw_strip(cluster, width)
@@ -98,7 +98,7 @@ class SelectableMap(MapView):
 
     def draw(self, cluster: ClusterState, width: int, height: int) -> tuple[Line, ...]:
         """Return the centred map. It is never a strip, which could not show the selection."""
-        self._map = lay_out_map(cluster, max(width, LEAST_WIDTH), height, self._overlay)
+        self._map = lay_out_map(cluster, max(width, MIN_MAP_COLUMNS), height, self._overlay)
         self._origin = Offset((width - self._map.width) // 2, (height - len(self._map.lines)) // 3).clamped
         margin = Cell(" " * self._origin.x)
         blank_lines = ((),) * self._origin.y

@@ -17,7 +17,7 @@ from pghalab.widgets.columns import GAP, arrange_in_columns
 from pghalab.widgets.outline import Choices
 from pghalab.widgets.text import paragraph, plain, remove_emphasis
 
-TITLE_WIDTH = 21
+MIN_TITLE_COLUMNS = 21
 """The least width of the titles, so that the columns stay in place while lines are added."""
 TIME_WIDTH = 9
 BAR_WIDTH = 14
@@ -87,7 +87,7 @@ class HomeList(Choices):
 
     def _list_rows(self, entries: Sequence[Entry], groups: tuple[str, ...]) -> Iterator[tuple[str, _Row]]:
         titles = [self._render_title(entry, len(groups)) for entry in entries]
-        width = max([TITLE_WIDTH, *(title.cell_length for title in titles)])
+        width = max([MIN_TITLE_COLUMNS, *(title.cell_length for title in titles)])
         for entry, title in zip(entries, titles, strict=True):
             path = (*groups, entry.key)
             yield " ".join(path), _Row(entry, _render_line(entry, title, width))

@@ -25,7 +25,7 @@ from pghalab.widgets.keys import bindings, key
 from pghalab.widgets.story import StoryView
 from pghalab.widgets.table import Table
 
-STALE_AFTER = 10.0
+STALE_AFTER_SECONDS = 10.0
 """Seconds after which a pane shows the age of its data."""
 
 
@@ -76,7 +76,7 @@ class LivePane(KeyScroll):
         """`none`, `data`, `stale` or `failed`."""
         if self.reading.value is None:
             return "failed" if self.reading.error else "none"
-        return "stale" if self._clock() - self.reading.taken_at > STALE_AFTER else "data"
+        return "stale" if self._clock() - self.reading.taken_at > STALE_AFTER_SECONDS else "data"
 
     def show(self, cluster: ClusterState) -> None:
         """Show the state of the cluster."""

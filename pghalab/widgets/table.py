@@ -11,7 +11,7 @@ from textual.widgets import Static
 from pghalab import theme
 from pghalab.cluster.tables import Column, TableView
 
-MIN_COLUMN_SPACE = 10
+MIN_FREE_CELLS = 10
 """A table shows only its first column unless more cells than this are free beside it."""
 
 
@@ -65,7 +65,7 @@ class Table(Static):
         first = (first[0], min(first[1], room))
         pages = [[first]]
         space = room - first[1]
-        if space <= MIN_COLUMN_SPACE:
+        if space <= MIN_FREE_CELLS:
             return pages
         left = space
         others.sort(key=lambda pair: self._columns[pair[0]].rank)

@@ -26,9 +26,9 @@ from pghalab.lab.settings import load_settings
 from pghalab.lab.types import CommandOutput, Node
 from tests.fake_lab.recording import PASSWORD, fingerprint
 
-LONGEST = 4000
+MAX_OUTPUT_CHARACTERS = 4000
 """Longest recorded output, in characters."""
-MOST = 40
+MAX_ROWS = 40
 """Most recorded rows of a query."""
 TIMED_OUT = CommandOutput(124, "", "", 0.0)
 
@@ -103,7 +103,7 @@ class RecordingSources(ProbeSources):
 
     async def query(self, lab: Any, node: Node, sql: str, database: str) -> Sequence[tuple[Any, ...]]:
         found = await super().query(lab, node, sql, database)
-        self.rows.append((node.name, database, sql, found[:MOST]))
+        self.rows.append((node.name, database, sql, found[:MAX_ROWS]))
         return found
 
     async def login(
@@ -132,7 +132,11 @@ async def look(local: LocalLab, about: str) -> str:
         "asked": {step: fingerprint(course, step) for step in results},
         "commands": {
             name: {
-                command: [result.exit_status, result.stdout[:LONGEST], result.stderr[:LONGEST]]
+                command: [
+                    result.exit_status,
+                    result.stdout[:MAX_OUTPUT_CHARACTERS],
+                    result.stderr[:MAX_OUTPUT_CHARACTERS],
+                ]
                 for command, result in sorted(node.commands.items())
             }
             for name, node in lab.nodes.items()

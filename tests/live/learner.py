@@ -10,7 +10,7 @@ from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.widgets.lesson.step import StepView
 from tests.waiting import until
 
-PATIENCE = 900
+MAX_WAIT_SECONDS = 900
 """Seconds for a step, or to prepare a lesson. On a busy machine, commands miss their time limits, so it is repeated."""
 EFFECT_SECONDS = 60
 """Longest wait for the effect of a command that has ended. The console repeats the checks by itself."""
@@ -25,7 +25,7 @@ async def prepare(app, lesson):
     """Open a lesson, and prepare the lab for it as its banner offers."""
     runner = app.session.task_runner
     await open_step(app, lesson.steps[0])
-    end = time.monotonic() + PATIENCE
+    end = time.monotonic() + MAX_WAIT_SECONDS
     while True:
         await until(lambda: app.session.prepare_lesson(lesson) or runner.busy)
         await runner.wait()
@@ -69,11 +69,11 @@ async def _run(app, step):
     """Run a step, and wait until it is done. The guard of an optional step may refuse it."""
     runner = app.session.task_runner
     state = app.session.state
-    end = time.monotonic() + PATIENCE
+    end = time.monotonic() + MAX_WAIT_SECONDS
     while not state.is_done(step.id):
         await until(lambda: runner.run_step(step.id) or runner.busy)
         # An answer counts only once the question is asked.
-        await until(lambda: runner.confirm(yes=True) or not runner.busy, PATIENCE)
+        await until(lambda: runner.confirm(yes=True) or not runner.busy, MAX_WAIT_SECONDS)
         run = runner.runs[step.id]
         if run.outcome in SUCCESSFUL:
             return

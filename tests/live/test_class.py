@@ -19,7 +19,7 @@ from tests.console_view import ConsoleView
 from tests.live.course_lab import run_class
 
 SIZE = (120, 40)
-PATIENCE = 180
+MAX_WAIT_SECONDS = 180
 
 
 @pytest.fixture
@@ -66,14 +66,14 @@ def list_databases(engine, lab):
 async def test_participants_have_labs_of_their_own_and_get_handouts(address, engine):
     async with join(address, "Team Lisbon") as (shown, press), join(address, "Team Oslo") as (other, _):
         for console in (shown, other):
-            await console.until_shown("accepts writes", PATIENCE)
+            await console.until_shown("accepts writes", MAX_WAIT_SECONDS)
             # The home screen has the step's title, too, but `r` does not run it there.
-            await console.until_shown("▶ Run", PATIENCE)
-            await console.until_shown("○ The output shows the databases", PATIENCE)
+            await console.until_shown("▶ Run", MAX_WAIT_SECONDS)
+            await console.until_shown("○ The output shows the databases", MAX_WAIT_SECONDS)
         await press("n")
-        await shown.until_shown("○ The database foobar", PATIENCE)
+        await shown.until_shown("○ The database foobar", MAX_WAIT_SECONDS)
         await press("r")
-        await shown.until_shown("✓ done", PATIENCE)
+        await shown.until_shown("✓ done", MAX_WAIT_SECONDS)
         labs = {row["name"]: row["lab"] for row in json.loads(await asyncio.to_thread(run_class, "--json"))["rows"]}
         assert "foobar" in list_databases(engine, labs["Team Lisbon"])
         assert "foobar" not in list_databases(engine, labs["Team Oslo"])

@@ -16,7 +16,7 @@ from playwright.async_api import async_playwright, expect
 
 from pghalab.classroom.labs.engine_labs import list_class_labs, list_other_labs
 from pghalab.classroom.store import class_folder
-from pghalab.session.steps.stage_work import ENTER_PAUSE
+from pghalab.session.steps.stage_work import ENTER_PAUSE_SECONDS
 from tests.browser import Browser, chromium
 from tests.live.course_lab import run_class
 
@@ -100,7 +100,7 @@ async def do_lessons(page, shown, until, press=press):
             if "x: stop" not in shown.text:
                 await press(page, shown, next(choices))
             # After stage work, Enter counts only after a pause.
-            await asyncio.sleep(2 * ENTER_PAUSE if "read the step" in shown.text else 1)
+            await asyncio.sleep(2 * ENTER_PAUSE_SECONDS if "read the step" in shown.text else 1)
 
 
 async def help_team(instructor, page, shown):

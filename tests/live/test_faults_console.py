@@ -17,7 +17,7 @@ from pghalab.lab.deploy import lifecycle
 from pghalab.lab.image.build import ca_bundle
 from pghalab.screens.dialogs import HelpScreen
 from pghalab.screens.lesson.screen import LessonScreen
-from pghalab.session.output_buffer import SHOWN_LINES
+from pghalab.session.output_buffer import MAX_SHOWN_LINES
 from pghalab.widgets.lesson.output import OutputView
 from tests.live.course_lab import image_builds, own_image
 from tests.waiting import until
@@ -226,7 +226,7 @@ async def _flood(app):
     node = next(iter(session.state.backend.lab.nodes.values()))
     there = await node.run(f"{FLOOD} | sha256sum", timeout=300)
     assert there.stdout.split()[0] == here
-    assert len(run.buffer.lines) == SHOWN_LINES + 1
+    assert len(run.buffer.lines) == MAX_SHOWN_LINES + 1
 
 
 async def _rubbish(app):

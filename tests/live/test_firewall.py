@@ -24,7 +24,7 @@ ALL_RULES = "nft -s list ruleset | grep -P '^\\t\\t' | grep -v 'policy accept'; 
 
 
 async def test_added_rules_are_seen_and_removed(lab, engine, state, monkeypatch):
-    monkeypatch.setattr(firewall, "COMMAND_TIMEOUT", 60.0)
+    monkeypatch.setattr(firewall, "COMMAND_TIMEOUT_SECONDS", 60.0)
     await lab.up()
     (node,) = lab.nodes.values()
     runner = Runner.open(lab, state)

@@ -13,7 +13,7 @@ from tests.ui.night import see
 from tests.waiting import until
 
 pytestmark = pytest.mark.soak
-LIMIT = 600.0
+MAX_WAIT_SECONDS = 600.0
 
 
 @pytest.mark.nodes(5)
@@ -26,16 +26,18 @@ async def test_player_wins_with_the_solution(lab):
         app = NightApp(NIGHTS["password"], open_lab)
         app.has_seen_solution = True
         async with app.run_test(size=(160, 40)) as pilot:
-            await see(app, " left", "Note", "The shop is open: ", "postgres@", seconds=LIMIT)
+            await see(app, " left", "Note", "The shop is open: ", "postgres@", seconds=MAX_WAIT_SECONDS)
             session = app.session
-            await until(lambda: "<leader>" not in session.solution.text and app.focused.accepts_pastes, LIMIT)
+            await until(
+                lambda: "<leader>" not in session.solution.text and app.focused.accepts_pastes, MAX_WAIT_SECONDS
+            )
             await pilot.press("f7", "enter", *"echo fin''ished", "enter")
-            await see(app, "finished", seconds=LIMIT)
+            await see(app, "finished", seconds=MAX_WAIT_SECONDS)
             await pilot.press(*"exit", "enter")
             await see(app, "Go back to bed?")
             await pilot.press("y")
-            await see(app, "You fall asleep", "No order for", seconds=LIMIT)
-            await see(app, "It is over.", seconds=LIMIT)
+            await see(app, "You fall asleep", "No order for", seconds=MAX_WAIT_SECONDS)
+            await see(app, "It is over.", seconds=MAX_WAIT_SECONDS)
             await pilot.press("enter")
             await see(app, "You won the night", "0 orders lost", "after the solution")
             assert any(command.command == "echo fin''ished" for command in session.attempt.commands)

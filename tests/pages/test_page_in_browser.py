@@ -185,7 +185,7 @@ async def test_page_stops_asking_for_an_old_address():
 
 async def test_estimate_is_sent_and_compared(served, monkeypatch):
     content, ballot, url = served
-    monkeypatch.setattr(server, "BETWEEN_ANSWERS", 0.0)
+    monkeypatch.setattr(server, "MIN_ANSWER_INTERVAL_SECONDS", 0.0)
     async_api.expect.set_options(timeout=20_000)
     asked = PageEstimate("How long is the `outage`?", "seconds", open=True, asked_at=1.0)
     content.set_status(PageStatus("pgha", "", "asks", "RECORDED 2026-01-02"))

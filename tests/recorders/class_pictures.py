@@ -17,7 +17,7 @@ from tests.recorded_class import BOARD, JOIN, RecordedClass
 from tests.recorders.console_pictures import KILL
 from tests.recorders.drawing import WIDTH, open_browser, shrink, to_png
 from tests.recorders.labs import run_pghalab
-from tests.recorders.screens import PATIENCE, settle
+from tests.recorders.screens import MAX_WAIT_SECONDS, settle
 from tests.shipped import shipped_course
 from tests.ui.night import see
 from tests.ui.test_class_board import ADDRESS, board_app, served
@@ -82,7 +82,7 @@ async def take_board(_):
         async with served(Path(name)) as server:
             server.board = build_board()
             async with app.run_test(size=BOARD_SIZE):
-                await see(app, TEAMS[0][0], seconds=PATIENCE)
+                await see(app, TEAMS[0][0], seconds=MAX_WAIT_SECONDS)
                 await settle(app)
                 screen = app.export_screenshot(title="pghalab class")
     return {"class.png": await to_png(screen)}
@@ -102,8 +102,8 @@ async def take_participant(lab):
             page, shown = await Browser(context, []).open(f"{base}/{JOIN}/")
             await page.get_by_label("Your name").fill("Team Oslo")
             await page.get_by_role("button", name="Join").click()
-            await shown.until_shown(shipped_course().step(KILL).title, PATIENCE)
-            await shown.until(lambda: "rows/s" in shown.text and shown.text.count("streaming") >= 2, PATIENCE)
+            await shown.until_shown(shipped_course().step(KILL).title, MAX_WAIT_SECONDS)
+            await shown.until(lambda: "rows/s" in shown.text and shown.text.count("streaming") >= 2, MAX_WAIT_SECONDS)
             picture = await page.screenshot()
     finally:
         await service.stop()

@@ -8,7 +8,7 @@ from pghalab.screens.lesson.screen import LessonScreen
 from tests.bench.console import open_console
 from tests.recorders.drawing import to_png
 from tests.recorders.labs import run_pghalab
-from tests.recorders.screens import PATIENCE, enter_command, export_screen, settle
+from tests.recorders.screens import MAX_WAIT_SECONDS, enter_command, export_screen, settle
 from tests.ui.night import see
 from tests.waiting import until
 
@@ -27,7 +27,7 @@ async def take_home(lab):
     async with app.run_test(size=HOME_SIZE):
         state = app.session.state
         try:
-            await until(lambda: state.backend is not None and state.cluster.nodes.value is not None, PATIENCE)
+            await until(lambda: state.backend is not None and state.cluster.nodes.value is not None, MAX_WAIT_SECONDS)
             await settle(app)
             screen = export_screen(app, lab)
         finally:
@@ -38,9 +38,11 @@ async def take_home(lab):
 async def open_kill_step(app):
     """Open the step that kills the leader, and wait until the shop has written for a while."""
     app.open_step(KILL)
-    await until(lambda: isinstance(app.screen, LessonScreen), PATIENCE)
+    await until(lambda: isinstance(app.screen, LessonScreen), MAX_WAIT_SECONDS)
     state = app.session.state
-    await until(lambda: any(len(one.per_second) >= WRITTEN_FOR for one in state.cluster.writes.value or ()), PATIENCE)
+    await until(
+        lambda: any(len(one.per_second) >= WRITTEN_FOR for one in state.cluster.writes.value or ()), MAX_WAIT_SECONDS
+    )
 
 
 async def take_console(lab):
@@ -49,9 +51,9 @@ async def take_console(lab):
     async with open_console(lab, CONSOLE_SIZE) as (app, pilot):
         await open_kill_step(app)
         await pilot.press("s")
-        await until(lambda: any(shell.prompts for shell in app.session.shells.all), PATIENCE)
+        await until(lambda: any(shell.prompts for shell in app.session.shells.all), MAX_WAIT_SECONDS)
         await enter_command(app, pilot, "patronictl list")
-        await see(app, "| Leader ", seconds=PATIENCE)
+        await see(app, "| Leader ", seconds=MAX_WAIT_SECONDS)
         await settle(app)
         screen = export_screen(app, lab)
     return {"console.png": await to_png(screen)}
@@ -81,7 +83,7 @@ async def take_doctor(lab):
         await replica.run("systemctl stop patroni")
         try:
             await pilot.press("d")
-            await see(app, f"Patroni is not running on {replica.name}", seconds=PATIENCE)
+            await see(app, f"Patroni is not running on {replica.name}", seconds=MAX_WAIT_SECONDS)
             await settle(app)
             screen = export_screen(app, lab)
         finally:

@@ -10,7 +10,7 @@ from pghalab.lab.host.paths import state_dir
 from pghalab.screens.night.app import NightApp
 from tests.recorders.drawing import to_png
 from tests.recorders.labs import Labs
-from tests.recorders.screens import PATIENCE, enter_command, settle
+from tests.recorders.screens import MAX_WAIT_SECONDS, enter_command, settle
 from tests.ui.night import see
 from tests.waiting import until
 
@@ -43,11 +43,11 @@ async def play(app):
         await see(app, "The shop is open: ", seconds=FIRST_START)
         attempt = app.session.attempt
         parser = app.session.shell.parser
-        await until(lambda: attempt.shop is not None and len(attempt.shop.per_second) >= SOLD_FOR, PATIENCE)
+        await until(lambda: attempt.shop is not None and len(attempt.shop.per_second) >= SOLD_FOR, MAX_WAIT_SECONDS)
         await enter_command(app, pilot, COMMAND)
-        await until(lambda: parser.is_idle, PATIENCE)
+        await until(lambda: parser.is_idle, MAX_WAIT_SECONDS)
         await settle(app)
         screen = app.export_screenshot(title=f"pghalab night {NIGHT}")
         await pilot.press("f8", "y")
-        await until(lambda: app.return_code is not None, PATIENCE)
+        await until(lambda: app.return_code is not None, MAX_WAIT_SECONDS)
     return screen

@@ -11,7 +11,7 @@ from pghalab.play.observation import find_shop
 from pghalab.screens.play.app import PlayApp
 from tests.recorders.drawing import to_gif
 from tests.recorders.labs import Labs, RecordingFailed
-from tests.recorders.screens import PATIENCE
+from tests.recorders.screens import MAX_WAIT_SECONDS
 from tests.ui.night import read_screen, see
 from tests.waiting import until
 
@@ -47,11 +47,11 @@ async def film(app, pilot):
         await asyncio.sleep(FRAME_SECONDS)
 
     await see(app, "t: try it", seconds=MAX_START_SECONDS)
-    await until(lambda: len(find_shop(app.session.playground.cluster).per_second) >= SOLD_SECONDS, PATIENCE)
+    await until(lambda: len(find_shop(app.session.playground.cluster).per_second) >= SOLD_SECONDS, MAX_WAIT_SECONDS)
     for keys in KEYS_BY_FRAME:
         await pilot.press(*keys)
         await take_frame()
-    async with asyncio.timeout(PATIENCE):
+    async with asyncio.timeout(MAX_WAIT_SECONDS):
         while "deeper" not in read_screen(app):
             await take_frame()
     await take_frame()

@@ -10,7 +10,7 @@ from pghalab.presenter.screens.notes import NotesApp
 from tests.bench.console import open_console
 from tests.recorders.drawing import open_browser, shrink, to_png
 from tests.recorders.labs import RecordingFailed, run_pghalab
-from tests.recorders.screens import PATIENCE, export_screen, settle
+from tests.recorders.screens import MAX_WAIT_SECONDS, export_screen, settle
 from tests.ui.night import see
 from tests.waiting import until
 
@@ -48,7 +48,7 @@ async def take_notes(lab, title):
     """Return the notes of the step with this title, as SVG."""
     app = NotesApp(lab, lab_folder(lab))
     async with app.run_test(size=(100, 40)):
-        await see(app, title, seconds=PATIENCE)
+        await see(app, title, seconds=MAX_WAIT_SECONDS)
         await settle(app)
         return export_screen(app, lab, "pghalab notes")
 
@@ -81,7 +81,9 @@ async def take_presentation(lab):
         await until(lambda: len(presentation.estimates.get("first-estimate", ())) == len(ESTIMATES))
         await continue_to(presentation, "first-kill", "running")
         state = app.session.state
-        await until(lambda: any(writer.silent >= DOWN_FOR for writer in state.cluster.writes.value or ()), PATIENCE)
+        await until(
+            lambda: any(writer.silent >= DOWN_FOR for writer in state.cluster.writes.value or ()), MAX_WAIT_SECONDS
+        )
         notes = await take_notes(lab, presentation.step.title)
         await continue_to(presentation, "first-measure", "seen")
         phone = await take_page(pages[0])

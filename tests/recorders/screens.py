@@ -7,7 +7,7 @@ from textual import events
 from pghalab.advice import DEFAULT_LAB
 from tests.ui.night import read_screen
 
-PATIENCE = 120.0
+MAX_WAIT_SECONDS = 120.0
 """The most seconds to wait for anything that a picture needs."""
 STILL_FOR = 1.5
 """Seconds without a change after which a screen counts as painted."""

@@ -26,7 +26,7 @@ COLUMNS = 80
 ROWS = 24
 QUIET = 0.6
 """Seconds without output after which a moment is over."""
-LONGEST = 10.0
+MAX_WAIT_SECONDS = 10.0
 """Longest duration of a moment in seconds."""
 
 
@@ -107,10 +107,10 @@ async def record(node, scene):
 
     async def moment():
         data = b""
-        until = time.monotonic() + LONGEST
+        until = time.monotonic() + MAX_WAIT_SECONDS
         while time.monotonic() < until:
             try:
-                data += await asyncio.wait_for(came.get(), LONGEST if not data else QUIET)
+                data += await asyncio.wait_for(came.get(), MAX_WAIT_SECONDS if not data else QUIET)
             except TimeoutError:
                 break
         return data

@@ -15,10 +15,10 @@ from pathlib import Path
 import pytest
 
 from pghalab.lab.speed import SpeedMeter
-from pghalab.lab.ssh.node import CAPTURE, COMMANDS, PROBES
+from pghalab.lab.ssh.node import COMMANDS, MAX_CAPTURED_CHARACTERS, PROBES
 from pghalab.lab.ssh.remote_process import (
-    HIGH_WATER,
-    WINDOW,
+    MAX_BUFFERED_BYTES,
+    WINDOW_BYTES,
     CommandSession,
     command_line,
     controller_run_prefix,
@@ -155,11 +155,11 @@ def test_session_buffer_is_limited():
     packet = b"x" * 32768
     while not channel.paused:
         session.data_received(packet, None)
-    assert session.buffered <= HIGH_WATER + len(packet)
+    assert session.buffered <= MAX_BUFFERED_BYTES + len(packet)
     while channel.paused:
         list(session.read())
-    assert 0 < session.buffered < HIGH_WATER
-    assert HIGH_WATER + WINDOW <= MIB
+    assert 0 < session.buffered < MAX_BUFFERED_BYTES
+    assert MAX_BUFFERED_BYTES + WINDOW_BYTES <= MIB
 
 
 async def test_run_keeps_one_mib_of_each_stream(node):
@@ -167,8 +167,8 @@ async def test_run_keeps_one_mib_of_each_stream(node):
         "head -c 3000000 /dev/zero | tr '\\0' a; head -c 3000000 /dev/zero | tr '\\0' b >&2; exit 7"
     )
     assert result.exit_status == 7
-    assert result.stdout == "a" * CAPTURE
-    assert result.stderr == "b" * CAPTURE
+    assert result.stdout == "a" * MAX_CAPTURED_CHARACTERS
+    assert result.stderr == "b" * MAX_CAPTURED_CHARACTERS
 
 
 async def test_sessions_on_a_node_are_bounded(node, machine, tmp_path):

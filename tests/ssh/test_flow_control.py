@@ -4,12 +4,12 @@ import asyncio
 
 import pytest
 
-from pghalab.lab.ssh.remote_process import HIGH_WATER, WINDOW
+from pghalab.lab.ssh.remote_process import MAX_BUFFERED_BYTES, WINDOW_BYTES
 
 PIECE = 4096
 """Bytes that a terminal passes on at once."""
 PIECES = 200
-MOST_BUFFERED = HIGH_WATER + 4 * WINDOW
+MAX_BUFFERED = MAX_BUFFERED_BYTES + 4 * WINDOW_BYTES
 
 
 class EndlessProgram:
@@ -58,7 +58,7 @@ async def test_shell_buffers_a_limited_amount_of_output(node, program):
     await done.wait()
     listening.cancel()
     await shell.close()
-    assert max(buffered) < MOST_BUFFERED
+    assert max(buffered) < MAX_BUFFERED
 
 
 async def test_command_buffers_a_limited_amount_of_output(node, program):
@@ -67,7 +67,7 @@ async def test_command_buffers_a_limited_amount_of_output(node, program):
     async for output in events:
         await let_others_run()
         taken += len(output.text)
-        assert program.printed - taken < MOST_BUFFERED
-        if taken > 20 * HIGH_WATER:
+        assert program.printed - taken < MAX_BUFFERED
+        if taken > 20 * MAX_BUFFERED_BYTES:
             break
     await events.aclose()

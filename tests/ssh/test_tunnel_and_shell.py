@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from pghalab.lab.ssh.connection import ConnectionTimeouts
-from pghalab.lab.ssh.node import SHELLS
+from pghalab.lab.ssh.node import MAX_SHELLS
 from pghalab.lab.ssh.shell import LEAVE_KEY
 from pghalab.lab.types import LabError, Output
 from tests.children import ON_ITS_TERMINAL
@@ -138,8 +138,8 @@ async def test_shell_has_the_given_terminal_size(node, machine):
 
 
 async def test_shells_have_their_own_sessions(node):
-    shells = [await node.shell("root", (80, 24)) for _ in range(SHELLS)]
-    with pytest.raises(LabError, match=f"{SHELLS} shells are already open"):
+    shells = [await node.shell("root", (80, 24)) for _ in range(MAX_SHELLS)]
+    with pytest.raises(LabError, match=f"{MAX_SHELLS} shells are already open"):
         await node.shell("root", (80, 24))
     # A stop works beside them.
     events = node.stream("echo $$; exec sleep 1000")

@@ -172,7 +172,7 @@ async def test_errors_are_shown_and_logged(folder, monkeypatch, caplog):
 
 async def test_second_console_is_read_only_until_the_first_one_closes(folder, monkeypatch):
     monkeypatch.setattr(session_module, "CONTROL_INTERVAL", 0.01)
-    monkeypatch.setattr(session_module, "TAKEOVER_WINDOW", 0.0)
+    monkeypatch.setattr(session_module, "TAKEOVER_WINDOW_SECONDS", 0.0)
     console = Console(folder, driver="The lab is controlled by process 4711.")
     async with console.app.run_test(size=(120, 40)) as pilot:
         screen = await at_step(console, pilot, "second-start")

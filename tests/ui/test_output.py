@@ -15,7 +15,7 @@ from pghalab.screens import text_viewer
 from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.screens.text_viewer import LogScreen
 from pghalab.session.live_run import LiveRun
-from pghalab.session.output_buffer import SHOWN_LINES
+from pghalab.session.output_buffer import MAX_SHOWN_LINES
 from pghalab.widgets.lesson.output import OutputView
 from tests.ui import views
 from tests.ui.console import Console, at_step, opened, shown, until
@@ -51,7 +51,7 @@ async def test_output_is_shown_as_text_and_its_log_is_whole(folder):
         await pilot.press("r")
         await until(pilot, lambda: "✓ done" in shown(console) and "1003 lines in the middle not kept" in shown(console))
         lines = screen.query_one(OutputView).text.splitlines()
-        assert len(lines) == SHOWN_LINES + 1 and lines[0] == "host all [all] 0/0 [/foo]"
+        assert len(lines) == MAX_SHOWN_LINES + 1 and lines[0] == "host all [all] 0/0 [/foo]"
         assert "\x1b" not in "".join(lines) and "\x07" not in "".join(lines)
         await pilot.press("l")
         await until(pilot, lambda: isinstance(console.app.screen, LogScreen))

@@ -135,7 +135,7 @@ async def test_notes_wait_for_a_console_that_was_closed(folder, monkeypatch):
             host.shows(STATUS)
             await until(pilot, lambda: "Say: one" in shown(app))
             with monkeypatch.context() as patch:
-                patch.setattr(notes, "SILENCE", 0.0)
+                patch.setattr(notes, "MAX_SILENCE_SECONDS", 0.0)
                 await until(pilot, lambda: "No response from the console" in shown(app))
         await until(pilot, lambda: "Console closed" in shown(app))
         assert "Say: one" in shown(app), "the last notes can still be read"

@@ -6,7 +6,7 @@ import pytest
 
 from pghalab.lab.types import CommandResult, Output
 from pghalab.screens.base import ActivityLine
-from pghalab.session.steps.stage_work import ENTER_PAUSE
+from pghalab.session.steps.stage_work import ENTER_PAUSE_SECONDS
 from pghalab.widgets.lesson.stage_line import StageLine
 from tests.fake_lab.shop_lesson import SHOP, write_shop
 from tests.fake_lab.staged_lesson import LESSON, play_on
@@ -97,7 +97,7 @@ async def test_enter_by_habit_does_not_run_the_next_command(shop):
         await until(pilot, lambda: progress(shop) == "✓ Fill the shop · read the step, then press Enter")
         await pilot.press("enter")
         assert ran(shop) == ["open", "fill"] and not session.task_runner.busy
-        now[0] += ENTER_PAUSE
+        now[0] += ENTER_PAUSE_SECONDS
         await pilot.press("enter")
         await until(pilot, lambda: session.state.is_done("kill"))
 

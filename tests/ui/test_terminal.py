@@ -14,7 +14,7 @@ from textual.widgets import Input
 
 from pghalab.terminal import engine
 from pghalab.widgets.shell import terminal
-from pghalab.widgets.shell.terminal import MAX_BACKLOG, TerminalView
+from pghalab.widgets.shell.terminal import MAX_BACKLOG_BYTES, TerminalView
 from tests.ui.console import until
 
 COLUMNS = 40
@@ -306,10 +306,10 @@ async def test_reader_waits_for_a_large_backlog(monkeypatch):
 
         reading = asyncio.ensure_future(read())
         await until(pilot, reading.done)
-        assert most <= MAX_BACKLOG
+        assert most <= MAX_BACKLOG_BYTES
         await until(pilot, lambda: "99999" in shown(app))
         # A removed view ends the wait, here of a terminal that draws nothing.
-        monkeypatch.setattr(terminal, "MAX_FEEDING", 0.0)
+        monkeypatch.setattr(terminal, "MAX_FEEDING_SECONDS", 0.0)
         app.view.feed(data)
         waits = app.view.receive(b"x")
         assert waits is not None

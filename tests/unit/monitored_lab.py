@@ -35,8 +35,8 @@ class MonitoredLab(Wired):
         self._changed = asyncio.Event()
         monkeypatch.setattr(monitor, "ETCD_EVERY", 0.02)
         monkeypatch.setattr(monitor, "PATRONI_EVERY", 0.02)
-        monkeypatch.setattr(monitor, "RESTART_AFTER", 0.02)
-        monkeypatch.setattr(polling, "FIRST_RETRY", 0.02)
+        monkeypatch.setattr(monitor, "RESTART_AFTER_SECONDS", 0.02)
+        monkeypatch.setattr(polling, "FIRST_RETRY_SECONDS", 0.02)
         monkeypatch.setattr(monitor, "POSTGRES_EVERY", 0.02)
 
     async def fetch_endpoint(self, node):

@@ -18,7 +18,7 @@ from pghalab.course.checks.output import PatternError, search_text
 from pghalab.course.events import StepStarted
 from pghalab.course.journal import Journal, storage
 from pghalab.course.progress.progress import Progress
-from pghalab.course.reading.loader import LESSONS_FOLDER, MOST_LESSONS, load_course
+from pghalab.course.reading.loader import LESSONS_FOLDER, MAX_LESSONS, load_course
 from pghalab.lab.host import files, log_file, paths
 from pghalab.lab.settings import load_settings
 from pghalab.lab.ssh.keys import KEY_NAME, PinnedHostKeys, ensure_console_key
@@ -93,7 +93,7 @@ def test_folder_without_lessons_is_reported(tmp_path, capsys):
 
 
 def test_number_of_lessons_is_limited(tmp_path):
-    for number in range(MOST_LESSONS + 1):
+    for number in range(MAX_LESSONS + 1):
         (tmp_path / f"{number:04}-a.md").touch()
     assert "more than 200 lessons" in str(load_course(tmp_path).problems)
 
@@ -114,7 +114,7 @@ def test_random_lesson_text_raises_no_exception(tmp_path):
 
 
 async def test_slow_pattern_times_out_without_blocking(monkeypatch):
-    monkeypatch.setattr(output, "TIME", 0.3)
+    monkeypatch.setattr(output, "MAX_MATCH_SECONDS", 0.3)
     ticks = 0
 
     async def beat():
@@ -222,7 +222,7 @@ def test_damaged_journal_lines_are_skipped(tmp_path):
 
 
 def test_journal_size_is_limited(tmp_path, monkeypatch):
-    monkeypatch.setattr(storage, "LONGEST", 500)
+    monkeypatch.setattr(storage, "MAX_LINE_BYTES", 500)
     journal = Journal(tmp_path, limit=2_000)
     for number in range(100):
         journal.append(StepStarted(f"s{number}", "A"))
@@ -235,7 +235,7 @@ def test_journal_size_is_limited(tmp_path, monkeypatch):
 
 
 def test_size_of_step_logs_is_limited(tmp_path, monkeypatch):
-    monkeypatch.setattr(storage, "LOGS_SIZE", 5_000)
+    monkeypatch.setattr(storage, "MAX_TOTAL_LOG_BYTES", 5_000)
     journal = Journal(tmp_path)
     for number in range(10):
         with journal.log(f"step-{number}") as log:

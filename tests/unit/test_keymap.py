@@ -14,7 +14,7 @@ from pghalab.cli import main
 from pghalab.keymap import NO_KEY, format_key, keys_of, load, normalize_key, parse
 from pghalab.lab.host import user_settings
 from pghalab.lab.host.paths import user_settings_file
-from pghalab.lab.host.user_settings import MOST_LINES, InvalidSetting
+from pghalab.lab.host.user_settings import MAX_LINES, InvalidSetting
 from tests.paths import DATA
 
 VITAL = (
@@ -201,7 +201,7 @@ def test_screens_without_overlap_share_keys() -> None:
         (keymap('lesson.run = "f10"', 'lesson.run = "f10"'), "line 2 already sets lesson.run"),
         (keymap('lesson.run = "f9, f10, f11, f12, f13, f14"'), "5 keys at most"),
         (keymap("a = " + "[" * 50_000), "not of the form"),
-        ("[keymap]\n" + "\n" * MOST_LINES + 'lesson.run = "f9"', "only the first"),
+        ("[keymap]\n" + "\n" * MAX_LINES + 'lesson.run = "f9"', "only the first"),
         (keymap("\x1b[2Jevil\u202e = 1"), "not of the form"),
     ],
 )

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from pghalab.redact import LONGEST, MARK, MAX_LINE, OVERLAP, Secrets, StreamRedactor
+from pghalab.redact import MARK, MAX_LINE_CHARACTERS, MAX_SECRET_CHARACTERS, OVERLAP_CHARACTERS, Secrets, StreamRedactor
 from tests.paths import ROOT
 from tests.shipped import shipped_course
 
@@ -128,23 +128,23 @@ def test_stream_is_redacted_like_the_whole_text():
         assert "".join([*told, stream.close()]) == whole, seed
 
 
-@pytest.mark.parametrize("before", [0, MAX_LINE - 5, 3 * MAX_LINE])
+@pytest.mark.parametrize("before", [0, MAX_LINE_CHARACTERS - 5, 3 * MAX_LINE_CHARACTERS])
 @pytest.mark.parametrize("secret", ["password=hunter2", f"x={OWN}"])
 def test_long_line_is_redacted_in_parts(before, secret):
     stream = StreamRedactor(Secrets([OWN]))
-    line = "." * before + f" {secret} " + "." * 4 * MAX_LINE
+    line = "." * before + f" {secret} " + "." * 4 * MAX_LINE_CHARACTERS
     told = ""
     held = 0
     for at in range(0, len(line), 997):
         told += stream.feed(line[at : at + 997])
         held = max(held, min(len(line), at + 997) - len(told))
-    assert held <= MAX_LINE + OVERLAP + 997
+    assert held <= MAX_LINE_CHARACTERS + OVERLAP_CHARACTERS + 997
     assert told + stream.close() == line.replace("hunter2", MARK).replace(OWN, MARK)
 
 
 def test_endless_secret_is_removed():
     stream = StreamRedactor(Secrets())
-    told = stream.feed("password=") + "".join(stream.feed("x" * 1000) for _ in range(3 * LONGEST // 1000))
+    told = stream.feed("password=") + "".join(stream.feed("x" * 1000) for _ in range(3 * MAX_SECRET_CHARACTERS // 1000))
     assert told == "password=(removed)"
     assert stream.feed("xx yy\n") == " yy\n"
 

@@ -13,9 +13,9 @@ from pghalab.classroom.consoles.console_process import ConsoleProcess
 
 log = logging.getLogger(__name__)
 
-MAX_UNSENT = 2_000_000
+MAX_UNSENT_BYTES = 2_000_000
 """Bytes of output that may wait for a browser. A slower one gets the whole screen again instead."""
-WRITE_TIMEOUT = 20.0
+WRITE_TIMEOUT_SECONDS = 20.0
 """Seconds after which a browser that reads nothing is disconnected."""
 MIN_SIZE = (20, 5)
 """The columns and rows of the smallest console."""
@@ -60,7 +60,7 @@ class BrowserView:
 
     def write(self, output: bytes) -> None:
         """Show output of the console."""
-        if len(self._output) + len(output) > MAX_UNSENT:
+        if len(self._output) + len(output) > MAX_UNSENT_BYTES:
             self._output.clear()
             self._needs_repaint = True
         if not self._needs_repaint:
@@ -99,7 +99,7 @@ class BrowserView:
                 output = bytes(self._output)
                 self._messages = []
                 self._output = bytearray()
-                async with asyncio.timeout(WRITE_TIMEOUT):
+                async with asyncio.timeout(WRITE_TIMEOUT_SECONDS):
                     if output:
                         await self._browser.send_bytes(output)
                     for message in messages:

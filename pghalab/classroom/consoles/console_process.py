@@ -33,7 +33,7 @@ INHERITED = (
 """The variables that a console gets from its server: what it needs to find the engine and the lab's folder."""
 CLOSE_SECONDS = 70.0
 """Seconds until a console that does not end is killed. It may have to stop a deployment first."""
-MAX_WAITING = 1_000_000
+MAX_WAITING_BYTES = 1_000_000
 """Bytes of input that may wait for the console. More is dropped, because the console hangs."""
 _MODE = re.compile(rb"\x1b\[\?(\d+)([hl])")
 _SYNCHRONIZED = b"2026"
@@ -228,7 +228,7 @@ class ConsoleProcess:
         pipe = self._process.stdin if self._process is not None else None
         if pipe is None or pipe.is_closing():
             return
-        if pipe.transport.get_write_buffer_size() > MAX_WAITING:
+        if pipe.transport.get_write_buffer_size() > MAX_WAITING_BYTES:
             log.warning("the console of %s does not read its input", self.lab)
             return
         pipe.write(AppService.encode_packet(kind, data))

@@ -33,7 +33,7 @@ log = logging.getLogger(__name__)
 
 CONSOLE_SECONDS = 10.0
 """Longest wait for a console that controls the lab. Those of a killed server need a moment to end."""
-ATTEMPTS = 3
+MAX_ATTEMPTS = 3
 """On a machine that is busy with other labs, a step or a start may miss its time limit. The next attempt continues."""
 
 

@@ -21,7 +21,7 @@ from pghalab.lab.types import LabError
 
 log = logging.getLogger(__name__)
 
-DISK_LIMIT = 3 * 1024**3
+MAX_LAB_BYTES = 3 * 1024**3
 """Bytes that a lab may take without its snapshots when the disk is full; a lab of the course takes about 1 GB."""
 
 MEASURE = "du -sc --block-size=1 /pgha /pgdata /home /root /srv /tmp /var 2>/dev/null | tail -n 1 | cut -f 1"
@@ -41,7 +41,7 @@ async def pause_large_labs(engine: Engine, labs: Collection[str]) -> dict[str, i
         if container.lab in labs and container.node and container.state == "running"
     ]
     sizes = await measure_labs(engine, nodes)
-    large = {lab: size for lab, size in sizes.items() if size > DISK_LIMIT}
+    large = {lab: size for lab, size in sizes.items() if size > MAX_LAB_BYTES}
     await lifecycle.run_all(
         engine.call(f"Pausing {node.name}", engine.pause_container, node.id) for node in nodes if node.lab in large
     )

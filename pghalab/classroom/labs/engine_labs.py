@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from contextlib import closing
 from string import ascii_lowercase
 
-from pghalab.classroom.labs.clones import ATTEMPTS, create_labs, open_lab, restore_lab
+from pghalab.classroom.labs.clones import MAX_ATTEMPTS, create_labs, open_lab, restore_lab
 from pghalab.classroom.labs.disk_guard import pause_large_labs
 from pghalab.classroom.labs.lesson_snapshots import prepare_lesson
 from pghalab.classroom.models import FIRST_GROUP, Classroom, find_group
@@ -128,13 +128,13 @@ async def _start_services(lab: str, report: Report) -> None:
     course = await asyncio.to_thread(load_course)
     async with open_lab(lab, link=True) as opened:
         runner = Runner.open(opened, state_dir(lab), course=course)
-        for attempt in range(1, ATTEMPTS + 1):
+        for attempt in range(1, MAX_ATTEMPTS + 1):
             try:
                 await runner.start_services(report)
                 return
             except LabError as error:
-                log.warning("%s, attempt %d of %d: %s", lab, attempt, ATTEMPTS, error)
-                if attempt == ATTEMPTS:
+                log.warning("%s, attempt %d of %d: %s", lab, attempt, MAX_ATTEMPTS, error)
+                if attempt == MAX_ATTEMPTS:
                     raise
 
 

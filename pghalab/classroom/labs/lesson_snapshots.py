@@ -16,7 +16,7 @@ from contextlib import asynccontextmanager, closing
 from dataclasses import replace
 from hashlib import sha256
 
-from pghalab.classroom.labs.clones import ATTEMPTS, create_labs, open_lab
+from pghalab.classroom.labs.clones import MAX_ATTEMPTS, create_labs, open_lab
 from pghalab.classroom.models import FIRST_GROUP
 from pghalab.classroom.store import class_folder
 from pghalab.course.models import Course, Lesson
@@ -32,9 +32,9 @@ from pghalab.session.lesson_start import LessonStart, return_to_start
 
 log = logging.getLogger(__name__)
 
-LONGEST_NAME = 31
+MAX_NAME_CHARACTERS = 31
 """The most characters in the name of a lab."""
-POLL = 0.5
+POLL_SECONDS = 0.5
 """Seconds between two attempts to begin, while another lesson is being prepared."""
 
 
@@ -76,13 +76,13 @@ async def _prepare(
     await create_labs([name], find_start(course, lesson.id, prepared), report_nothing)
     async with open_lab(name, course.definition, doing=COURSE, link=True) as lab:
         runner = Runner.open(lab, state_dir(name), course=course)
-        for attempt in range(1, ATTEMPTS + 1):
+        for attempt in range(1, MAX_ATTEMPTS + 1):
             try:
                 await return_to_start(lab, runner, start, _report_progress(activity, report))
                 break
             except LabError as error:
-                log.warning("attempt %d of %d: %s", attempt, ATTEMPTS, error)
-                if attempt == ATTEMPTS:
+                log.warning("attempt %d of %d: %s", attempt, MAX_ATTEMPTS, error)
+                if attempt == MAX_ATTEMPTS:
                     raise LabError(f"{activity} failed: {error}", kind=error.kind) from error
         await lab.down()
         await lab.rmvolumes()
@@ -98,7 +98,7 @@ async def _lock_preparation() -> AsyncGenerator[None, None]:
                 fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 break
             except BlockingIOError:
-                await asyncio.sleep(POLL)
+                await asyncio.sleep(POLL_SECONDS)
         yield
 
 
@@ -117,7 +117,7 @@ def _begin_at(snapshot: SnapshotInfo, course: Course, lesson_id: str) -> Snapsho
 def name_lab(lesson: str, group: str = FIRST_GROUP) -> str:
     """Return the name of the lab in which a lesson is prepared."""
     prefix = "class-lesson-" if group == FIRST_GROUP else f"class-{group}-lesson-"
-    if len(prefix + lesson) <= LONGEST_NAME and re.fullmatch(r"[a-z0-9-]+", lesson):
+    if len(prefix + lesson) <= MAX_NAME_CHARACTERS and re.fullmatch(r"[a-z0-9-]+", lesson):
         return prefix + lesson
     # The ids of other courses' lessons contain a slash.
     return prefix + sha256(lesson.encode()).hexdigest()[:16]

@@ -4,7 +4,7 @@ const BrowserSocket = window.WebSocket;
 const SILENCE = 12000; // milliseconds without data after which the connection counts as lost
 const PING_INTERVAL = 4000; // milliseconds
 const MOST_FAILURES = 3; // attempts to connect, while the page itself loads
-const LONGEST_WAIT = 5000; // milliseconds between two attempts to connect
+const MAX_WAIT_SECONDS = 5000; // milliseconds between two attempts to connect
 const TAB = Math.random().toString(36).slice(2); // tells the server which tab reconnects
 const watches = location.pathname.endsWith("/watch");
 const KEYS = {
@@ -86,7 +86,7 @@ class ConsoleSocket extends EventTarget {
     showNotice(closed || (this.#failures > MOST_FAILURES
       ? "The class answers, but the console does not connect. Does a proxy block WebSockets? Trying again…"
       : "No connection to the class. Trying again… Your commands keep running, unless the server has ended."));
-    this.#wait = Math.min(LONGEST_WAIT, this.#wait * 2 + 250);
+    this.#wait = Math.min(MAX_WAIT_SECONDS, this.#wait * 2 + 250);
     this.#timer = setTimeout(async () => {
       const status = await readStatus();
       if ([403, 410].includes(status)) {

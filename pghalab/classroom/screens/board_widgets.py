@@ -26,11 +26,11 @@ _HEALTH: dict[Health, tuple[str, str, str]] = {
 ON_PURPOSE = "◇ on purpose"
 NAME_WIDTHS = 14, 28
 """The least and the most columns of a name."""
-WIDE = 130
+MIN_WIDE_COLUMNS = 130
 """Columns from which a row has the cluster's state in full."""
-SHORT_CLUSTER = 12
+MIN_CLUSTER_COLUMNS = 12
 """The least columns for the cluster's state in one word. What the server does with a lab needs more."""
-LONGEST_BAR = 40
+MAX_BAR_COLUMNS = 40
 """Columns of the longest bar."""
 
 
@@ -60,7 +60,7 @@ def render_lessons(lessons: Sequence[LessonCount], width: int, rows: int) -> Con
         return Content("   ").join(parts)
     titles = [f"{lesson.number:>3} {one_line(lesson.title)}" for lesson in lessons]
     longest = min(max(map(len, titles)), width // 2)
-    room = min(LONGEST_BAR, width - longest - 6)
+    room = min(MAX_BAR_COLUMNS, width - longest - 6)
     return Content("\n").join(
         Content.assemble(
             plain(title[:longest].ljust(longest)),
@@ -93,13 +93,13 @@ class Columns:
         """Return the columns for these rows on a screen."""
         least, most = NAME_WIDTHS
         name = min(most, max([least, *(cell_len(one_line(row.name)) for row in rows)]))
-        room = max(0, width - name - _FIXED)
-        full = width >= WIDE
-        cluster = room // 2 if full else min(room // 2, max(SHORT_CLUSTER, room // 3))
+        room = max(0, width - name - _FIXED_COLUMNS)
+        full = width >= MIN_WIDE_COLUMNS
+        cluster = room // 2 if full else min(room // 2, max(MIN_CLUSTER_COLUMNS, room // 3))
         return cls(name, room - cluster, cluster, full)
 
 
-_FIXED = 2 + 5 + 4 + 4 + 4 + 6 + 7
+_FIXED_COLUMNS = 2 + 5 + 4 + 4 + 4 + 6 + 7
 """Columns of the mark, the place, the four numbers, and the gaps."""
 
 
@@ -199,7 +199,7 @@ def render_poll(poll: Poll) -> Content:
     most = max((option.votes for option in poll.options), default=0)
     for option in poll.options:
         mark = ("✓ ", OK) if option.right else ("  ", "")
-        votes = Content.assemble(f"{option.votes:>3} ", _bar(option.votes, most, LONGEST_BAR))
+        votes = Content.assemble(f"{option.votes:>3} ", _bar(option.votes, most, MAX_BAR_COLUMNS))
         lines.append(Content.assemble(mark, paragraph(option.text), "\n    ", votes))
     if poll.estimates:
         lines.append(format_estimates(poll.estimates, "Estimates: "))

@@ -13,7 +13,7 @@ from textual.content import Content
 from textual.screen import ModalScreen
 from textual.widgets import Button, Input, Static
 
-from pghalab.classroom.status.reporter import LONGEST_NOTICE
+from pghalab.classroom.status.reporter import MAX_NOTICE_CHARACTERS
 from pghalab.lab.types import LabError
 from pghalab.screens.dialogs import BOX_CSS, FormDialog
 from pghalab.theme import ACCENT, BAD, QUIET
@@ -95,7 +95,7 @@ class MessageDialog(FormDialog[str]):
         """Create the input and two buttons."""
         with Vertical(classes="box"):
             yield Static(plain(f"Message to {self._to}", "bold"))
-            yield Input(placeholder="for example: We continue at two", max_length=LONGEST_NOTICE, compact=True)
+            yield Input(placeholder="for example: We continue at two", max_length=MAX_NOTICE_CHARACTERS, compact=True)
             yield from self.compose_buttons("Send", "class-message.send")
 
     @on(Input.Submitted)

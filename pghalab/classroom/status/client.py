@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from pghalab.classroom.status.messages import LONGEST_TEXT, NAME, LabProblem, ParticipantStatus
+from pghalab.classroom.status.messages import MAX_TEXT_CHARACTERS, NAME, LabProblem, ParticipantStatus
 from pghalab.codec import from_json, to_json
 from pghalab.lab.host.json_lines import JsonLines, keep_connected
 from pghalab.lab.types import LabError
@@ -64,10 +64,10 @@ class StatusClient:
             async for message in console:
                 match message:
                     case {"status": dict(data)}:
-                        self._on_status(from_json(ParticipantStatus, data, LONGEST_TEXT))
+                        self._on_status(from_json(ParticipantStatus, data, MAX_TEXT_CHARACTERS))
                     case {"problems": list(data)}:
                         if self._diagnosis is not None and not self._diagnosis.done():
-                            self._diagnosis.set_result(from_json(tuple[LabProblem, ...], data, LONGEST_TEXT))
+                            self._diagnosis.set_result(from_json(tuple[LabProblem, ...], data, MAX_TEXT_CHARACTERS))
                     case _:
                         raise ValueError("unexpected message from the console")
         finally:

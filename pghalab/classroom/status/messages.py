@@ -14,7 +14,7 @@ from pghalab.cluster.health import Health
 
 NAME = "class"
 """The server's name at the control socket."""
-LONGEST_TEXT = 5000
+MAX_TEXT_CHARACTERS = 5000
 """Characters of a text, and entries of a list, that both ends accept."""
 
 

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from pghalab.classroom.status.messages import LONGEST_TEXT, Answer, LabProblem, ParticipantStatus, UndoneStep
+from pghalab.classroom.status.messages import MAX_TEXT_CHARACTERS, Answer, LabProblem, ParticipantStatus, UndoneStep
 from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.health import Health, judge_health
 from pghalab.codec import from_json, to_json
@@ -30,7 +30,7 @@ UPDATE_INTERVAL = 1.0
 """Seconds between two checks whether the status has changed."""
 NOTICE_SECONDS = 60.0
 """Seconds for which a message from the instructor is shown."""
-LONGEST_NOTICE = 1000
+MAX_NOTICE_CHARACTERS = 1000
 """Characters of a message."""
 _log = logging.getLogger(__name__)
 
@@ -141,10 +141,10 @@ class StatusReporter:
         match message:
             case {"last": last}:
                 if last is not None and not self._has_served:
-                    self._restore(from_json(ParticipantStatus, last, LONGEST_TEXT))
+                    self._restore(from_json(ParticipantStatus, last, MAX_TEXT_CHARACTERS))
                 self._has_served = True
             case {"notice": str(text)} if text:
-                notice = f"Message from the instructor:\n{clean(text)[:LONGEST_NOTICE]}"
+                notice = f"Message from the instructor:\n{clean(text)[:MAX_NOTICE_CHARACTERS]}"
                 self._session.bus.publish(Noticed(notice, seconds=NOTICE_SECONDS))
             case {"help": True}:
                 self.ask_for_help()

@@ -23,7 +23,7 @@ IMAGES_LABEL = "pghalab.images"
 """The names of the images that the machines need."""
 SECRET_FILE = Path("/run/secrets") / SERVICE
 SOCKET = "/var/run/docker.sock"
-SECOND = 10**9
+NANOSECONDS_PER_SECOND = 10**9
 """The engine counts nanoseconds."""
 CLOSE_SECONDS = 100
 """Seconds that a server has to close its consoles before the engine kills it."""
@@ -89,7 +89,7 @@ async def find_other_nodes(engine: Engine) -> list[SwarmNode]:
                 kind="not-running",
             )
         resources = node["Description"]["Resources"]
-        size = {"MemTotal": resources["MemoryBytes"], "NCPU": resources["NanoCPUs"] / SECOND}
+        size = {"MemTotal": resources["MemoryBytes"], "NCPU": resources["NanoCPUs"] / NANOSECONDS_PER_SECOND}
         others.append(SwarmNode(node["ID"], name, leader or status["Addr"], size))
     if not others:
         raise LabError(
@@ -140,12 +140,12 @@ def _create(api: Any, classroom: Classroom, image: str, nodes: str) -> None:
             Mount(STATE_FOLDER, SERVICE, type="volume", labels=LABELS),
         ],
         secrets=[SecretReference(secret, SERVICE)],
-        stop_grace_period=CLOSE_SECONDS * SECOND,
+        stop_grace_period=CLOSE_SECONDS * NANOSECONDS_PER_SECOND,
     )
     template = TaskTemplate(
         container,
         # A server that has deleted its labs ends with success.
-        restart_policy=RestartPolicy("on-failure", delay=RESTART_SECONDS * SECOND),
+        restart_policy=RestartPolicy("on-failure", delay=RESTART_SECONDS * NANOSECONDS_PER_SECOND),
         # The nodes' sshd listens on the machine's 127.0.0.1.
         networks=[NetworkAttachmentConfig("host")],
         placement=Placement([f"node.id!={read_node_id(api.info())}"]),

@@ -12,7 +12,7 @@ import aiohttp
 
 from pghalab.classroom.address import machine_address
 from pghalab.classroom.board import ClassSnapshot
-from pghalab.classroom.board_server import LONGEST_TEXT, Command
+from pghalab.classroom.board_server import MAX_TEXT_CHARACTERS, Command
 from pghalab.classroom.models import Classroom, Machine, Participant
 from pghalab.codec import from_json, to_json
 from pghalab.lab.types import LabError
@@ -23,7 +23,7 @@ SILENT_SECONDS = 40.0
 """Seconds without any event after which the connection is lost: the other machine sends one every 15 s."""
 ANSWER_SECONDS = 60.0
 """Seconds for the answer to a command. A diagnosis takes longest."""
-MAX_EVENT = 16 * 1024**2
+MAX_EVENT_BYTES = 16 * 1024**2
 """Bytes of an event."""
 log = logging.getLogger(__name__)
 
@@ -65,13 +65,13 @@ class MachineClient:
     async def _read_snapshots(self) -> AsyncGenerator[ClassSnapshot, None]:
         timeout = aiohttp.ClientTimeout(total=None, sock_connect=ANSWER_SECONDS, sock_read=SILENT_SECONDS)
         async with (
-            aiohttp.ClientSession(timeout=timeout, read_bufsize=MAX_EVENT) as session,
+            aiohttp.ClientSession(timeout=timeout, read_bufsize=MAX_EVENT_BYTES) as session,
             session.get(f"{self._address}events", raise_for_status=True) as events,
         ):
             async for line in events.content:
                 if line.startswith(b"data: "):
                     data = json.loads(line.removeprefix(b"data: "))
-                    yield from_json(ClassSnapshot, data, LONGEST_TEXT)
+                    yield from_json(ClassSnapshot, data, MAX_TEXT_CHARACTERS)
 
     async def join(self, name: str) -> Participant | None:
         """Return the place of a new participant; None if there is none. Raises LabError."""

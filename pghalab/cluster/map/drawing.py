@@ -9,7 +9,7 @@ from typing import Final
 from pghalab.cluster.map import legend
 from pghalab.cluster.map.canvas import Canvas
 from pghalab.cluster.map.machines import (
-    FIRST_ROW,
+    MAX_FIRST_ROW_MACHINES,
     NO_MACHINE,
     POWER_OFF,
     SHORT_TEXTS,
@@ -24,7 +24,7 @@ from pghalab.cluster.tables import Cell, Line, Tone, format_cell, measure_line
 from pghalab.cluster.write_status import is_down
 from pghalab.text import one_line, truncate
 
-LEAST_WIDTH: Final = 38
+MIN_MAP_COLUMNS: Final = 38
 """In fewer columns, only the strip can be read."""
 _ARROWS: Final[Mapping[str, tuple[str, str, Tone]]] = {
     "streaming": ("▲", "▼", "ok"),
@@ -49,13 +49,13 @@ class _Size:
 
     @property
     def total(self) -> int:
-        return FIRST_ROW * (self.width + self.gap) - self.gap
+        return MAX_FIRST_ROW_MACHINES * (self.width + self.gap) - self.gap
 
 
 _SMALL: Final = _Size(18, 5, 1)
 _LARGE: Final = (_Size(32, 10, 4), _Size(26, 7, 2))
 """The largest sizes. A narrower screen gets narrower boxes."""
-_LEAST_LARGE: Final = 22
+_MIN_LARGE_BOX_COLUMNS: Final = 22
 """The width of a box that has room for its source."""
 
 
@@ -81,8 +81,8 @@ def draw_map(cluster: ClusterState, width: int, height: int = 0, overlay: Overla
 def lay_out_map(cluster: ClusterState, width: int, height: int, overlay: Overlay | None) -> MapLayout:
     """Return the lines of `draw_map`, and where the nodes are."""
     for size in (*_LARGE, _SMALL):
-        size = replace(size, width=min(size.width, (width + size.gap) // FIRST_ROW - size.gap))
-        if size.is_large and (size.width < _LEAST_LARGE or not height):
+        size = replace(size, width=min(size.width, (width + size.gap) // MAX_FIRST_ROW_MACHINES - size.gap))
+        if size.is_large and (size.width < _MIN_LARGE_BOX_COLUMNS or not height):
             continue
         if overlay is None:
             drawing = _Drawing(cluster, list_rows(cluster), size, width)
@@ -333,10 +333,10 @@ class _OverlaidDrawing(_Drawing):
         for has_labels, brief in ((True, False), (False, False), (False, True)):
             members = {name: self._describe_member(name, has_label=has_labels) for name in names}
             state = (Cell(" "), legend.describe_etcd(self._cluster, brief=brief))
-            if legend.LABEL + sum(map(measure_line, (*members.values(), state))) <= self._size.total:
+            if legend.LABEL_COLUMNS + sum(map(measure_line, (*members.values(), state))) <= self._size.total:
                 break
         self._canvas.write(0, y, legend.ETCD_LABEL)
-        x = legend.LABEL
+        x = legend.LABEL_COLUMNS
         for name, member in members.items():
             self._canvas.write(x, y, *member)
             end = x + measure_line(member)
@@ -350,7 +350,7 @@ class _OverlaidDrawing(_Drawing):
             return (mark, Cell(" "))
         is_selected = name == self._overlay.selected
         edge = Cell("┃" if is_selected else " ", bold=is_selected)
-        cells = [mark, Cell(f" {shorten_name(name, legend.LONGEST_NAME)}", bold=is_selected)]
+        cells = [mark, Cell(f" {shorten_name(name, legend.MAX_NAME_CHARACTERS)}", bold=is_selected)]
         if has_label and (label := self._overlay.labels.get(name)):
             cells.append(Cell(f" {label}", "bad", bold=True))
         return (edge, *cells, edge)

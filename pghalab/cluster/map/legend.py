@@ -13,11 +13,11 @@ from pghalab.cluster.write_status import describe_writes, is_down, name_writer
 from pghalab.cluster.writers import HISTORY_SECONDS
 from pghalab.text import format_count, one_line, truncate
 
-LABEL: Final = 5
+LABEL_COLUMNS: Final = 5
 """The columns of `shop`, `etcd` and `key`, with the space after them."""
 ETCD_LABEL: Final = Cell("etcd ", bold=True)
-LONGEST_NAME: Final = 12
-LONGEST_BAR: Final = 30
+MAX_NAME_CHARACTERS: Final = 12
+MAX_BAR_COLUMNS: Final = 30
 DEFAULT_TTL: Final = 30
 """Patroni's default."""
 
@@ -38,8 +38,8 @@ def draw_shop(
             return []
         cell = Cell(status.text, "quiet") if status.tone == "ok" else replace(status, bold=False)
         return [(cell,)]
-    names = [truncate(name_writer(writer), LONGEST_NAME) for writer in writers]
-    label = max(LABEL - 1, *map(len, names)) + 1
+    names = [truncate(name_writer(writer), MAX_NAME_CHARACTERS) for writer in writers]
+    label = max(LABEL_COLUMNS - 1, *map(len, names)) + 1
     # With several arrows, only the name tells which is whose.
     facts = [_describe_writer(writer, names_server=names_server or len(writers) > 1) for writer in writers]
     # The strip keeps its length when the shop goes down.
@@ -119,7 +119,7 @@ def _describe_quorum(view: EtcdView, *, brief: bool) -> Cell:
 def draw_key(cluster: ClusterState, width: int) -> Line:
     """Return the holder of the leader key, and its countdown if it is not renewed; empty without a cluster."""
     view = cluster.patroni.value
-    label = Cell("key".ljust(LABEL), bold=True)
+    label = Cell("key".ljust(LABEL_COLUMNS), bold=True)
     if view is None or not view.exists:
         return ()
     if cluster.patroni.error:
@@ -130,7 +130,7 @@ def draw_key(cluster: ClusterState, width: int) -> Line:
     if view.lease_left is None:
         return (*holder, Cell(" holds the leader key", "quiet"))
     ttl = max(view.ttl or DEFAULT_TTL, view.lease_left, 1)
-    length = max(0, min(width - measure_line(holder) - len(f"  expires in {ttl} s"), LONGEST_BAR))
+    length = max(0, min(width - measure_line(holder) - len(f"  expires in {ttl} s"), MAX_BAR_COLUMNS))
     left = round(length * view.lease_left / ttl)
     bar = (Cell(f" {'█' * left}", "warn"), Cell("░" * (length - left), "quiet")) if length else ()
     return (*holder, *bar, Cell(f" expires in {view.lease_left} s", "warn", bold=True))
@@ -155,8 +155,8 @@ def draw_keys(cluster: ClusterState, width: int) -> list[Line]:
 
 def _draw_leader(label: str, scope: str, leader: str | None, width: int) -> Line:
     holder = Cell(leader, "accent", "star") if leader else Cell("no leader", "bad", bold=True)
-    room = max(1, width - LABEL - len(": ") - measure_line((holder,)))
-    return (Cell(label.ljust(LABEL), bold=True), Cell(f"{truncate(one_line(scope), room)}: ", "quiet"), holder)
+    room = max(1, width - LABEL_COLUMNS - len(": ") - measure_line((holder,)))
+    return (Cell(label.ljust(LABEL_COLUMNS), bold=True), Cell(f"{truncate(one_line(scope), room)}: ", "quiet"), holder)
 
 
 def list_notes(cluster: ClusterState) -> list[Line]:

@@ -10,11 +10,11 @@ from pghalab.cluster.models import ClusterState, NodeHealth, PatroniMember
 from pghalab.cluster.primaries import find_writers
 from pghalab.cluster.tables import Cell, Tone, format_size
 
-FIRST_ROW: Final = 3
+MAX_FIRST_ROW_MACHINES: Final = 3
 """The most machines in the first row. Further servers are in the second."""
-SECOND_ROW: Final = 2
+MAX_SECOND_ROW_MACHINES: Final = 2
 """The most machines in the second row. Further ones are only in the tables."""
-NOTABLE_LAG: Final = 100_000
+MIN_SHOWN_LAG_BYTES: Final = 100_000
 """Bytes from which a lag is shown. The servers are asked at different moments, which looks like a small lag."""
 NOTHING: Final = Cell("")
 NO_MACHINE: Final = Cell("no machine", "quiet")
@@ -77,11 +77,11 @@ class Link:
 def list_rows(cluster: ClusterState) -> list[list[Machine]]:
     """Return the rows of machines: the servers, and the other nodes while they have a database or no server has one."""
     rows = cluster.nodes.value or ()
-    servers = rows[: min(cluster.data_nodes, FIRST_ROW)]
+    servers = rows[: min(cluster.data_nodes, MAX_FIRST_ROW_MACHINES)]
     others = rows[len(servers) :]
     in_use = [row for row in others if row.postgres != "none" or row.patroni != "none"]
     if in_use or not any(_has_database(row, cluster) for row in servers):
-        shown = [*in_use, *(row for row in others if row not in in_use)][:SECOND_ROW]
+        shown = [*in_use, *(row for row in others if row not in in_use)][:MAX_SECOND_ROW_MACHINES]
         others = tuple(row for row in others if row in shown)
     else:
         others = ()
@@ -253,6 +253,6 @@ def _describe_standby(row: NodeHealth, member: PatroniMember | None, cluster: Cl
     if state != "streaming":
         return Cell("waiting", "warn")
     lag = None if member is None else member.replay_lag
-    if lag is not None and lag >= NOTABLE_LAG:
+    if lag is not None and lag >= MIN_SHOWN_LAG_BYTES:
         return Cell(f"lag {format_size(lag)}", "warn")
     return Cell("streaming", "ok")

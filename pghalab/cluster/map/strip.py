@@ -7,11 +7,11 @@ from dataclasses import replace
 from pghalab.cluster.map import legend
 from pghalab.cluster.map.canvas import Canvas
 from pghalab.cluster.map.drawing import describe_missing, shorten_name
-from pghalab.cluster.map.machines import FIRST_ROW, SHORT_TEXTS, Link, Machine, list_links, list_rows
+from pghalab.cluster.map.machines import MAX_FIRST_ROW_MACHINES, SHORT_TEXTS, Link, Machine, list_links, list_rows
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.tables import Cell, Line, measure_line
 
-LONGEST_NAME = 8
+MAX_NAME_CHARACTERS = 8
 
 
 def draw_strip(cluster: ClusterState, width: int) -> tuple[Line, ...]:
@@ -19,7 +19,7 @@ def draw_strip(cluster: ClusterState, width: int) -> tuple[Line, ...]:
     if (missing := describe_missing(cluster)) is not None:
         return ((missing,),)
     canvas = Canvas(width)
-    column = width // FIRST_ROW
+    column = width // MAX_FIRST_ROW_MACHINES
     writers = legend.list_writers(cluster)
     share = width // max(1, len(writers))
     if writers:
@@ -35,7 +35,7 @@ def draw_strip(cluster: ClusterState, width: int) -> tuple[Line, ...]:
         for index, machine in enumerate(row):
             canvas.write(index * column, y, *_describe_machine(machine, links.get(machine.name), column - 1))
     if len(rows) > 1:
-        canvas.write((FIRST_ROW - 1) * column, first + 1, *legend.draw_etcd(cluster, brief=True))
+        canvas.write((MAX_FIRST_ROW_MACHINES - 1) * column, first + 1, *legend.draw_etcd(cluster, brief=True))
     else:
         canvas.write(0, first + 1, *legend.draw_etcd(cluster, brief=True))
         notes = legend.list_notes(cluster)
@@ -49,10 +49,10 @@ def draw_strip(cluster: ClusterState, width: int) -> tuple[Line, ...]:
 
 def _describe_machine(machine: Machine, link: Link | None, width: int) -> Line:
     """Return `pgha1 ★ leader` or `pgha2 ← pgha1 replica`. A problem of the database comes before the role."""
-    words = [Cell(shorten_name(machine.name, LONGEST_NAME), bold=True), machine.star]
+    words = [Cell(shorten_name(machine.name, MAX_NAME_CHARACTERS), bold=True), machine.star]
     if link is not None:
         arrow = Cell("←", "ok") if link.state in ("streaming", "copying") else Cell("⇠", "warn")
-        words += [arrow, Cell(shorten_name(link.source, LONGEST_NAME))]
+        words += [arrow, Cell(shorten_name(link.source, MAX_NAME_CHARACTERS))]
     role = replace(machine.role, text=SHORT_TEXTS.get(machine.role.text, machine.role.text))
     trouble = [machine.database] if machine.database.tone in ("warn", "bad") else []
     for more in ([role, *trouble], trouble or [role], []):

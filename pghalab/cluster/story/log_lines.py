@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Final
 
-MAX_LINE_CHARS: Final = 4000
+MAX_LINE_CHARACTERS: Final = 4000
 """A longer line is dropped. Cutting it could leave a part of a secret, which would not be recognised."""
 MAX_DISORDER_SECONDS: Final = 2.0
 """Patroni's threads can write their lines slightly out of order. A line that is older than this was read before."""
@@ -53,8 +53,8 @@ class LogParser:
     def feed(self, text: str, now: float) -> list[LogLine]:
         """Return the new messages that this piece completes. It has arrived at `now`."""
         *rows, unfinished = (self._unfinished + text).split("\n")
-        self._unfinished = unfinished[: MAX_LINE_CHARS + 1]
-        lines = [self._parse(row, now) for row in rows if len(row) <= MAX_LINE_CHARS]
+        self._unfinished = unfinished[: MAX_LINE_CHARACTERS + 1]
+        lines = [self._parse(row, now) for row in rows if len(row) <= MAX_LINE_CHARACTERS]
         return [line for line in lines if line is not None]
 
     def _parse(self, row: str, now: float) -> LogLine | None:

@@ -14,7 +14,7 @@ from pghalab.cluster.story.reasons import add_reason, explain_waiting
 from pghalab.redact import Secrets
 from pghalab.text import one_line, truncate
 
-MAX_EVIDENCE_CHARS: Final = 200
+MAX_EVIDENCE_CHARACTERS: Final = 200
 MAX_REPEAT_SECONDS: Final = 90.0
 """A message that returns within this time is a repetition. Without etcd, one of Patroni's cycles can take a minute."""
 MAX_UNKNOWN_MESSAGES: Final = 3
@@ -80,7 +80,7 @@ class Narrator:
     def read(self, line: LogLine, cluster: ClusterState) -> None:
         """Publish the decision in a line, unless it is routine or a repetition."""
         message = self._secrets.redact(one_line(line.message)).strip()
-        line = replace(line, message=truncate(message, MAX_EVIDENCE_CHARS))
+        line = replace(line, message=truncate(message, MAX_EVIDENCE_CHARACTERS))
         message = line.message.removeprefix("PAUSE: ")
         if _LEADS.match(message):
             self._read_leading(line)

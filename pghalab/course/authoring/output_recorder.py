@@ -22,7 +22,7 @@ from pghalab.course.templating import LabNames, replace_node_names, use_lesson_n
 from pghalab.redact import MARK
 
 _SYSTEM_ID = re.compile(r"\b\d{19}\b")
-_LARGEST = 262_144
+_MAX_OUTPUT_BYTES = 262_144
 """Bytes of an output that is compared."""
 
 
@@ -59,10 +59,10 @@ def read_outputs(course: Course, journal: Journal, names: LabNames, secret: str)
     outputs: dict[str, str] = {}
     for step, log in _find_logs(course, journal, names).items():
         try:
-            text = log.read_bytes()[: _LARGEST + 1].decode("utf-8", "replace")
+            text = log.read_bytes()[: _MAX_OUTPUT_BYTES + 1].decode("utf-8", "replace")
         except OSError:
             continue
-        if len(text) <= _LARGEST and MARK not in text and (not secret or secret not in text):
+        if len(text) <= _MAX_OUTPUT_BYTES and MARK not in text and (not secret or secret not in text):
             outputs[step] = text
     return outputs
 

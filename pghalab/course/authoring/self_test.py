@@ -22,7 +22,7 @@ from pghalab.course.running.runner import Runner
 from pghalab.course.steps import ActionStep, WaitStep
 from pghalab.text import one_line
 
-REPAIR_TIMEOUT = 20.0
+REPAIR_TIMEOUT_SECONDS = 20.0
 """Seconds until a repaired mistake must no longer be reported, and a finished step's checks must pass: a service that
 has just started may be too busy to answer each time."""
 RETRY_EVERY = 1.0
@@ -117,7 +117,7 @@ async def _check(runner: Runner, step_id: str) -> tuple[CheckResult, ...]:
 
 
 async def _passes_soon(runner: Runner, step_id: str) -> bool:
-    until = time.monotonic() + REPAIR_TIMEOUT
+    until = time.monotonic() + REPAIR_TIMEOUT_SECONDS
     while not await passes(runner, step_id):
         if time.monotonic() > until:
             return False
@@ -183,7 +183,7 @@ def _describe_goals(
 
 async def _find_false_diagnoses(runner: Runner, step: Step) -> str:
     """Return the mistakes that are still reported some time after the step was done."""
-    until = time.monotonic() + REPAIR_TIMEOUT
+    until = time.monotonic() + REPAIR_TIMEOUT_SECONDS
     while diagnoses := await runner.diagnose(step.id):
         if time.monotonic() > until:
             return "; ".join(

@@ -6,15 +6,15 @@ from collections.abc import Mapping, Sequence
 from typing import Any, cast
 
 from pghalab.course.checks.base import FLAG, ON, TEXT, CheckContext, CheckType, Param
-from pghalab.course.checks.probe import TIMEOUT
+from pghalab.course.checks.probe import TIMEOUT_SECONDS
 from pghalab.course.events import CheckResult
 from pghalab.course.templating import fill_placeholders
 from pghalab.lab.types import LabError, Node, User
 from pghalab.text import one_line, truncate
 
-LONGEST_TIMEOUT = 30.0
+MAX_TIMEOUT_SECONDS = 30.0
 """The most seconds that the command may take. Other checks wait for it."""
-LONGEST_TEXT = 100
+MAX_SHOWN_CHARACTERS = 100
 """Characters of a command or an output that are shown."""
 _NO_ANSWERS = ("null", "false", "f", "None")
 """Outputs that only repeat that the check fails."""
@@ -25,7 +25,7 @@ async def command(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     text = str(params["command"])
     prints = str(params.get("prints", "")).strip()
     user = cast(User, params.get("user", "postgres"))
-    timeout = float(params.get("timeout", TIMEOUT))
+    timeout = float(params.get("timeout", TIMEOUT_SECONDS))
     words = str(params.get("words", ""))
     if words:
         expected = words
@@ -37,7 +37,7 @@ async def command(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     async def check_node(node: Node) -> tuple[bool, str]:
         node_command = fill_placeholders(text, {"node": node.name, "address": node.address})
         status, out = await ctx.probe.command(node, node_command, user=user, timeout=timeout)
-        excerpt = truncate(one_line(out.strip()), LONGEST_TEXT)
+        excerpt = truncate(one_line(out.strip()), MAX_SHOWN_CHARACTERS)
         detail = "" if excerpt in _NO_ANSWERS else excerpt
         if status and params.get("must_run"):
             raise LabError(detail or "the check's command failed without a message", kind="unreachable")
@@ -48,7 +48,7 @@ async def command(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
             return False, f"the check printed {printed}, not `{one_line(prints)}`"
         return True, f"printed `{excerpt}`" if excerpt else "the command succeeds"
 
-    title = words or truncate(one_line(text.strip()), LONGEST_TEXT)
+    title = words or truncate(one_line(text.strip()), MAX_SHOWN_CHARACTERS)
     return await ctx.per_node(params.get("on"), title, expected, check_node)
 
 
@@ -62,7 +62,7 @@ CHECKS = {
             "words": Param((str,)),
             "must_run": FLAG,
             "user": Param((str,), choices=("postgres", "root")),
-            "timeout": Param((int, float), maximum=LONGEST_TIMEOUT),
+            "timeout": Param((int, float), maximum=MAX_TIMEOUT_SECONDS),
         },
     )
 }

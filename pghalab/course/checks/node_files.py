@@ -10,7 +10,7 @@ from typing import Any
 
 from pghalab.course.yaml_lines import YamlError
 
-MOST_VALUES = 100_000
+MAX_VALUES = 100_000
 """The most values in a file, with its aliases expanded. A small text with aliases can fill the memory."""
 
 
@@ -63,8 +63,8 @@ def _limit_values(root: Any) -> None:
                     waiting.extend(entry)
                 else:
                     waiting.append(entry)
-        if count > MOST_VALUES:
-            raise YamlError(f"more than {MOST_VALUES} values", node.start_mark.line + 1)
+        if count > MAX_VALUES:
+            raise YamlError(f"more than {MAX_VALUES} values", node.start_mark.line + 1)
 
 
 def get_value(config: Any, *keys: str) -> Any:

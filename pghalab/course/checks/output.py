@@ -10,9 +10,9 @@ from typing import Any
 from pghalab.course.checks.base import TEXTS, CheckContext, CheckType, Param
 from pghalab.course.events import NOT_SHOWN, CheckResult
 
-LONGEST = 300
+MAX_PATTERN_CHARACTERS = 300
 """Characters of a pattern."""
-TIME = 1.0
+MAX_MATCH_SECONDS = 1.0
 """Seconds that a match may take."""
 
 
@@ -22,8 +22,8 @@ class PatternError(ValueError):
 
 def check_pattern(pattern: str) -> None:
     """Raise PatternError unless the pattern is valid."""
-    if len(pattern) > LONGEST:
-        raise PatternError(f"it is longer than {LONGEST} characters")
+    if len(pattern) > MAX_PATTERN_CHARACTERS:
+        raise PatternError(f"it is longer than {MAX_PATTERN_CHARACTERS} characters")
     try:
         re.compile(pattern)
     except (re.error, RecursionError, OverflowError) as error:
@@ -40,9 +40,9 @@ def _search(pattern: str, text: str) -> bool:
     import regex
 
     try:
-        return regex.search(pattern, text, regex.MULTILINE, timeout=TIME, concurrent=True) is not None
+        return regex.search(pattern, text, regex.MULTILINE, timeout=MAX_MATCH_SECONDS, concurrent=True) is not None
     except TimeoutError as error:
-        raise PatternError(f"it does not finish within {TIME:g} s") from error
+        raise PatternError(f"it does not finish within {MAX_MATCH_SECONDS:g} s") from error
     except (regex.error, RecursionError) as error:
         raise PatternError(f"it is not a valid regular expression: {error}") from error
 

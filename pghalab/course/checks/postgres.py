@@ -26,7 +26,7 @@ _WRITE_MARKER = """create schema if not exists pghalab;
 create table if not exists pghalab.marker (only_row boolean primary key default true check (only_row), value text);
 insert into pghalab.marker (value) values ('{value}')
 on conflict (only_row) do update set value = excluded.value returning value"""
-_ARRIVAL_TIMEOUT = 3.0
+_ARRIVAL_TIMEOUT_SECONDS = 3.0
 """Seconds for a test row to reach the replicas. The next run of the check tries again."""
 
 
@@ -184,7 +184,7 @@ async def marker(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Check
         if not rows:
             return [CheckResult(check, False, "no test row has been written", expected, leader.name)]
         value = str(rows[0][0])
-    until = time.monotonic() + _ARRIVAL_TIMEOUT
+    until = time.monotonic() + _ARRIVAL_TIMEOUT_SECONDS
     problems = await asyncio.gather(*(_wait_for_row(ctx, node, value, until) for node in replicas))
     return [
         CheckResult(check, not problem, problem or "the row arrived", expected, node.name)

@@ -51,14 +51,14 @@ def is_conclusive(*errors: object) -> bool:
     return not any(isinstance(error, LabError) and error.kind in INCONCLUSIVE for error in errors)
 
 
-MAX_FILE_SIZE = 262144
+MAX_FILE_BYTES = 262144
 """The largest part of a file that is read, in bytes."""
 
 # Starting programs is slow on a node, so bash does all but `stat`. Only regular files are read: a pipe may block.
 _CONTENT = f"""if [ -d "$p" ]; then set -- "$p"/*; echo $#
   else
     echo 0
-    [ ! -f "$p" ] || {{ LC_ALL=C IFS= read -r -N {MAX_FILE_SIZE} text < "$p"; printf %s "$text"; }}
+    [ ! -f "$p" ] || {{ LC_ALL=C IFS= read -r -N {MAX_FILE_BYTES} text < "$p"; printf %s "$text"; }}
   fi"""
 
 
@@ -113,17 +113,17 @@ def parse_file(output: str) -> File | None:
     return File("file" if kind.startswith("regular") else kind, owner, mode, int(count), text)
 
 
-FIRST_TIMEOUT = 2.0
+FIRST_TIMEOUT_SECONDS = 2.0
 """Seconds for the first command on a node."""
-FIRST_FILES_TIMEOUT = 3.0
+FIRST_FILES_TIMEOUT_SECONDS = 3.0
 """Seconds for the first command on a node if it also reads files."""
-TIMEOUT = 4.0
+TIMEOUT_SECONDS = 4.0
 """Seconds for every other request to a node."""
-SLOW_TIMEOUT = 10.0
+SLOW_TIMEOUT_SECONDS = 10.0
 """Seconds for each command on a node that did not answer the last probe in time."""
 MAX_COMMANDS = 4
 """Parallel commands on a node. sshd allows ten sessions, and the user's shells need some of them."""
-ENGINE_TIMEOUT = 6.0
+ENGINE_TIMEOUT_SECONDS = 6.0
 """Seconds for a request to the container engine."""
 
 LABELS = {"etcd": "etcd", "patroni": "Patroni", "postgres": "PostgreSQL"}
@@ -240,10 +240,10 @@ class ClusterProbe:
                 kind: ErrorKind = "refused" if node.link == "refused" else "unreachable"
                 raise await self._describe_unreachable(node, node.link_reason, kind)
             command = _PROCESSES
-            limit = FIRST_TIMEOUT
+            limit = FIRST_TIMEOUT_SECONDS
             if files or paths:
                 command = f"{_PROCESSES}\n{build_files_command(files, paths, separator)}"
-                limit = FIRST_FILES_TIMEOUT
+                limit = FIRST_FILES_TIMEOUT_SECONDS
             began = time.monotonic()
             deadline = self._create_deadline(self._extend_timeout(node, limit))
             try:
@@ -282,7 +282,7 @@ class ClusterProbe:
 
     def _extend_timeout(self, node: Node, seconds: float) -> float:
         """Return the time limit for a command, which is longer on a slow node."""
-        return max(seconds, SLOW_TIMEOUT) if node.name in self._slow_nodes else seconds
+        return max(seconds, SLOW_TIMEOUT_SECONDS) if node.name in self._slow_nodes else seconds
 
     async def _describe_unreachable(self, node: Node, why: str, kind: ErrorKind) -> LabError:
         """Return the error for an unreachable node: the state of its container if that explains it, else `why`.
@@ -305,7 +305,7 @@ class ClusterProbe:
         return LabError(f"{node.name} {problem}", kind=kind)
 
     async def command(
-        self, node: Node, command: str, *, user: User = "root", timeout: float = TIMEOUT
+        self, node: Node, command: str, *, user: User = "root", timeout: float = TIMEOUT_SECONDS
     ) -> tuple[int, str]:
         """Run a read-only command and return its exit status and output."""
 
@@ -368,7 +368,7 @@ class ClusterProbe:
                 await self.processes(via)
             await self._require_service(node, service)
             with self._record_failure(node, service):
-                return await _ask_node(node, request(), self._create_deadline(TIMEOUT))
+                return await _ask_node(node, request(), self._create_deadline(TIMEOUT_SECONDS))
 
         return await self._cached((service, node.name, *key), ask)
 
@@ -401,7 +401,7 @@ class ClusterProbe:
                 node = await answer
                 if node is not None:
                     try:
-                        return await _ask_node(node, ask(node), self._create_deadline(FIRST_TIMEOUT))
+                        return await _ask_node(node, ask(node), self._create_deadline(FIRST_TIMEOUT_SECONDS))
                     except LabError as error:
                         silent.append(error.what)
         finally:
@@ -535,7 +535,7 @@ def _forget(task: asyncio.Future[Any]) -> None:
 
 async def _ask_engine(answer: Awaitable[T], speed: SpeedMeter) -> T:
     """Return an answer of the container engine; raises LabError after a timeout."""
-    deadline = Deadline(ENGINE_TIMEOUT, speed)
+    deadline = Deadline(ENGINE_TIMEOUT_SECONDS, speed)
     try:
         return await _wait_for(answer, deadline)
     except TimeoutError as error:

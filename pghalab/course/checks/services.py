@@ -26,11 +26,11 @@ STABLE_AFTER = {"etcd": 3, "patroni": 12, "postgres": 3}
 With wrong files, etcd exits within a second and Patroni in its first loop, about three seconds after the start, or
 later on a busy machine.
 """
-_PATRONI_STABLE_AFTER = 60
+_PATRONI_STABLE_AFTER_SECONDS = 60
 """Seconds after which Patroni counts as running if it has never answered, which is normal without etcd."""
-_STARTING = STABLE_AFTER | {"patroni": _PATRONI_STABLE_AFTER}
+_STARTING = STABLE_AFTER | {"patroni": _PATRONI_STABLE_AFTER_SECONDS}
 """Seconds after the start within which a service may still become ready by itself."""
-_FIRST_LOOP = 3
+_FIRST_LOOP_SECONDS = 3
 """Seconds until Patroni's first loop, in which it compares the system identifiers and may exit."""
 _UNFINISHED = (
     "initializing new cluster",
@@ -50,10 +50,10 @@ _MEMORY = (
     "2> /dev/null; true"
 )
 """Prints the container's counter of killed processes and its limit, with cgroup v2 or v1."""
-_LINES = 40
-_SAME_RUN = 60
+_MAX_LOG_LINES = 40
+_SAME_RUN_SECONDS = 60
 """Seconds by which a log must be older than another to belong to an earlier run."""
-_LONGEST = 200
+_MAX_MESSAGE_CHARACTERS = 200
 _MARK = "==> pghalab"
 _ERROR = re.compile(r" (CRITICAL|FATAL|PANIC|ERROR): |^(nohup|bash|sh|\S*etcd): |^[A-Za-z_][\w.]*(Error|Exception)\b")
 _NOHUP_NOTICES = ("nohup: ignoring input", "nohup: appending output", "nohup: redirecting")
@@ -153,14 +153,14 @@ async def _check_patroni(probe: ClusterProbe, node: Node, process: Process) -> t
     try:
         status = await probe.patroni(node)
     except LabError:
-        return _check_age("patroni", node, process, "it is not answering yet", _PATRONI_STABLE_AFTER)
+        return _check_age("patroni", node, process, "it is not answering yet", _PATRONI_STABLE_AFTER_SECONDS)
     state = str(status.get("state") or "in an unknown state")
     unlocked = get_role(status) == "leader" and bool(status.get("cluster_unlocked"))
     if state in _UNFINISHED:
         return False, f"Patroni on {node.name} is not ready: {state}"
-    if unlocked and process.age < _PATRONI_STABLE_AFTER:
+    if unlocked and process.age < _PATRONI_STABLE_AFTER_SECONDS:
         return False, f"Patroni on {node.name} is not ready: the cluster has no leader yet, and PostgreSQL is {state}"
-    if state == "running" and process.age >= _FIRST_LOOP:
+    if state == "running" and process.age >= _FIRST_LOOP_SECONDS:
         return True, f"Patroni is running on {node.name} and answering"
     return _check_age("patroni", node, process, f"its PostgreSQL is {state}")
 
@@ -196,7 +196,7 @@ async def _read_last_errors(probe: ClusterProbe, node: Node, paths: Sequence[str
     _, out = await probe.command(
         node,
         f'for f in {quoted_paths}; do [ -s "$f" ] && echo "{_MARK} $(($(date +%s) - $(stat -c %Y "$f"))) $f" && '
-        f'tail -n {_LINES} "$f" && echo; done; true',
+        f'tail -n {_MAX_LOG_LINES} "$f" && echo; done; true',
     )
     logs: list[tuple[int, str, str]] = []
     for part in out.split(_MARK)[1:]:
@@ -207,7 +207,7 @@ async def _read_last_errors(probe: ClusterProbe, node: Node, paths: Sequence[str
             logs.append((max(0, int(age)), PurePosixPath(path).name, line))
     newest = min((age for age, _, _ in logs), default=0)
     return "; ".join(
-        f"{name}, {format_age(age)} ago: “{line}”" for age, name, line in logs if age <= newest + _SAME_RUN
+        f"{name}, {format_age(age)} ago: “{line}”" for age, name, line in logs if age <= newest + _SAME_RUN_SECONDS
     )
 
 
@@ -218,7 +218,7 @@ def find_last_error(text: str) -> str:
         return ""
     entries = [_parse_log_line(line) for line in lines]
     message = next((message for is_error, message in reversed(entries) if is_error), entries[-1][1])
-    return message if len(message) <= _LONGEST else f"{message[: _LONGEST - 1]}…"
+    return message if len(message) <= _MAX_MESSAGE_CHARACTERS else f"{message[: _MAX_MESSAGE_CHARACTERS - 1]}…"
 
 
 def _parse_log_line(line: str) -> tuple[bool, str]:

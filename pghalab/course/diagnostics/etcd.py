@@ -41,7 +41,7 @@ from pghalab.text import join_words
 
 LOG = LOGS["etcd"][0]
 START_ETCD = f"nohup etcd --config-file {ETCD_YAML} > {LOG} 2>&1 &"
-RECENT = 600
+MAX_ERROR_AGE_SECONDS = 600
 """Seconds for which an error in the log is reported. It stays in the log until etcd is started again."""
 _CHOWN = "chown -R postgres:postgres /pgha/data/etcd /var/log/etcd"
 FIX_OWNER = f"Run this as root on {{nodes}}, then start etcd as postgres: {_CHOWN}"
@@ -81,7 +81,7 @@ async def has_logged(probe: ClusterProbe, node: Node, words: str) -> bool:
     _, out = await probe.command(node, f"date +%s; grep -aF '{words}' {LOG} 2>/dev/null | tail -n 1; true")
     now, _, line = out.partition("\n")
     moment = _parse_time(line)
-    return moment is not None and now.isdigit() and int(now) - moment < RECENT
+    return moment is not None and now.isdigit() and int(now) - moment < MAX_ERROR_AGE_SECONDS
 
 
 def _parse_time(line: str) -> float | None:

@@ -33,7 +33,7 @@ from pghalab.course.templating import LabNames
 from pghalab.lab.types import Finding, LabError, Node
 from pghalab.text import join_words
 
-TIMEOUT = 8.0
+TIMEOUT_SECONDS = 8.0
 """Seconds for all mistakes together, after each node has answered or failed."""
 
 _FILES = (
@@ -132,7 +132,7 @@ async def diagnose_lab(probe: ClusterProbe, names: LabNames, lessons: Collection
     tasks = {name: asyncio.ensure_future(_detect_in_scope(name, probe, faulty)) for name in mistakes}
     keys = asyncio.ensure_future(_describe_unread_keys(probe))
     try:
-        await asyncio.wait([*tasks.values(), keys], timeout=TIMEOUT)
+        await asyncio.wait([*tasks.values(), keys], timeout=TIMEOUT_SECONDS)
         late = [name for name, task in tasks.items() if not task.done()]
         detections = [detection for task in tasks.values() if task.done() for detection in task.result()]
         unread_keys = keys.result() if keys.done() else ""
@@ -146,7 +146,9 @@ async def diagnose_lab(probe: ClusterProbe, names: LabNames, lessons: Collection
     if faulty:
         unchecked.append(f"{', '.join(sorted(faulty))}, because of an internal error")
     if late:
-        unchecked.append(f"{len(late)} of {len(tasks)} checks did not finish within {TIMEOUT:g} s: {', '.join(late)}")
+        unchecked.append(
+            f"{len(late)} of {len(tasks)} checks did not finish within {TIMEOUT_SECONDS:g} s: {', '.join(late)}"
+        )
     causes = sorted(select_causes(detections), key=lambda cause: RANK[cause.mistake.severity])
     return LabDiagnosis(
         tuple(cause.describe(nodes, names, step=False) for cause in causes),

@@ -32,7 +32,7 @@ from pghalab.lab import firewall
 from pghalab.lab.types import Node
 from pghalab.text import join_words
 
-FREE_MEGABYTES = 16
+MIN_FREE_MEGABYTES = 16
 """PostgreSQL needs space for the next WAL file, which has 16 MB."""
 PORTS = {2379: "etcd", 2380: "etcd", 8008: "patroni", 5432: "postgres"}
 """The program that needs each port."""
@@ -50,7 +50,7 @@ _LISTENER = re.compile(r':(\d+) +\S+ +users:\(\("([^"]+)",pid=(\d+)')
 async def disk_full(probe: ClusterProbe, node: Node) -> str | None:
     """Detect a full disk below the data of etcd or PostgreSQL; the detail is where it is mounted."""
     _, out = await probe.command(node, build_space_command(PGDATA, *SERVER_PATHS, ETCD_MEMBER_DIR))
-    return find_full_disk(out, FREE_MEGABYTES)
+    return find_full_disk(out, MIN_FREE_MEGABYTES)
 
 
 async def out_of_memory(probe: ClusterProbe, node: Node) -> str | None:

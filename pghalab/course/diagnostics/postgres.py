@@ -302,7 +302,7 @@ async def application_refused(context: DiagnosisContext) -> Sequence[Symptom]:
     return await on_nodes(try_login, lambda context: context.probe.data_nodes())(context)
 
 
-MAX_UNUSED_WAL = 32
+MAX_UNUSED_WAL_MEGABYTES = 32
 """Megabytes of WAL that an unused replication slot may keep."""
 
 
@@ -314,7 +314,7 @@ async def slot_unused(context: DiagnosisContext) -> Sequence[Symptom]:
         return []
     name, size = await find_unused_slot(context.probe, leader)
     members = {node.name for node in context.probe.data_nodes()}
-    if size <= MAX_UNUSED_WAL or name in members:
+    if size <= MAX_UNUSED_WAL_MEGABYTES or name in members:
         return []
     return [Symptom((), f"{leader.name} keeps {size} MB of WAL", name)]
 

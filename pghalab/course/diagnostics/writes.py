@@ -23,7 +23,7 @@ from pghalab.course.diagnostics.patroni_yaml import RESTART_PATRONI
 from pghalab.course.diagnostics.postgres import EDIT_CONFIG
 from pghalab.lab.types import LabError, Node
 
-HANGS_AFTER = 10
+HANGS_AFTER_SECONDS = 10
 """Seconds after which a `restore_command` counts as hanging."""
 _STARTUP = re.compile(r"^postgres: (?:\S+: )?startup\b")
 _SHELL = re.compile(r"^sh -c (?:-- )?")
@@ -129,7 +129,7 @@ async def restore_hangs(probe: ClusterProbe, node: Node) -> str | None:
     """Detect a `restore_command` that does not return; the detail is the command."""
     processes = await probe.processes(node)
     startup = next((process for process in processes if _STARTUP.match(process.line)), None)
-    shells = [process for process in processes if _SHELL.match(process.line) and process.age >= HANGS_AFTER]
+    shells = [process for process in processes if _SHELL.match(process.line) and process.age >= HANGS_AFTER_SECONDS]
     if startup is None or not shells:
         return None
     _, output = await probe.command(node, f"pgrep -P {startup.pid}")

@@ -18,7 +18,7 @@ from pghalab.course.models import Course, Step
 from pghalab.course.run import Run, split_command
 from pghalab.course.templating import PLACEHOLDER, LabNames, find_placeholders
 
-MOST_CANDIDATES = 40
+MAX_CANDIDATES = 40
 """How many of a step's last commands may have completed it."""
 
 
@@ -153,7 +153,7 @@ class AttemptFinder:
         """Yield the commands since the step was last done, newest first. Lines typed in a row may be one command."""
         runs = self._runs[step.id]
         max_lines = max(1, len(step.kind.target.command.splitlines()))
-        first = max(self._first_open.get(step.id, 0), len(runs) - MOST_CANDIDATES)
+        first = max(self._first_open.get(step.id, 0), len(runs) - MAX_CANDIDATES)
         for count in range(1, max_lines + 1):
             for end in range(len(runs), max(first, count - 1), -1):
                 lines = tuple(runs[end - count : end])

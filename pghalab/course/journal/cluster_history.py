@@ -16,7 +16,7 @@ from dataclasses import dataclass, replace
 from typing import Any, Final, get_args, get_type_hints
 
 from pghalab.cluster.models import (
-    EVENTS_KEPT,
+    MAX_KEPT_EVENTS,
     NOT_READ,
     SOURCES,
     ClusterEvent,
@@ -25,7 +25,7 @@ from pghalab.cluster.models import (
     Reading,
     Source,
 )
-from pghalab.cluster.writers import SHOWN_FOR
+from pghalab.cluster.writers import MAX_SHOWN_AGE_SECONDS
 from pghalab.codec import from_json, to_json
 from pghalab.course.journal.storage import get_time
 
@@ -37,7 +37,7 @@ REPEAT_EVERY: Final = 600.0
 """Seconds after which an unchanged state is written again, to show that the cluster was still monitored."""
 COMPLETE_EVERY: Final = 50
 """The number of changes after which a complete state is written."""
-LONGEST: Final = 10_000
+MAX_TEXT_CHARACTERS: Final = 10_000
 """The longest text and list that are accepted when reading."""
 _VOLATILE_FIELDS = {
     "db_size",
@@ -188,8 +188,8 @@ def _remove_volatile_fields(state: Any) -> Any:
 def _reading(source: Source, state: Any, at: float) -> Reading[Any]:
     if not isinstance(state, dict):
         raise ValueError("not a reading")
-    error = from_json(str | None, state.get("error"), LONGEST)
-    value = None if state.get("value") is None else from_json(_VALUE_TYPES[source], state["value"], LONGEST)
+    error = from_json(str | None, state.get("error"), MAX_TEXT_CHARACTERS)
+    value = None if state.get("value") is None else from_json(_VALUE_TYPES[source], state["value"], MAX_TEXT_CHARACTERS)
     return Reading(value, error, time.monotonic(), at)
 
 
@@ -256,7 +256,7 @@ class ClusterTimeline:
             if at is None:
                 return
             if kind == "Happened":
-                self.events.append(from_json(ClusterEvent, entry, LONGEST))
+                self.events.append(from_json(ClusterEvent, entry, MAX_TEXT_CHARACTERS))
             elif kind in ("ClusterStood", "ClusterMoved") and source in SOURCES:
                 self._tracks[source].add(at, line, is_complete=kind == "ClusterStood")
         except (ValueError, AttributeError, TypeError, RecursionError):
@@ -268,9 +268,9 @@ class ClusterTimeline:
         for track in self._tracks.values():
             track.apply_until(states, at)
         readings: dict[str, Any] = {source: states.get_reading(source) for source in SOURCES}
-        if at - readings["writes"].at > SHOWN_FOR:
+        if at - readings["writes"].at > MAX_SHOWN_AGE_SECONDS:
             # The console was closed before the writer ended.
             readings["writes"] = NOT_READ
         readings["patroni"] = _count_down(readings["patroni"], at)
         events = self.events[: bisect_right(self.events, at, key=lambda event: event.at)]
-        return ClusterState(**readings, events=tuple(events[-EVENTS_KEPT:]), recorded=True)
+        return ClusterState(**readings, events=tuple(events[-MAX_KEPT_EVENTS:]), recorded=True)

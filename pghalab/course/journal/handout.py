@@ -19,9 +19,9 @@ from pghalab.course.steps import EVERY_NODE, EstimateStep, QuestionStep
 from pghalab.course.templating import fill_placeholders, find_placeholders
 from pghalab.markdown import parse_line, parse_markdown, to_html
 
-LINES = 60
+MAX_OUTPUT_LINES = 60
 """The most lines of an output."""
-MOST_TYPED = 8
+MAX_TYPED_COMMANDS = 8
 """The most commands of a step that was done by hand."""
 STYLE = """
 :root { color-scheme: light dark; --quiet: #5a6672; --line: #c9d1d9; --code: #eef2f5; --accent: #0a617d }
@@ -184,13 +184,13 @@ class _Handout:
             yield _mark("Not done")
         elif typed_runs := [run for run in attempt.typed if run.well and not run.only_looks]:
             yield "<p><strong>Done by hand.</strong> While this step was open, you typed:</p>\n"
-            for run in typed_runs[-MOST_TYPED:]:
+            for run in typed_runs[-MAX_TYPED_COMMANDS:]:
                 yield from self._render_command([run])
         else:
             yield _mark("Done: its checks passed")
         yield from self._render_lesson_command(step)
         if step.expect and (attempt is None or not attempt.done or attempt.prepares or not attempt.runs):
-            example = shorten_output(self._export.names.adapt_command(step.expect).strip("\n"), LINES)
+            example = shorten_output(self._export.names.adapt_command(step.expect).strip("\n"), MAX_OUTPUT_LINES)
             yield f'<p class="where">An example of its output, not from your lab</p>\n<pre>{escape(example)}</pre>\n'
 
     def _render_command(self, lines: Sequence[Run]) -> Iterator[str]:
@@ -200,7 +200,7 @@ class _Handout:
                 yield f'<p class="where">{escape(f"{user} on {node}")}</p>\n'
             yield f'<pre class="command">{escape(self._join(lines))}</pre>\n'
         if output := self._export.join_outputs(lines):
-            yield f"<pre>{escape(shorten_output(output, LINES))}</pre>\n"
+            yield f"<pre>{escape(shorten_output(output, MAX_OUTPUT_LINES))}</pre>\n"
 
     def _join(self, lines: Sequence[Run]) -> str:
         return "\n".join(map(self._export.command, lines))

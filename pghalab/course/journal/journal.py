@@ -17,8 +17,8 @@ from pghalab.codec import tagged, to_json, wire_name
 from pghalab.course.events import Compared, Printed, RunEvent, StepSeen
 from pghalab.course.journal.cluster_history import ClusterStateRecorder
 from pghalab.course.journal.storage import (
-    LIMIT,
-    LOG_LIMIT,
+    MAX_FILE_BYTES,
+    MAX_LOG_BYTES,
     JsonLinesFile,
     LogFile,
     create_log,
@@ -29,7 +29,7 @@ from pghalab.course.output_diff.models import Comparison, summarize
 from pghalab.lab.types import Lab, LabError
 from pghalab.redact import Secrets
 
-MOST_MISFITS = 20
+MAX_MISFITS = 20
 """The most differences of an output that are described in the journal."""
 
 
@@ -79,7 +79,7 @@ Entry = RunEvent | Answered | Estimated | Compared | StepSeen | VerbRan
 class Journal:
     """Writes the files of a lab's journal."""
 
-    def __init__(self, folder: Path, *, read_only: bool = False, limit: int = LIMIT) -> None:
+    def __init__(self, folder: Path, *, read_only: bool = False, limit: int = MAX_FILE_BYTES) -> None:
         self.folder = folder
         self.read_only = read_only
         self.rehearsal = False
@@ -151,14 +151,14 @@ class Journal:
         # Imported here because the first screen does not need it.
         from pghalab.course.output_diff.compare import describe_differences
 
-        misfits = tuple(describe_differences(comparison))[:MOST_MISFITS]
+        misfits = tuple(describe_differences(comparison))[:MAX_MISFITS]
         self.append(Compared(step_id, comparison.fits, summarize(comparison), misfits))
 
     def entries(self) -> Iterator[dict[str, Any]]:
         """Yield all commands and results, oldest first, without damaged lines."""
         return self.commands_file.entries()
 
-    def log(self, step: str, limit: int = LOG_LIMIT) -> LogFile:
+    def log(self, step: str, limit: int = MAX_LOG_BYTES) -> LogFile:
         """Create the log for a run of a step, and remove the oldest logs if there are too many."""
         return create_log(self.folder / "logs", step, limit, self.secrets)
 

@@ -13,7 +13,7 @@ from itertools import islice, pairwise
 from pathlib import Path
 from typing import Any, cast
 
-from pghalab.cluster.models import EVENTS_KEPT, SOURCES, ClusterEvent
+from pghalab.cluster.models import MAX_KEPT_EVENTS, SOURCES, ClusterEvent
 from pghalab.codec import from_json
 from pghalab.course.events import (
     CheckResult,
@@ -38,11 +38,11 @@ from pghalab.text import clean
 
 MAX_ENTRIES = 300_000
 """The most commands and events that are read, starting with the newest. A journal at its size limit has fewer."""
-LONGEST = 100_000
+MAX_TEXT_CHARACTERS = 100_000
 """The most characters of a text, and entries of a list."""
-OUTPUT_PART = 65_536
+OUTPUT_PART_BYTES = 65_536
 """Bytes of a long output that are read from its beginning, and from its end."""
-START_TOLERANCE = 0.5
+START_TOLERANCE_SECONDS = 0.5
 """Seconds by which the computed start of a typed command can be wrong on a busy machine."""
 _EVENT = re.compile(rb'\{"at": [\d.]+, "event": "Happened"')
 _OTHER_STATES = re.compile(rb'\{"at": [\d.]+, "event": "Cluster(?:Stood|Moved)", "source": "(?:etcd|patroni|writes)"')
@@ -143,7 +143,7 @@ def _keep_typed_order(entries: Iterable[JournalEntry]) -> None:
     """Keep pasted lines in their order. The start of a typed command is computed, so it is not exact."""
     typed = (entry for entry in entries if isinstance(entry, Run) and entry.typed)
     for earlier, later in pairwise(typed):
-        if earlier.at - START_TOLERANCE < later.at < earlier.at:
+        if earlier.at - START_TOLERANCE_SECONDS < later.at < earlier.at:
             later.at = earlier.at
 
 
@@ -168,9 +168,9 @@ def _read_cluster_entries(
             if entry.get("event") == "Happened":
                 # An export can be made during an exercise, whose fault Patroni's decisions would name.
                 if entry.get("kind") != "decision":
-                    events.append(from_json(ClusterEvent, entry, LONGEST))
+                    events.append(from_json(ClusterEvent, entry, MAX_TEXT_CHARACTERS))
             elif entry.get("event") == "Versions":
-                versions = from_json(Versions, entry, LONGEST)
+                versions = from_json(Versions, entry, MAX_TEXT_CHARACTERS)
             elif states.apply(entry, at) and _has_no_nodes(states):
                 created = at
         except ValueError:
@@ -212,12 +212,12 @@ def _add_entry(
 
     def text(key: str) -> str:
         value = entry.get(key, "")
-        if not isinstance(value, str) or len(value) > LONGEST:
+        if not isinstance(value, str) or len(value) > MAX_TEXT_CHARACTERS:
             raise ValueError(f"{key} is not a text")
         return value
 
     def read(kind: Any, key: str) -> Any:
-        return from_json(kind, entry.get(key), LONGEST)
+        return from_json(kind, entry.get(key), MAX_TEXT_CHARACTERS)
 
     step = text("step")
     rehearsal = entry.get("rehearsal") is True
@@ -286,12 +286,13 @@ def read_output(journal: Journal, run: Run, secrets: Secrets) -> str:
         with open_regular(journal.folder / "logs" / run.log.name) as file:
             size = file.seek(0, os.SEEK_END)
             file.seek(0)
-            if size <= 2 * OUTPUT_PART:
-                text = _decode(file.read(2 * OUTPUT_PART))
+            if size <= 2 * OUTPUT_PART_BYTES:
+                text = _decode(file.read(2 * OUTPUT_PART_BYTES))
             else:
-                head = _decode(file.read(OUTPUT_PART))
-                file.seek(-OUTPUT_PART, os.SEEK_END)
-                text = f"{head}\n[… {size - 2 * OUTPUT_PART} bytes omitted …]\n{_decode(file.read(OUTPUT_PART))}"
+                head = _decode(file.read(OUTPUT_PART_BYTES))
+                file.seek(-OUTPUT_PART_BYTES, os.SEEK_END)
+                tail = _decode(file.read(OUTPUT_PART_BYTES))
+                text = f"{head}\n[… {size - 2 * OUTPUT_PART_BYTES} bytes omitted …]\n{tail}"
     except (OSError, UnusableFile):
         return ""
     return secrets.redact(clean(text)).strip("\n")
@@ -305,9 +306,9 @@ def read_recent_events(journal: Journal) -> tuple[ClusterEvent, ...]:
     """Return the latest events of the cluster, oldest first."""
     lines = (line for line in journal.cluster_file.newest([]) if _EVENT.match(line))
     events: list[ClusterEvent] = []
-    for entry in filter(None, map(parse_entry, islice(lines, EVENTS_KEPT))):
+    for entry in filter(None, map(parse_entry, islice(lines, MAX_KEPT_EVENTS))):
         with suppress(ValueError):
-            events.append(from_json(ClusterEvent, entry, LONGEST))
+            events.append(from_json(ClusterEvent, entry, MAX_TEXT_CHARACTERS))
     return tuple(reversed(events))
 
 

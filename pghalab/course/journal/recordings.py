@@ -29,11 +29,11 @@ from pghalab.text import map_texts
 
 COLUMNS = 120
 ROWS = 32
-LINES = 60
+MAX_OUTPUT_LINES = 60
 """The most lines of an output."""
-LONGEST_WAIT = 3.0
+MAX_WAIT_SECONDS = 3.0
 """The most seconds for a running command."""
-READ = 1.5
+READING_SECONDS = 1.5
 """Seconds to read an output before the next step."""
 
 
@@ -44,7 +44,7 @@ def to_asciicast(export: JournalExport) -> Iterator[str]:
         "version": 3,
         "term": {"cols": COLUMNS, "rows": ROWS, "type": "xterm-256color"},
         "timestamp": int(commands[0].at) if commands else 0,
-        "idle_time_limit": LONGEST_WAIT,
+        "idle_time_limit": MAX_WAIT_SECONDS,
         "title": f"Lab {export.lab}",
     }
     yield json.dumps(header) + "\n"
@@ -52,13 +52,13 @@ def to_asciicast(export: JournalExport) -> Iterator[str]:
     typing = random.Random(export.lab)
     for run in commands:
         yield from _render_command(export, run, typing)
-    yield _event(READ, "x", "0")
+    yield _event(READING_SECONDS, "x", "0")
 
 
 def _render_command(export: JournalExport, run: Run, typing: random.Random) -> Iterator[str]:
     lesson = export.lesson_title(run.step)
     title = export.title(run) if run.step else "a command"
-    yield _event(READ, "m", f"{lesson} › {title}" if lesson else title)
+    yield _event(READING_SECONDS, "m", f"{lesson} › {title}" if lesson else title)
     user, node = export.where(run)
     prompt = f"{user}@{node}:~$ " if node else "$ "
     yield _event(0.0, "o", f"# {title}\r\n{prompt}")
@@ -68,8 +68,8 @@ def _render_command(export: JournalExport, run: Run, typing: random.Random) -> I
     for line in rest:
         yield _event(0.1, "o", f"\r\n> {line}")
     yield _event(0.3, "o", "\r\n")
-    output = shorten_output(export.output(run), LINES)
-    wait = min(run.seconds, LONGEST_WAIT)
+    output = shorten_output(export.output(run), MAX_OUTPUT_LINES)
+    wait = min(run.seconds, MAX_WAIT_SECONDS)
     if output:
         yield _event(wait, "o", "".join(f"{line}\r\n" for line in output.split("\n")))
         wait = 0.0
@@ -81,7 +81,7 @@ def _event(seconds: float, code: str, text: str) -> str:
     return json.dumps([round(seconds, 3), code, text]) + "\n"
 
 
-MARGIN = 10.0
+MARGIN_SECONDS = 10.0
 """Seconds after the last command for which cluster states are included."""
 
 
@@ -105,7 +105,7 @@ def to_recording(export: JournalExport) -> bytes:
             todo=f"Run the course first: pghalab --lab {export.lab} run --all",
         )
     begin = ordered[0].at
-    end = max(run.ended for run in ordered) + MARGIN
+    end = max(run.ended for run in ordered) + MARGIN_SECONDS
     state_lines, nodes = _read_states(export, begin, end)
     head = RecordingHeader(round(begin, 3), nodes, export.versions or Versions("", "", {}))
     run_lines = [_to_line(export, _to_played(export, run)) for run in ordered]

@@ -14,7 +14,7 @@ from pghalab.course.steps import AS_POSTGRES, EstimateStep, QuestionStep
 from pghalab.redact import MARK
 from pghalab.text import format_count
 
-LINES = 200
+MAX_OUTPUT_LINES = 200
 """The most lines of an output."""
 RESTORE = "Restore "
 """The beginning of the title of the command that restores a snapshot."""
@@ -131,7 +131,7 @@ def _render_command(export: JournalExport, run: Run) -> Iterator[str]:
         if export.names_a_member(run):
             yield "The command names members by their role at that time. Replace them if the roles have changed.\n\n"
         if output := export.output(run):
-            yield code_block(shorten_output(output, LINES), "text") + "\n"
+            yield code_block(shorten_output(output, MAX_OUTPUT_LINES), "text") + "\n"
         elif export.lost_output(run):
             yield "Its output is no longer stored.\n\n"
     sentences = [_describe_end(run)] if command else []

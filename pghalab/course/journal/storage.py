@@ -22,13 +22,13 @@ from pghalab.redact import Secrets, StreamRedactor
 
 _log = logging.getLogger(__name__)
 
-LONGEST: Final = 1_000_000
+MAX_LINE_BYTES: Final = 1_000_000
 """The most bytes of a line."""
 REMOVED: Final = "EarlierRemoved"
 """The event that marks the removal of older entries."""
 _TOO_LONG = b"\0\n"
 """Replaces a line that is too long."""
-_BLOCK = 65_536
+_BLOCK_BYTES = 65_536
 """The block size for reading a file backwards."""
 
 
@@ -53,10 +53,10 @@ def read_lines(path: Path, gaps: list[Gap] | None = None) -> Iterator[bytes]:
     try:
         with open_regular(path) as file:
             at_line_start = True
-            while line := file.readline(LONGEST + 1):
+            while line := file.readline(MAX_LINE_BYTES + 1):
                 ends = line.endswith(b"\n")
                 if at_line_start:
-                    yield line if ends or len(line) <= LONGEST else _TOO_LONG
+                    yield line if ends or len(line) <= MAX_LINE_BYTES else _TOO_LONG
                 at_line_start = ends
             if not file.tell():
                 raise UnusableFile("it is empty")
@@ -73,12 +73,12 @@ def read_newest(path: Path, gaps: list[Gap] | None = None) -> Iterator[bytes]:
             end = file.seek(0, os.SEEK_END)
             rest = b""
             while end:
-                begin = max(0, end - _BLOCK)
+                begin = max(0, end - _BLOCK_BYTES)
                 file.seek(begin)
                 first, *lines = (file.read(end - begin) + rest).split(b"\n")
                 yield from filter(None, reversed(lines))
                 end = begin
-                rest = first if len(first) <= LONGEST else _TOO_LONG
+                rest = first if len(first) <= MAX_LINE_BYTES else _TOO_LONG
             if rest:
                 yield rest
     except FileNotFoundError:
@@ -143,9 +143,9 @@ def get_time(entry: Mapping[str, Any]) -> float | None:
     return float(at) if isinstance(at, (int, float)) and not isinstance(at, bool) else None
 
 
-LIMIT = 10_000_000
+MAX_FILE_BYTES = 10_000_000
 """Bytes after which a file is rotated. One old file is kept."""
-MAX_AGE: Final = 90 * 86_400.0
+MAX_AGE_SECONDS: Final = 90 * 86_400.0
 """Seconds after which entries are removed. A file is rotated after half that time."""
 AGE_CHECK_EVERY: Final = 3600.0
 """Seconds between two checks of the age."""
@@ -155,7 +155,7 @@ _AT = re.compile(rb'"at": ?(\d{1,12}(?:\.\d{1,6})?)')
 class JsonLinesFile:
     """A file of JSON lines, each with its time `at`, and its rotated predecessor."""
 
-    def __init__(self, path: Path, limit: int = LIMIT) -> None:
+    def __init__(self, path: Path, limit: int = MAX_FILE_BYTES) -> None:
         """Rotate the file after `limit` bytes."""
         self.path = path
         self._limit = limit
@@ -173,7 +173,7 @@ class JsonLinesFile:
         It is a single write, so a crash loses at most this line.
         """
         data = (text + "\n").encode()
-        if len(data) > LONGEST:
+        if len(data) > MAX_LINE_BYTES:
             _log.warning("an event of %d bytes is too large for %s", len(data), self.path)
             return False
         try:
@@ -224,13 +224,13 @@ class JsonLinesFile:
             return False
         self._age_checked_at = now
         try:
-            if self.before.lstat().st_mtime < now - MAX_AGE / 2:
+            if self.before.lstat().st_mtime < now - MAX_AGE_SECONDS / 2:
                 self.before.unlink()
                 self._removed = True
         except FileNotFoundError:
             pass
         began = _read_first_time(self.path)
-        return began is not None and began < now - MAX_AGE / 2
+        return began is not None and began < now - MAX_AGE_SECONDS / 2
 
     def _open(self) -> int:
         """Open the file. If a folder, pipe or device has its name, rename that first."""
@@ -254,18 +254,18 @@ def _read_first_time(path: Path) -> float | None:
     return None
 
 
-LOG_LIMIT = 50_000_000
+MAX_LOG_BYTES = 50_000_000
 """The most bytes of one command's log."""
-LOGS_KEPT = 1000
+MAX_LOGS = 1000
 """The most logs of a lab. The oldest are removed first."""
-LOGS_SIZE = 200_000_000
+MAX_TOTAL_LOG_BYTES = 200_000_000
 """The most bytes of all logs of a lab. The oldest are removed first."""
 
 
 class LogFile:
     """A file with the output of one run, without secrets. If it reaches its limit, its last line says so."""
 
-    def __init__(self, path: Path, limit: int = LOG_LIMIT, secrets: Secrets | None = None) -> None:
+    def __init__(self, path: Path, limit: int = MAX_LOG_BYTES, secrets: Secrets | None = None) -> None:
         self.path = path
         self._limit = limit
         self._redactor = StreamRedactor(secrets or Secrets())
@@ -339,12 +339,12 @@ def create_log(folder: Path, step: str, limit: int, secrets: Secrets) -> LogFile
 def _prune(folder: Path) -> None:
     """Remove the oldest logs, but never the newest. Their names start with the time, so they sort by age."""
     total_size = 0
-    oldest = time.time() - MAX_AGE
+    oldest = time.time() - MAX_AGE_SECONDS
     try:
         for number, log in enumerate(sorted(folder.glob("*.log"), reverse=True)):
             info = log.lstat()
             total_size += info.st_size
-            if number >= LOGS_KEPT or (number and (total_size > LOGS_SIZE or info.st_mtime < oldest)):
+            if number >= MAX_LOGS or (number and (total_size > MAX_TOTAL_LOG_BYTES or info.st_mtime < oldest)):
                 log.unlink(missing_ok=True)
     except OSError as error:
         _log.warning("cannot remove old logs in %s: %s", folder, error)

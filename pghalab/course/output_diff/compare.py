@@ -21,13 +21,13 @@ from pghalab.course.output_diff.rules import AUTOMATIC, TYPES, VOLATILE_COLUMNS,
 from pghalab.course.templating import LabNames
 from pghalab.text import clean
 
-MOST_LINES = 400
+MAX_LINES = 400
 """The most lines that are compared."""
-LONGEST_LINE = 600
+MAX_LINE_CHARACTERS = 600
 """The most characters of a line that are compared."""
 MIN_SIMILARITY = 0.5
 """The least similarity (0 to 1) of two different lines that are put side by side."""
-MAX_DISTANCE = 50
+MAX_DISTANCE_LINES = 50
 """The most lines that are searched for a similar one."""
 
 _DASHES = re.compile(r"\+?-{2,}(?:\+-+)*\+?")
@@ -206,7 +206,7 @@ class _Comparer:
         start = 0
         for line in expected:
             words = self._extract_words(line)
-            scores = [_rate_similarity(words, other) for other in printed_words[start : start + MAX_DISTANCE]]
+            scores = [_rate_similarity(words, other) for other in printed_words[start : start + MAX_DISTANCE_LINES]]
             best = max(scores, default=0.0)
             if best < MIN_SIMILARITY:
                 yield line, None
@@ -365,7 +365,7 @@ def compare(
 ) -> Comparison:
     """Compare an output with the expected one. The state of the nodes explains some differences.
 
-    Only the first `MOST_LINES` lines are compared, which takes at most half a second.
+    Only the first `MAX_LINES` lines are compared, which takes at most half a second.
     """
     expected_lines, _ = _clean_lines(names.adapt_command(expected))
     printed_lines, uncompared_lines = _clean_lines(printed)
@@ -377,13 +377,13 @@ def compare(
 def _clean_lines(text: str | Iterable[str]) -> tuple[list[str], int]:
     """Return the lines to compare without control characters, and the number of lines that are left out."""
     lines = text.rstrip("\n").split("\n") if isinstance(text, str) else list(text)
-    kept = clean("\n".join(line[: 2 * LONGEST_LINE] for line in lines[: MOST_LINES + 1])).split("\n")
-    kept = [line[:LONGEST_LINE].rstrip() for line in kept]
+    kept = clean("\n".join(line[: 2 * MAX_LINE_CHARACTERS] for line in lines[: MAX_LINES + 1])).split("\n")
+    kept = [line[:MAX_LINE_CHARACTERS].rstrip() for line in kept]
     while kept and not kept[-1]:
         kept.pop()
-    if len(kept) <= MOST_LINES:
+    if len(kept) <= MAX_LINES:
         return kept, 0
-    return kept[:MOST_LINES], max(0, len(lines) - MOST_LINES)
+    return kept[:MAX_LINES], max(0, len(lines) - MAX_LINES)
 
 
 _JOB_MESSAGE = re.compile(

@@ -12,7 +12,7 @@ from pghalab.course.output_diff.models import Difference, Row
 from pghalab.course.output_diff.rules import TRIED_AGAIN
 from pghalab.course.templating import LabNames
 
-_LONGEST = 100
+_MAX_DIFFERENCE_CHARACTERS = 100
 """The most characters of a difference in a note."""
 _NOT_RUNNING = {"stopped": "is not running", "none": "is not running", "no answer": "does not answer"}
 _STATES = {
@@ -97,7 +97,7 @@ def _explain_text(row: Row) -> Iterator[str]:
     # Two lines without a word in common are not versions of each other.
     is_related = not set((row.expected or "").split()).isdisjoint((row.printed or "").split())
     is_one_word = len((row.expected or "").split()) == 1
-    if differences and length <= _LONGEST and (is_related or is_one_word):
+    if differences and length <= _MAX_DIFFERENCE_CHARACTERS and (is_related or is_one_word):
         yield ", ".join(map(_describe_difference, differences))
 
 

@@ -93,7 +93,7 @@ def _compile_types(types: frozenset[str], prefix: str, subnet: str) -> re.Patter
     return re.compile("|".join(f"(?P<{name}>{shapes[name]})" for name in TYPES if name in types))
 
 
-MOST_RULES = 20
+MAX_RULES = 20
 TRIED_AGAIN = re.compile(r'"retrying of unary invoker failed".*etcdserver: leader changed')
 """etcd's client logs this if there is an election during a request. The result follows in the next line."""
 _RULE = re.compile(r"(equal|typed) ([a-z]+(?:, ?[a-z]+)*)(?: in (lines with|column) (\S.*))?")
@@ -180,8 +180,8 @@ def read_rules(lines: Iterable[object]) -> Rules:
     rules: list[Rule] = []
     any_order = more_lines = more_columns = False
     for number, line in enumerate(lines):
-        if number >= MOST_RULES:
-            raise RuleError(f"more than {MOST_RULES} rules")
+        if number >= MAX_RULES:
+            raise RuleError(f"more than {MAX_RULES} rules")
         if not isinstance(line, str):
             raise RuleError(f"a rule must be a line of text, such as `typed number in lines with term`; found {line!r}")
         if line == "free order":

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from pghalab import __version__
 from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.kept_values import find_values
-from pghalab.lab.host.files import STATE_LIMIT, UnusableFile, read_json, rename_damaged, unusable_file, write_atomic
+from pghalab.lab.host.files import MAX_STATE_BYTES, UnusableFile, read_json, rename_damaged, unusable_file, write_atomic
 from pghalab.lab.types import LabError
 
 if TYPE_CHECKING:
@@ -338,8 +338,8 @@ class Progress:
         text = json.dumps({"version": VERSION, "pghalab": __version__, **places, "steps": steps}, indent=1) + "\n"
         if text == self._saved:
             return
-        if len(text.encode()) > STATE_LIMIT:
-            self._warn(f"Cannot save the progress: it is larger than {STATE_LIMIT / 1e6:g} MB.")
+        if len(text.encode()) > MAX_STATE_BYTES:
+            self._warn(f"Cannot save the progress: it is larger than {MAX_STATE_BYTES / 1e6:g} MB.")
             return
         try:
             write_atomic(self.path, text)

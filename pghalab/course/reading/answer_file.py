@@ -21,7 +21,7 @@ from pghalab.course.yaml_lines import LessonError, LocatedMapping, YamlError
 from pghalab.lab.host.litter import is_litter
 
 FOLDER: Final = "answers"
-MOST_ANSWERS: Final = 500
+MAX_ANSWERS: Final = 500
 KINDS: Final = ("explanation", "procedure")
 REFERENCE: Final = re.compile(r"( *)\{\{ *command +(.+)\}\} *")
 """A line that stands for the command of a step."""

@@ -21,7 +21,7 @@ from pghalab.course.models import (
 )
 from pghalab.course.output_diff.rules import RuleError, Rules, read_rules
 from pghalab.course.reading.lesson_sections import Section, split_sections
-from pghalab.course.reading.timing import LONGEST
+from pghalab.course.reading.timing import MAX_PAUSE_SECONDS
 from pghalab.course.steps import KINDS, ReadStep, read_kind
 from pghalab.course.steps.base import (
     FLAG,
@@ -40,7 +40,7 @@ from pghalab.course.yaml_lines import LessonError, LocatedMapping, YamlError, no
 from pghalab.lab.host.files import read_text
 from pghalab.text import join_words
 
-LARGEST: Final = 1_000_000
+MAX_FILE_BYTES: Final = 1_000_000
 """The most bytes of a lesson. The longest one has 30,000."""
 NUMBERED: Final = re.compile(r"(\d+)-")
 
@@ -63,13 +63,13 @@ def read_number(path: Path) -> int:
 
 def read_lines(path: Path) -> list[str]:
     """Return the lines of a lesson file; raises OSError, UnusableFile."""
-    return normalize_spaces(read_text(path, LARGEST)).splitlines()
+    return normalize_spaces(read_text(path, MAX_FILE_BYTES)).splitlines()
 
 
-DEFAULT_WITHIN = 15.0
-MOST_STEPS = 200
+DEFAULT_WITHIN_SECONDS = 15.0
+MAX_STEPS = 200
 """The most sections of a lesson."""
-MOST_MINUTES = 600
+MAX_MINUTES = 600
 STEPS_OF_A_NIGHT = 5
 
 _LESSON_KEYS = (
@@ -168,8 +168,8 @@ def _build_lesson(path: Path, front: LocatedMapping, intro: str, sections: list[
     if not isinstance(needs, list) or not all(isinstance(item, str) for item in needs):
         raise LessonError(front.line("needs"), "`needs` must be a list of lesson ids")
     minutes = front.data.get("minutes", 5)
-    if isinstance(minutes, bool) or not isinstance(minutes, int) or not 1 <= minutes <= MOST_MINUTES:
-        raise LessonError(front.line("minutes"), f"`minutes` must be a whole number from 1 to {MOST_MINUTES}")
+    if isinstance(minutes, bool) or not isinstance(minutes, int) or not 1 <= minutes <= MAX_MINUTES:
+        raise LessonError(front.line("minutes"), f"`minutes` must be a whole number from 1 to {MAX_MINUTES}")
     optional = front.data.get("optional", False)
     if not isinstance(optional, bool):
         raise LessonError(front.line("optional"), "`optional` must be true or false")
@@ -178,8 +178,8 @@ def _build_lesson(path: Path, front: LocatedMapping, intro: str, sections: list[
     for key, value in (("credit", credit), ("remember", remember)):
         if not isinstance(value, str):
             raise LessonError(front.line(key), f"`{key}` must be text")
-    if len(sections) > MOST_STEPS:
-        raise LessonError(sections[MOST_STEPS].line, f"more than {MOST_STEPS} sections")
+    if len(sections) > MAX_STEPS:
+        raise LessonError(sections[MAX_STEPS].line, f"more than {MAX_STEPS} sections")
     if not sections:
         raise LessonError(1, "no steps found: each `##` section is a step")
     steps = tuple(_build_step(lesson_id, section) for section in sections)
@@ -340,8 +340,10 @@ def _read_panes(block: LocatedMapping) -> tuple[PaneName, ...]:
 
 def _read_pause(block: LocatedMapping) -> int | None:
     pause: int | None = block.data.get("pause")
-    if pause is not None and not 1 <= pause <= LONGEST:
-        raise LessonError(block.line("pause"), f"`pause` must be a whole number of seconds from 1 to {LONGEST}")
+    if pause is not None and not 1 <= pause <= MAX_PAUSE_SECONDS:
+        raise LessonError(
+            block.line("pause"), f"`pause` must be a whole number of seconds from 1 to {MAX_PAUSE_SECONDS}"
+        )
     return pause
 
 
@@ -394,7 +396,7 @@ def _read_check(entry: object, line: int, optional_keys: Sequence[str]) -> Check
     return CheckSpec(
         name=str(names[0]),
         params={str(name): value for name, value in params.items()},
-        within=parse_seconds("within", entry.get("within", DEFAULT_WITHIN), line),
+        within=parse_seconds("within", entry.get("within", DEFAULT_WITHIN_SECONDS), line),
         line=line,
         otherwise=otherwise.strip(),
         goal=goal.strip(),

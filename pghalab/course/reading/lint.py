@@ -16,7 +16,7 @@ from pghalab.course.estimates import find_repeated_estimate, measure
 from pghalab.course.kept_values import find_values
 from pghalab.course.known_names import suggest
 from pghalab.course.models import CheckSpec, Course, Lesson, Problem, Step
-from pghalab.course.node_files import FOLDER, LARGEST, list_node_files
+from pghalab.course.node_files import FOLDER, MAX_TOTAL_BYTES, list_node_files
 from pghalab.course.output_diff.compare import parse_lines
 from pghalab.course.output_diff.rules import NONE, Rule, Rules, mask_values
 from pghalab.course.places import find_measuring_steps, find_place
@@ -31,10 +31,10 @@ from pghalab.course.templating import MEMBER_PLACEHOLDERS, PLACEHOLDERS, LabName
 from pghalab.lab.host.litter import is_litter
 from pghalab.lab.types import LabError
 
-LONGEST_COMMAND = 1800.0
+MAX_COMMAND_SECONDS = 1800.0
 """Seconds."""
-LONGEST_CHECK = 600.0
-MISTAKES_OF_A_STEP = 2
+MAX_CHECK_SECONDS = 600.0
+MIN_DIAGNOSES_PER_STEP = 2
 LONG_LESSON = 6
 NOTED_STEPS = 3
 """A lesson with at least `LONG_LESSON` steps needs presenter's notes in at least `NOTED_STEPS` of them."""
@@ -233,9 +233,9 @@ def _check_node_files(course: Course) -> Iterator[Problem]:
         if path.is_symlink() and not is_litter(path):
             yield Problem(path, 1, "is a link, which is not copied to nodes: replace it with the file")
     size = sum(path.stat().st_size for path in list_node_files(folder).values())
-    if size > LARGEST:
+    if size > MAX_TOTAL_BYTES:
         yield Problem(
-            folder / FOLDER, 1, f"has {size / 1e6:.1f} MB, but at most {LARGEST / 1e6:g} MB are copied to nodes"
+            folder / FOLDER, 1, f"has {size / 1e6:.1f} MB, but at most {MAX_TOTAL_BYTES / 1e6:g} MB are copied to nodes"
         )
 
 
@@ -355,8 +355,8 @@ def _explain_unused(rule: Rule, lines: list[str], columns: set[str]) -> str:
 def _check_diagnoses(step: Step) -> Iterator[str]:
     """Check that a step with a lasting effect lists common mistakes."""
     lasting = any(spec.name != "output" for spec in step.checks)
-    if step.kind.target.command and lasting and len(step.diagnoses) < MISTAKES_OF_A_STEP:
-        yield f"step `{step.id}` needs `diagnoses` with at least {MISTAKES_OF_A_STEP} common mistakes"
+    if step.kind.target.command and lasting and len(step.diagnoses) < MIN_DIAGNOSES_PER_STEP:
+        yield f"step `{step.id}` needs `diagnoses` with at least {MIN_DIAGNOSES_PER_STEP} common mistakes"
 
 
 def _check_definition(definition: CourseDefinition) -> Iterator[tuple[int, str]]:
@@ -378,8 +378,8 @@ def _check_step(
     for node in step.kind.starts_patroni_on:
         if node not in nodes:
             yield step.line, f"`starts`: unknown node `{node}`"
-    if step.kind.timeout > LONGEST_COMMAND:
-        yield step.line, f"`timeout` must be at most {LONGEST_COMMAND:g} s; found {step.kind.timeout:g}"
+    if step.kind.timeout > MAX_COMMAND_SECONDS:
+        yield step.line, f"`timeout` must be at most {MAX_COMMAND_SECONDS:g} s; found {step.kind.timeout:g}"
     target = step.kind.target
     if target.node and target.node not in (*nodes, EVERY_NODE) and find_placeholders(target.node) <= {"auth_method"}:
         yield step.line_of("node"), f"unknown node `{target.node}`"
@@ -429,8 +429,8 @@ def _check_spec(spec: CheckSpec, nodes: Sequence[str], values: Sequence[str] = (
         return
     for message in find_param_errors(spec.params, kind, (*nodes, *(f"{{{{{name}}}}}" for name in values))):
         yield f"check `{spec.name}`: {message}"
-    if spec.within > LONGEST_CHECK:
-        yield f"check `{spec.name}`: `within` must be at most {LONGEST_CHECK:g} s; found {spec.within:g}"
+    if spec.within > MAX_CHECK_SECONDS:
+        yield f"check `{spec.name}`: `within` must be at most {MAX_CHECK_SECONDS:g} s; found {spec.within:g}"
     for word in sorted(find_placeholders(spec.goal) - {"auth_method", *values}):
         if word in MEMBER_PLACEHOLDERS:
             yield f"`goal` must not contain `{{{{{word}}}}}`, which changes while the step runs; use a kept value"

@@ -24,7 +24,7 @@ from pghalab.course.definition import (
 from pghalab.course.known_names import suggest
 from pghalab.course.models import Course, Lesson, Problem, Step
 from pghalab.course.places import find_practice
-from pghalab.course.reading.answer_file import MOST_ANSWERS, add_answers_to_steps, list_answer_files, load_answer
+from pghalab.course.reading.answer_file import MAX_ANSWERS, add_answers_to_steps, list_answer_files, load_answer
 from pghalab.course.reading.lesson_file import (
     find_key_line,
     is_lesson_file,
@@ -40,7 +40,7 @@ from pghalab.course.yaml_lines import LessonError
 from pghalab.lab.host.files import UnusableFile
 from pghalab.lab.types import LabError
 
-MOST_LESSONS: Final = 200
+MAX_LESSONS: Final = 200
 # A plain value, or one in double quotes without escapes: neither needs a YAML parser.
 _PLAIN = re.compile(r"""(id|title|minutes|optional|part): +(?:([A-Za-z0-9][^#"{}\[\]&*:]*)|"([^"\\]*)")""")
 _PLAIN_PARTS = re.compile(r"^parts:\n((?: +[a-z0-9-]+: +[A-Za-z0-9][^#\"{}\[\]&*:\n]*\n?)+)", re.MULTILINE)
@@ -55,7 +55,7 @@ def read_titles(folder: Path | None = None) -> Course:
         folder = folder or find_chosen_course() or LESSONS_FOLDER
         if folder != LESSONS_FOLDER and find_definition(folder) is not None:
             return Course((), ())
-        paths = list_lesson_files(folder)[:MOST_LESSONS]
+        paths = list_lesson_files(folder)[:MAX_LESSONS]
         parts = _read_plain_parts(LESSONS_FOLDER / FILE_NAME)
     except (OSError, UnusableFile, LabError):
         return Course((), ())
@@ -167,9 +167,9 @@ def _load_lessons(folder: Path, definition: CourseDefinition, problems: list[Pro
         packaged = find_packaged_course(folder)
         todo = "name lesson files NN-name.md" if packaged is None else f"the course is in {packaged}"
         problems.append(Problem(folder, 1, f"no lessons found; {todo}"))
-    if len(paths) > MOST_LESSONS:
-        problems.append(Problem(folder, 1, f"more than {MOST_LESSONS} lessons; the rest are ignored"))
-        paths = paths[:MOST_LESSONS]
+    if len(paths) > MAX_LESSONS:
+        problems.append(Problem(folder, 1, f"more than {MAX_LESSONS} lessons; the rest are ignored"))
+        paths = paths[:MAX_LESSONS]
     seen_lessons: dict[str, Path] = {}
     seen_steps: dict[str, str] = {}
     for path in paths:
@@ -191,9 +191,9 @@ def _load_answers(folder: Path, course: Course) -> Course:
     answers = list(course.answers)
     problems = list(course.problems)
     paths = list_answer_files(folder)
-    if len(paths) > MOST_ANSWERS:
-        problems.append(Problem(paths[0].parent, 1, f"more than {MOST_ANSWERS} answers; the rest are ignored"))
-    for path in paths[:MOST_ANSWERS]:
+    if len(paths) > MAX_ANSWERS:
+        problems.append(Problem(paths[0].parent, 1, f"more than {MAX_ANSWERS} answers; the rest are ignored"))
+    for path in paths[:MAX_ANSWERS]:
         try:
             if answer := load_answer(path, course):
                 answers.append(answer)

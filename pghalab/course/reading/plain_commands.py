@@ -9,7 +9,7 @@ from typing import Final
 
 from pghalab.course.command_lines import NODE_LOOP
 
-MOST_COMMANDS: Final = 3
+MAX_COMMANDS: Final = 3
 FILTERS: Final = ("grep", "head", "tail", "jq", "psql")
 """The programs into which a plain command may pipe its output."""
 LAB_PROGRAMS: Final = (
@@ -42,8 +42,8 @@ def find_script_parts(command: str, *, is_solution: bool = False, allows_ssh: bo
         return
     if is_solution:
         commands = [words for words in commands if words != _SOLUTION_TEST]
-    elif len(commands) > MOST_COMMANDS:
-        yield f"more than {MOST_COMMANDS} commands"
+    elif len(commands) > MAX_COMMANDS:
+        yield f"more than {MAX_COMMANDS} commands"
     yield from dict.fromkeys(part for words in commands for part in _check_words(words, allows_ssh=allows_ssh))
 
 

@@ -8,21 +8,21 @@ from collections.abc import Mapping
 from pghalab.course.models import Lesson, Step
 from pghalab.course.steps import EstimateStep, QuestionStep
 
-WORDS_A_SECOND = 3.0
+WORDS_PER_SECOND = 3.0
 """Reading speed of an audience: 180 words a minute."""
-SHORTEST = 3
-LONGEST = 600
+MIN_PAUSE_SECONDS = 3
+MAX_PAUSE_SECONDS = 600
 """The limits of a pause, in seconds."""
-READ_OF_OUTPUT = 60
+MAX_OUTPUT_WORDS = 60
 """The most words of an output that an audience reads."""
-THINKING = 10
+THINKING_SECONDS = 10
 """Seconds for the audience to think about a question."""
 _WORD = re.compile(r"\w[\w'’.-]*")
 
 
 def reading_time(*texts: str) -> float:
     """Return how many seconds an audience needs to read these texts."""
-    return sum(len(_WORD.findall(text)) for text in texts) / WORDS_A_SECOND
+    return sum(len(_WORD.findall(text)) for text in texts) / WORDS_PER_SECOND
 
 
 def talk_time(step: Step) -> int:
@@ -31,9 +31,9 @@ def talk_time(step: Step) -> int:
     It is 0 for a page to read: its reading time belongs to its pause.
     """
     if isinstance(step.kind, QuestionStep):
-        return round(reading_time(step.prose, step.kind.text, *step.kind.choices)) + THINKING
+        return round(reading_time(step.prose, step.kind.text, *step.kind.choices)) + THINKING_SECONDS
     if isinstance(step.kind, EstimateStep):
-        return round(reading_time(step.prose, step.kind.text)) + THINKING
+        return round(reading_time(step.prose, step.kind.text)) + THINKING_SECONDS
     return round(reading_time(step.prose)) if step.kind.acts else 0
 
 
@@ -48,10 +48,10 @@ def pause_time(step: Step) -> int:
     if isinstance(step.kind, QuestionStep):
         seconds += reading_time(*step.kind.explain)
     elif step.kind.acts:
-        seconds += min(reading_time(step.expect), READ_OF_OUTPUT / WORDS_A_SECOND)
+        seconds += min(reading_time(step.expect), MAX_OUTPUT_WORDS / WORDS_PER_SECOND)
     elif not isinstance(step.kind, EstimateStep):
         seconds += reading_time(step.prose)
-    return round(min(max(seconds, SHORTEST), LONGEST))
+    return round(min(max(seconds, MIN_PAUSE_SECONDS), MAX_PAUSE_SECONDS))
 
 
 def plan_times(lesson: Lesson) -> Mapping[str, float]:

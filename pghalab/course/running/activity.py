@@ -11,7 +11,7 @@ from typing import TextIO
 from pghalab.out import ProgressBar
 from pghalab.text import one_line
 
-LONGEST_SILENCE = 4.0
+MAX_SILENCE_SECONDS = 4.0
 """Seconds after which a command prints what it is doing."""
 
 
@@ -46,9 +46,9 @@ class ActivityBar(ProgressBar):
             while True:
                 activity = self.describe_activity()
                 self.set_text(activity)
-                if self._bar is None and time.monotonic() - self._printed_at >= LONGEST_SILENCE:
+                if self._bar is None and time.monotonic() - self._printed_at >= MAX_SILENCE_SECONDS:
                     self.print_line(f"    {time.monotonic() - began:.0f} s: {one_line(activity)}")
-                await asyncio.sleep(LONGEST_SILENCE / 8)
+                await asyncio.sleep(MAX_SILENCE_SECONDS / 8)
 
         task = asyncio.create_task(show(), name="the activity")
         try:

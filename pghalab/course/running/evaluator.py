@@ -24,7 +24,7 @@ from pghalab.lab.polling import rest_after
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import Lab, LabError, LinkState
 
-CONNECT_TIMEOUT = 15.0
+CONNECT_TIMEOUT_SECONDS = 15.0
 """Seconds to wait for a connection to a node, or for a slow answer."""
 RETRY_EVERY = 0.4
 """Least seconds between two attempts."""
@@ -151,11 +151,11 @@ class StepEvaluator:
     async def wait_for_results(
         self, check: Callable[[], Awaitable[T]], results: Callable[[T], Iterable[CheckResult]]
     ) -> T:
-        """Repeat a check until no result is inconclusive because of a slow node, for at most `CONNECT_TIMEOUT` seconds.
+        """Repeat a check until no result is inconclusive because of a slow node, for at most `CONNECT_TIMEOUT_SECONDS`.
 
         Services that are starting are waited for without this limit, and it is longer on a slow machine.
         """
-        deadline = Deadline(CONNECT_TIMEOUT, self.lab.speed)
+        deadline = Deadline(CONNECT_TIMEOUT_SECONDS, self.lab.speed)
         while True:
             began = time.monotonic()
             links = self.links()

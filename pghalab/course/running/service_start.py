@@ -15,8 +15,13 @@ from typing import Final
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.patroni import SCOPE
 from pghalab.course.checks.patroni_start_order import read_situation
-from pghalab.course.running.evaluator import CONNECT_TIMEOUT, StepEvaluator
-from pghalab.course.running.start_order_guard import ANSWER_TIMEOUT, LEADER_TIMEOUT, RETRY_EVERY, StartOrderGuard
+from pghalab.course.running.evaluator import CONNECT_TIMEOUT_SECONDS, StepEvaluator
+from pghalab.course.running.start_order_guard import (
+    ANSWER_TIMEOUT_SECONDS,
+    LEADER_TIMEOUT_SECONDS,
+    RETRY_EVERY,
+    StartOrderGuard,
+)
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import LabError, Node, Report, report_nothing
@@ -67,8 +72,8 @@ async def start_services(
         await _refuse_second_leader(evaluator)
     speed = evaluator.lab.speed
     began = time.monotonic()
-    leader_deadline = Deadline(LEADER_TIMEOUT, speed)
-    answer_deadline = Deadline(ANSWER_TIMEOUT, speed)
+    leader_deadline = Deadline(LEADER_TIMEOUT_SECONDS, speed)
+    answer_deadline = Deadline(ANSWER_TIMEOUT_SECONDS, speed)
     reported = False
     while waiting:
         decisions = await start_order.decide_nodes([node.name for node in waiting], without)
@@ -77,14 +82,14 @@ async def start_services(
         waiting = [node for node in waiting if node not in startable]
         if startable:
             began = time.monotonic()
-            leader_deadline = Deadline(LEADER_TIMEOUT, speed)
-            answer_deadline = Deadline(ANSWER_TIMEOUT, speed)
+            leader_deadline = Deadline(LEADER_TIMEOUT_SECONDS, speed)
+            answer_deadline = Deadline(ANSWER_TIMEOUT_SECONDS, speed)
         else:
             decision = decisions[waiting[0].name]
             # Nodes that have just started are busy, and may answer late.
             can_answer = any(evaluator.links().get(name) in _REACHABLE for name in decision.unreachable)
             if decision.verdict != "refuse":
-                answer_deadline = Deadline(ANSWER_TIMEOUT, speed)
+                answer_deadline = Deadline(ANSWER_TIMEOUT_SECONDS, speed)
                 is_over = await leader_deadline.is_over()
             else:
                 is_over = not can_answer or await answer_deadline.is_over()
@@ -155,7 +160,7 @@ async def _run_on_all(nodes: list[Node], command: str, report: Report) -> None:
     """
 
     async def run(node: Node) -> None:
-        until = time.monotonic() + CONNECT_TIMEOUT
+        until = time.monotonic() + CONNECT_TIMEOUT_SECONDS
         while True:
             try:
                 printed = await node.run(command, user="postgres", timeout=_COMMAND_SECONDS)

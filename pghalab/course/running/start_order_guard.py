@@ -16,9 +16,9 @@ if TYPE_CHECKING:
     from pghalab.course.models import Course, Step
     from pghalab.course.running.evaluator import StepEvaluator
 
-LEADER_TIMEOUT = 90.0
+LEADER_TIMEOUT_SECONDS = 90.0
 """Seconds to wait until the last leader is leader again. After a crash, its leader key only expires after 30 s."""
-ANSWER_TIMEOUT = 15.0
+ANSWER_TIMEOUT_SECONDS = 15.0
 """Seconds to wait for an answer from a reachable but busy node."""
 RETRY_EVERY = 1.0
 
@@ -52,8 +52,8 @@ class StartOrderGuard:
         Nodes in `without` are ignored only if they are still unreachable after that.
         """
         speed = self._evaluator.lab.speed
-        leader_deadline = Deadline(LEADER_TIMEOUT, speed)
-        answer_deadline = Deadline(ANSWER_TIMEOUT, speed)
+        leader_deadline = Deadline(LEADER_TIMEOUT_SECONDS, speed)
+        answer_deadline = Deadline(ANSWER_TIMEOUT_SECONDS, speed)
         ignored: Collection[str] = ()
         while True:
             links = self._evaluator.links()
@@ -61,7 +61,7 @@ class StartOrderGuard:
             can_answer = any(links.get(name) in ("connecting", "up") for name in decision.unreachable)
             if decision.verdict == "wait":
                 # A late answer must not end the wait for a leader, so its limit counts from the last answer.
-                answer_deadline = Deadline(ANSWER_TIMEOUT, speed)
+                answer_deadline = Deadline(ANSWER_TIMEOUT_SECONDS, speed)
                 is_over = await leader_deadline.is_over()
             else:
                 is_over = not can_answer or await answer_deadline.is_over()

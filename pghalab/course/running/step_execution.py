@@ -35,7 +35,13 @@ from pghalab.course.places import is_measuring_step
 from pghalab.course.progress.lesson_progress import describe_unfinished_lesson, find_unfinished_lesson
 from pghalab.course.progress.progress import Record
 from pghalab.course.run import Run
-from pghalab.course.running.evaluator import CONNECT_TIMEOUT, RETRY_EVERY, StepEvaluator, is_node_slow, list_failures
+from pghalab.course.running.evaluator import (
+    CONNECT_TIMEOUT_SECONDS,
+    RETRY_EVERY,
+    StepEvaluator,
+    is_node_slow,
+    list_failures,
+)
 from pghalab.course.running.hand_work import Results
 from pghalab.course.running.needed_commands import keep_needed_commands
 from pghalab.course.running.slow_machine import describe_time_limit
@@ -307,7 +313,7 @@ class StepExecution:
 
         Waits while the console is still connecting to a node, and for late answers on a slow machine.
         """
-        deadline = Deadline(CONNECT_TIMEOUT, self.lab.speed)
+        deadline = Deadline(CONNECT_TIMEOUT_SECONDS, self.lab.speed)
         while True:
             try:
                 return await fetch_target(self.step, self._evaluator, self._command)
@@ -408,7 +414,7 @@ class StepExecution:
         # More time does not help after a command that has failed.
         speed = SpeedMeter(clock=self.lab.speed.clock) if failure else self.lab.speed
         deadlines = [Deadline(spec.max_wait(failed=bool(failure)), speed, waited=waited) for spec in self.step.checks]
-        answer_deadline = Deadline(CONNECT_TIMEOUT, self.lab.speed, waited=waited)
+        answer_deadline = Deadline(CONNECT_TIMEOUT_SECONDS, self.lab.speed, waited=waited)
         most_passed = 0
         attempt = 0
         while True:

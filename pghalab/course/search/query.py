@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from itertools import pairwise
 from typing import Final
 
-LONGEST: Final = 4000
+MAX_QUERY_CHARACTERS: Final = 4000
 """The most characters of a query that count."""
-MOST_WORDS: Final = 40
+MAX_WORDS: Final = 40
 """The most words that are ranked. A pasted error message has its cause at the beginning."""
 _WORD: Final = re.compile(r"\w+")
 _SMALL_WORDS: Final = frozenset(
@@ -57,7 +57,7 @@ class Term:
 
 def split_words(text: str) -> list[str]:
     """Return the words of a text in lower case."""
-    return _WORD.findall(text[:LONGEST].lower())
+    return _WORD.findall(text[:MAX_QUERY_CHARACTERS].lower())
 
 
 def count_words(phrase: str) -> int:
@@ -67,13 +67,13 @@ def count_words(phrase: str) -> int:
 
 def list_terms(query: str, synonyms: Sequence[Sequence[str]]) -> list[Term]:
     """Return each word, and each pair of words, with their synonyms."""
-    words = split_words(query)[:MOST_WORDS]
+    words = split_words(query)[:MAX_WORDS]
     pairs = [" ".join(pair) for pair in pairwise(words) if _SMALL_WORDS.isdisjoint(pair)]
     patterns = {phrase: [f'"{phrase}"'] for phrase in [*words, *pairs] if phrase not in _SMALL_WORDS}
     if words and words[-1] in patterns:
         # The user may still be typing it.
         patterns[words[-1]].append(f'"{words[-1]}"*')
-    significant = set(split_words(_VALUE.sub(" ", query[:LONGEST]))) - _SMALL_WORDS - _COMMON_WORDS
+    significant = set(split_words(_VALUE.sub(" ", query[:MAX_QUERY_CHARACTERS]))) - _SMALL_WORDS - _COMMON_WORDS
     # "How do I set up Patroni?" and "2379" have no better words.
     significant = significant or set(words)
     sentence = " ".join(words)

@@ -13,8 +13,8 @@ from pghalab.course.search.query import Term
 from pghalab.course.search.table import TextTable
 from pghalab.course.steps import QuestionStep
 
-MOST_HITS: Final = 30
-MOST_LESSONS: Final = 8
+MAX_HITS: Final = 30
+MAX_LESSONS: Final = 8
 """The most lessons whose best hit comes before all other hits."""
 WORD_BONUS: Final = 1000
 """The score for each word that is found, in thousandths. BM25 gives almost none for a common one, such as `leader`."""
@@ -70,10 +70,10 @@ class StepIndex:
         by_lesson: dict[str, int] = {}
         for number in ranked:
             by_lesson.setdefault(self._course.lesson_of(self._hits[number].step.id).id, number)
-        best = list(by_lesson.values())[:MOST_LESSONS]
+        best = list(by_lesson.values())[:MAX_LESSONS]
         others = [number for number in ranked if number not in best]
         excerpts = self._table.find_excerpts((pattern for term in terms for pattern in term.patterns), column=1)
-        hits = ((self._hits[number], excerpts[number]) for number in [*best, *others][:MOST_HITS])
+        hits = ((self._hits[number], excerpts[number]) for number in [*best, *others][:MAX_HITS])
         return [replace(hit, description=hit.description or excerpt) for hit, excerpt in hits]
 
     def _score(self, terms: Sequence[Term]) -> Counter[int]:

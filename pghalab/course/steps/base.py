@@ -22,7 +22,7 @@ NUMBER: Types = (int, float)
 WHOLE: Types = int
 TEXTS: Types = (str, list)
 
-DEFAULT_TIMEOUT = 60.0
+DEFAULT_TIMEOUT_SECONDS = 60.0
 """The most seconds that a command may run."""
 
 _WORDS: Mapping[Types, str] = {
@@ -46,7 +46,7 @@ def check_type(block: LocatedMapping, key: str, types: Types) -> None:
 
 def read_timeout(block: LocatedMapping) -> float:
     """Return the seconds under `timeout`; raises LessonError unless it is a number above 0."""
-    return parse_seconds("timeout", block.data.get("timeout", DEFAULT_TIMEOUT), block.line("timeout"))
+    return parse_seconds("timeout", block.data.get("timeout", DEFAULT_TIMEOUT_SECONDS), block.line("timeout"))
 
 
 def parse_seconds(key: str, value: object, line: int) -> float:
@@ -149,7 +149,7 @@ class StepType:
     @property
     def timeout(self) -> float:
         """The most seconds that the command may run."""
-        return DEFAULT_TIMEOUT
+        return DEFAULT_TIMEOUT_SECONDS
 
     @property
     def card(self) -> StepCardSpec | None:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, cast, get_args
 
 from pghalab.course.steps.base import (
-    DEFAULT_TIMEOUT,
+    DEFAULT_TIMEOUT_SECONDS,
     EVERY_NODE,
     FLAG,
     MAPPING,
@@ -86,7 +86,7 @@ class ActionStep(StepType):
         return StepCardSpec("lab", _WORDS[self.action], free_subnet=self.action == "up")
 
 
-MOST_CHOICES = 4
+MAX_CHOICES = 4
 """The most choices of a question."""
 _CHOICE_KEYS = {"text", "explain", "right"}
 
@@ -125,9 +125,9 @@ class QuestionStep(StepType):
             if not all(isinstance(choice.get(key), (str, int, float)) for key in ("text", "explain")):
                 raise LessonError(line, f"choice {number} (`{choice.get('text', '')}`) needs `text` and `explain`")
         right = [index for index, choice in enumerate(choices) if choice.get("right") is True]
-        if not 2 <= len(choices) <= MOST_CHOICES or len(right) != 1:
+        if not 2 <= len(choices) <= MAX_CHOICES or len(right) != 1:
             counts = f"found {len(choices)}, {len(right)} correct"
-            raise LessonError(line, f"a question needs 2 to {MOST_CHOICES} choices, one of them correct; {counts}")
+            raise LessonError(line, f"a question needs 2 to {MAX_CHOICES} choices, one of them correct; {counts}")
         return cls(
             text=data["text"].strip(),
             choices=tuple(str(choice["text"]).strip() for choice in choices),
@@ -211,7 +211,7 @@ class CommandStep(StepType):
     """`pgha1`, a placeholder (`{{leader}}`, `{{replica}}`), or `all`: every node, at the same time."""
     user: User
     command: str
-    timeout: float = DEFAULT_TIMEOUT
+    timeout: float = DEFAULT_TIMEOUT_SECONDS
     """The most seconds that it may run."""
     fails: bool = False
     """It is expected to fail: the step shows an error on purpose."""
@@ -339,7 +339,7 @@ class EditStep(StepType):
     patch: Mapping[str, Any]
     node: str = "{{leader}}"
     user: User = "postgres"
-    timeout: float = DEFAULT_TIMEOUT
+    timeout: float = DEFAULT_TIMEOUT_SECONDS
     """The most seconds that each of the two commands may run."""
 
     name: ClassVar[str] = "edit"

@@ -5,7 +5,7 @@ from typing import Callable, Dict, Iterator, List, NamedTuple, Sequence
 
 from .logs import CYCLE, SILENCE, Event, Log
 from .messages import PATRONI, POSTGRES, REASON_KINDS, SYSTEM
-from .outages import ALARMS, STALE, STORE_TROUBLE, Outage
+from .outages import ALARMS, MAX_STALE_SECONDS, STORE_TROUBLE, Outage
 
 BEFORE = 120
 """The seconds before an outage in which its causes are searched."""
@@ -47,13 +47,13 @@ class Evidence:
             begin = healthy.when if self.is_steady else max(begin, healthy.when)
         reason_at = reason.when if reason else 0
         ended_at = outage.ended if outage.end else 0
-        self.decided = min(outage.ended, max(self.start, reason_at) + STALE)
+        self.decided = min(outage.ended, max(self.start, reason_at) + MAX_STALE_SECONDS)
         last_effect = max(self.decided, ended_at, reason_at) + AFTER
         next_outage = max(until, self.decided + 1)
         end = min(last_effect, next_outage)
         self.events = events[bisect.bisect(times, begin) : bisect.bisect_left(times, end)]
         self.pulse = [event for event in self.events if event.node == outage.old and event.program == PATRONI]
-        nearby = (event for event in self.events if abs(event.when - self.start) <= STALE)
+        nearby = (event for event in self.events if abs(event.when - self.start) <= MAX_STALE_SECONDS)
         self.elsewhere = [event for event in nearby if event.node != outage.old and event.program == PATRONI]
         """Patroni's lines on the other nodes, from the time of the failure."""
 
@@ -125,7 +125,7 @@ def _weigh_stated(evidence: Evidence) -> Iterator[Finding]:
     reason = evidence.outage.reason
     assert reason is not None
     kind = {"graceful": "requested", "demote-cluster": "standby"}.get(reason.detail, reason.kind)
-    if kind == "requested" and evidence.outage.demotion_time > STALE:
+    if kind == "requested" and evidence.outage.demotion_time > MAX_STALE_SECONDS:
         cause = f"A switchover or a manual failover was requested, but the demotion of {evidence.old} hung."
         yield Finding(ROOT, cause, [reason], evidence.ask_for(POSTGRES))
     else:
@@ -233,7 +233,9 @@ def _weigh_store(evidence: Evidence) -> Iterator[Finding]:
     cut_off = [event for event in elsewhere if event.kind in ("unreachable", "electing", "store_error")]
     # One failed server proves nothing: it can be the member on the lost machine.
     servers = {event.detail for event in elsewhere if event.kind == "tried" and event.detail}
-    has_successor = bool(outage.end and outage.new != outage.old and outage.end.when - evidence.start <= STALE + 15)
+    has_successor = bool(
+        outage.end and outage.new != outage.old and outage.end.when - evidence.start <= MAX_STALE_SECONDS + 15
+    )
     is_general = bool(others) and {event.node for event in cut_off} == others
     minority = evidence.find("minority")
     if denied:

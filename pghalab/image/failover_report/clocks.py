@@ -10,7 +10,7 @@ from .logs import Event, Log
 from .messages import PATRONI, POSTGRES
 from .times import HOUR, MINUTE, Stamp, add_year, format_zone, has_time, has_year
 
-TOLERANCE = 20
+TOLERANCE_SECONDS = 20
 """The seconds by which two logs may differ about the same event."""
 ZONE_STEP = 30 * MINUTE
 Landmarks = Dict[str, List[float]]
@@ -163,7 +163,7 @@ def _find_landmarks(groups: Iterable[List[Event]]) -> Landmarks:
                 last[name] = event.when
         # The key of a leader whose log ends expires up to 30 seconds later.
         if events and events[-1].kind == "leads" and events[-1].program == PATRONI:
-            landmarks[f"gone {events[-1].node}"].append(events[-1].when + TOLERANCE)
+            landmarks[f"gone {events[-1].node}"].append(events[-1].when + TOLERANCE_SECONDS)
     for times in landmarks.values():
         times.sort()
     return landmarks
@@ -180,7 +180,7 @@ def _find_offset(own: Landmarks, placed: Landmarks, expected: int) -> Optional[i
             if nearby:
                 comparable += 1
             steps = ((when - other, round((when - other) / ZONE_STEP) * ZONE_STEP) for other in nearby)
-            votes.update({offset for ahead, offset in steps if abs(ahead - offset) <= TOLERANCE})
+            votes.update({offset for ahead, offset in steps if abs(ahead - offset) <= TOLERANCE_SECONDS})
     if not votes:
         return None
     best, best_votes = votes.most_common(1)[0]

@@ -15,8 +15,8 @@ import zlib
 from pathlib import Path
 from typing import IO, Any, Dict, Iterable, Iterator, List, NamedTuple, Optional, Tuple
 
-BLOCK_SIZE = 256 * 1024
-MAX_NESTING = 4
+BLOCK_BYTES = 256 * 1024
+MAX_NESTING_LEVELS = 4
 _COMPRESSIONS = {b"\x1f\x8b": "gzip", b"BZh": "bz2", b"\xfd7zXZ": "lzma"}
 _UNREADABLE = {
     b"\x28\xb5\x2f\xfd": "compressed with zstd. Unpack it with `zstd -d`",
@@ -118,7 +118,7 @@ def _unpack(name: str, raw: Any, depth: int) -> Iterator[Member]:
     head = stream.peek(512)
     module = next((module for magic, module in _COMPRESSIONS.items() if head.startswith(magic)), "")
     problem = next((problem for magic, problem in _UNREADABLE.items() if head.startswith(magic)), "")
-    if depth > MAX_NESTING:
+    if depth > MAX_NESTING_LEVELS:
         yield Member(name, None, problem="too many archives inside each other")
     elif module:
         yield from _unpack(name, importlib.import_module(module).open(stream), depth + 1)
@@ -161,7 +161,7 @@ def read_blocks(member: Member, offsets: Optional[List[int]] = None) -> Iterator
 
 
 def _read_block(stream: IO[bytes]) -> bytes:
-    return stream.read(BLOCK_SIZE) + stream.readline(BLOCK_SIZE)
+    return stream.read(BLOCK_BYTES) + stream.readline(BLOCK_BYTES)
 
 
 def _convert(stream: "io.BufferedReader") -> Optional[Iterator[bytes]]:
@@ -173,7 +173,7 @@ def _convert(stream: "io.BufferedReader") -> Optional[Iterator[bytes]]:
     if head.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) or has_odd_zeros != has_even_zeros:
         encoding = "utf-16-le" if head.startswith(codecs.BOM_UTF16_LE) or has_odd_zeros else "utf-16-be"
         reader = io.TextIOWrapper(stream, encoding, "replace")
-        return _join_lines(line.encode() for line in iter(lambda: reader.readline(BLOCK_SIZE), ""))
+        return _join_lines(line.encode() for line in iter(lambda: reader.readline(BLOCK_BYTES), ""))
     if re.match(rb"(?:\xef\xbb\xbf)?\s*(?:\[\s*\{|\{\r?\n)", head):
         return _join_lines(_flatten_json(stream))
     if re.search(rb"(?m)^__(?:CURSOR|REALTIME_TIMESTAMP)=| \[s=[0-9a-f]+;i=", head):
@@ -185,7 +185,7 @@ def _join_lines(lines: Iterable[bytes]) -> Iterator[bytes]:
     block = bytearray()
     for line in lines:
         block += line
-        if len(block) >= BLOCK_SIZE:
+        if len(block) >= BLOCK_BYTES:
             yield bytes(block)
             block.clear()
     if block:
@@ -197,7 +197,7 @@ def _flatten_json(stream: IO[bytes]) -> Iterator[bytes]:
     decoder = json.JSONDecoder()
     gap = re.compile(r"[\s,\[\]\ufeff]*")
     text = ""
-    for chunk in codecs.iterdecode(iter(lambda: stream.read(BLOCK_SIZE), b""), "utf-8", "replace"):
+    for chunk in codecs.iterdecode(iter(lambda: stream.read(BLOCK_BYTES), b""), "utf-8", "replace"):
         text += chunk
         position = 0
         while True:
@@ -210,7 +210,7 @@ def _flatten_json(stream: IO[bytes]) -> Iterator[bytes]:
                 break
             yield json.dumps(record).encode() + b"\n"
         text = text[position:]
-        if len(text) > 4 * BLOCK_SIZE:
+        if len(text) > 4 * BLOCK_BYTES:
             break
     if text:
         raise UnreadableError("its JSON is incomplete, or one record is too large")
@@ -219,7 +219,7 @@ def _flatten_json(stream: IO[bytes]) -> Iterator[bytes]:
 def _flatten_journal(stream: IO[bytes]) -> Iterator[bytes]:
     """Yield a line of JSON for each entry of `journalctl -o export` or `-o verbose`."""
     record: Dict[str, str] = {}
-    for line in iter(lambda: stream.readline(BLOCK_SIZE), b""):
+    for line in iter(lambda: stream.readline(BLOCK_BYTES), b""):
         field = _JOURNAL_FIELD.match(line)
         heading = re.match(rb"(\w.*) \[s=[0-9a-f]+;", line)
         if (heading or not line.strip()) and "MESSAGE" in record:

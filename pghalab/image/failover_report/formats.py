@@ -7,7 +7,7 @@ from typing import Any, Dict, NamedTuple, Optional, Tuple
 
 from .times import Stamp, merge_stamps, split_stamp
 
-MAX_LINE = 4000
+MAX_LINE_CHARACTERS = 4000
 _ESCAPE = re.compile(r"(?:\x1b|#033|\\x1b|\\033|\^\[)\[[0-9;?]*[A-Za-z]|\x1b\][^\x07\x1b]*(?:\x07|\x1b\\)?")
 _QUOTE = " \t\r\n>`\"'\ufeff\0\x1e"
 _BOLD = re.compile(r"(?<!\*)\*\*([^*]+)\*\*")
@@ -63,7 +63,7 @@ def parse_line(row: bytes) -> Line:
         host = host or machine
         if inner:
             stamp = merge_stamps(stamp, inner)
-    return Line(stamp, host, _normalize(text[:MAX_LINE]))
+    return Line(stamp, host, _normalize(text[:MAX_LINE_CHARACTERS]))
 
 
 def _clean(text: str) -> str:

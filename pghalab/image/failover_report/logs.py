@@ -27,8 +27,8 @@ CYCLE = 10
 """By default, Patroni writes a line every 10 seconds."""
 SILENCE = 25
 """Seconds without a line that put the leader key at risk. By default, it lasts for 30."""
-MAX_QUOTE = 200
-EDGE = 6
+MAX_QUOTE_CHARACTERS = 200
+EDGE_LINES = 6
 """How many lines are kept at each end of a run of repeating lines."""
 _EXCEPTION = re.compile(r"[\w.]*[A-Z][a-z]\w+: ")
 _HEARTBEAT = re.compile(rb"leader (?:with the lock|because failsafe)")
@@ -243,12 +243,12 @@ def _parse_block(
             log.is_foreign = True
         if message.sign and not (message.program == POSTGRES and is_statement(row)):
             kind, _, meaning = message.sign
-            text = "" if kind == "other" else sys.intern(line.text[:MAX_QUOTE])
+            text = "" if kind == "other" else sys.intern(line.text[:MAX_QUOTE_CHARACTERS])
             events.append(
                 Event(*stamp, message.own_name, kind, meaning, message.detail, text, message.program, host, log)
             )
         elif events and events[-1].kind == "error" and stamp.wall - events[-1].when < 1 and _EXCEPTION.match(line.text):
-            events[-1] = events[-1]._replace(detail=line.text[:MAX_QUOTE])
+            events[-1] = events[-1]._replace(detail=line.text[:MAX_QUOTE_CHARACTERS])
     log.events[block.offset] = _thin(events, is_near)
 
 
@@ -271,7 +271,7 @@ def _thin(events: List[Event], is_near: Optional[Callable[[Log, Stamp, Stamp], b
 
     def end_runs() -> None:
         for run in runs.values():
-            keep.update(run[:EDGE], run[-EDGE:])
+            keep.update(run[:EDGE_LINES], run[-EDGE_LINES:])
         runs.clear()
 
     for number, event in enumerate(events):

@@ -6,9 +6,9 @@ from .clocks import Clocks
 from .logs import CYCLE, Event, Log
 from .messages import PATRONI, REASON_KINDS, VACANT_KINDS
 
-STALE = 30
+MAX_STALE_SECONDS = 30
 """For so many seconds after a change, a node can still report the state before it."""
-START_TIMEOUT = 300
+START_TIMEOUT_SECONDS = 300
 """The seconds for which Patroni tries to start PostgreSQL by default, before it gives up the lead."""
 STORE_TROUBLE = ("tried", "unreachable", "electing", "store_error", "denied")
 STOPS = ("ordered", "killed", "memory")
@@ -41,11 +41,19 @@ class Outage:
     def reason(self) -> Optional[Event]:
         """The line in which the old leader says best why it stopped leading."""
         vagueness = {"restart": 1, "restarting": 1, "crash": 2, "full": 2, "down": 2, "demoted": 3}
-        early = [event for event in self.reasons if event.when - self.reasons[0].when < START_TIMEOUT + STALE]
+        early = [
+            event
+            for event in self.reasons
+            if event.when - self.reasons[0].when < START_TIMEOUT_SECONDS + MAX_STALE_SECONDS
+        ]
         # The start after a demotion is its consequence.
         if early and early[0].kind == "demoted":
             demotion = early[0]
-            precise = (event for event in early if event.when - demotion.when < STALE and event.kind not in vagueness)
+            precise = (
+                event
+                for event in early
+                if event.when - demotion.when < MAX_STALE_SECONDS and event.kind not in vagueness
+            )
             return next(precise, demotion)
         return min(early, key=lambda event: vagueness.get(event.kind, 0), default=None)
 
@@ -136,7 +144,9 @@ class _Tracker:
             self._see_owner(event, event.node if kind == "leads" else event.detail)
         elif kind == "ready" and current and current.old == event.node and event.node not in self.logged:
             self._close(current, event, event.node)
-        elif kind in VACANT_KINDS and (event.when - self.ended_at > STALE or (current and current.is_certain)):
+        elif kind in VACANT_KINDS and (
+            event.when - self.ended_at > MAX_STALE_SECONDS or (current and current.is_certain)
+        ):
             outage = self.open(self.leader, event)
             outage.vacancy = outage.vacancy or event
             outage.is_certain = True
@@ -206,7 +216,7 @@ class _Tracker:
     def _promote(self, event: Event) -> None:
         last = self.outages[-1] if self.outages else None
         healthy = self.healthy.get(event.node)
-        is_same = event.kind != "promoted" or event.when - self.ended_at < STALE
+        is_same = event.kind != "promoted" or event.when - self.ended_at < MAX_STALE_SECONDS
         # Another node can see the new owner first, and Patroni repeats the line during a slow promotion.
         if last and last.end and last.new == event.node and is_same and not (healthy and healthy.when >= last.end.when):
             if last.end.kind not in ("promoted", "returned") and event.kind != "promoting":
@@ -223,16 +233,20 @@ class _Tracker:
     def _see_owner(self, event: Event, owner: str) -> None:
         current = self.current
         is_heartbeat = event.kind != "owner"
-        if owner in self.deposed and event.when - self.ended_at < STALE and self.deposed[owner] is self.outages[-1]:
+        if (
+            owner in self.deposed
+            and event.when - self.ended_at < MAX_STALE_SECONDS
+            and self.deposed[owner] is self.outages[-1]
+        ):
             return
         if owner and owner != self.leader and (self.leader or (current and current.is_certain)):
             self._close(self.open(self.leader, event), event, owner)
         elif current and not current.is_certain:
             current.old = current.old or owner
-            has_kept_key = current.first.kind in STOPS and event.when - current.first.when > START_TIMEOUT
+            has_kept_key = current.first.kind in STOPS and event.when - current.first.when > START_TIMEOUT_SECONDS
             if self.unreachable_at >= current.first.when and owner not in self.logged:
                 # A replica keeps naming the last leader that it knew, so only that leader's log can rule out an outage.
-                if event.when - self.unreachable_at > STALE:
+                if event.when - self.unreachable_at > MAX_STALE_SECONDS:
                     self.current = None
             elif current.first.kind in STOPS and event.when - current.first.when < 1:
                 # Syslog drops the fraction of a second, so the last healthy line can seem to follow the stop.
@@ -242,7 +256,7 @@ class _Tracker:
         elif current and (event.kind == "leads" or (owner and owner not in self.logged and current.vacancy)):
             self._close(current, event, owner)
         stop = self.early_stop
-        if not self.leader and stop and stop.node == owner and event.when - stop.when < STALE:
+        if not self.leader and stop and stop.node == owner and event.when - stop.when < MAX_STALE_SECONDS:
             self._step_down(stop)
         self.leader = owner or self.leader
         if event.kind == "leads":
@@ -255,12 +269,12 @@ def find_outages(events: List[Event]) -> List[Outage]:
     for event in events:
         tracker.add(event)
     alarm = tracker.alarms.get(tracker.leader)
-    if alarm and alarm.when - tracker.ended_at > STALE:
+    if alarm and alarm.when - tracker.ended_at > MAX_STALE_SECONDS:
         tracker.open(tracker.leader, alarm)
     for outage in tracker.outages:
         if not outage.old:
             # Before it takes the key, a replica asks all members. If only one fails, that may be the leader.
-            nearby = (event for event in events if abs(event.when - outage.start.when) < STALE)
+            nearby = (event for event in events if abs(event.when - outage.start.when) < MAX_STALE_SECONDS)
             missing = {event.detail for event in nearby if event.kind in FAILED_REQUESTS} - {outage.new}
             outage.old = missing.pop() if len(missing) == 1 else ""
             outage.is_old_guessed = bool(outage.old)

@@ -9,7 +9,7 @@ from .causes import AFTER, BEFORE, SYMPTOM, Evidence, Finding
 from .clocks import Clocks
 from .logs import CYCLE, SILENCE, Event, Log
 from .messages import VACANT_KINDS
-from .outages import STALE, STORE_TROUBLE, Outage
+from .outages import MAX_STALE_SECONDS, STORE_TROUBLE, Outage
 from .times import format_time, format_zone, has_time, has_year
 
 WIDTH = 80
@@ -122,7 +122,7 @@ class Printer:
         """Return why no replica took over, unless one did so in time."""
         outage = evidence.outage
         ended = outage.ended
-        if not outage.is_certain or (outage.new != outage.old and ended - evidence.start <= STALE):
+        if not outage.is_certain or (outage.new != outage.old and ended - evidence.start <= MAX_STALE_SECONDS):
             return []
         events = [event for event in evidence.events if evidence.start <= event.when < ended]
         # The most precise kind comes last, so that it replaces the others.
@@ -243,7 +243,7 @@ def _find_dangers(evidence: Evidence, shift: int) -> Iterator[str]:
     """Yield a sentence for each danger: a slow demotion or promotion, two primaries, and lost changes."""
     outage = evidence.outage
     promotion = outage.promotion_time
-    if outage.demotion_time > STALE:
+    if outage.demotion_time > MAX_STALE_SECONDS:
         yield f"{outage.old} began to step down, but its demotion was still running after {outage.demotion_time:.0f} s."
     # Patroni logs the new leader when the promotion begins, but PostgreSQL is read-only until it ends.
     if promotion > CYCLE:

@@ -37,7 +37,7 @@ START_ETCD = (
     " > /var/log/etcd/etcd-standalone.log 2>&1 & }"
 )
 FULL_KEY = "/inventory"
-QUOTA = 16 * 1024 * 1024
+QUOTA_BYTES = 16 * 1024 * 1024
 SEGMENTS = 4
 """WAL segments of 16 MB that the unused slot keeps."""
 SLOT = "reports"
@@ -265,7 +265,7 @@ def read_limit() -> dict[str, Any]:
 
 
 def break_space(before: dict[str, Any]) -> None:
-    changed = f"{before['yaml'].rstrip()}\nquota-backend-bytes: {QUOTA}\n"
+    changed = f"{before['yaml'].rstrip()}\nquota-backend-bytes: {QUOTA_BYTES}\n"
     run(HELPER, f"{END_ETCD}; cat > {ETCD_YAML}; {START_ETCD}", changed)
     wait_for(f"the start of etcd on {HELPER}", lambda: is_member(HELPER))
     put = f"head -c 1000000 /dev/zero | tr '\\0' x | etcdctl --endpoints={HELPER}:2379 put {FULL_KEY}"
@@ -379,7 +379,7 @@ def repair_override(before: dict[str, Any]) -> None:
     wait_for("the old setting", lambda: query(f"show {SLOW}") != "-1")
 
 
-NIGHT = 40
+FREEZE_SECONDS = 40
 """Seconds for which the leader's machine is frozen: longer than its lease."""
 
 
@@ -396,7 +396,7 @@ def pass_night() -> None:
     # Frozen during a request, Patroni could later blame etcd, and its log would point to the wrong cause.
     wait_for_end_of_loop(old)
     # The programs continue even if this command is interrupted.
-    pause = f"pkill -STOP -x 'patroni|postgres'; sleep {NIGHT}; pkill -CONT -x 'patroni|postgres'"
+    pause = f"pkill -STOP -x 'patroni|postgres'; sleep {FREEZE_SECONDS}; pkill -CONT -x 'patroni|postgres'"
     run(old, f"setsid -f bash -c {shlex.quote(pause)} > /dev/null 2>&1")
     others = [name for name in DATA_NODES if name != old]
     wait_for(

@@ -17,7 +17,7 @@ SHOP = Path("/var/lib/shop")
 """The folder of the shop. It is not in the home of postgres, who could replace it there."""
 FIGURES = Path.home() / ".figures.json"
 """pghalab reads the figures of the last report there."""
-LONG_GAP = 2
+LONG_GAP_SECONDS = 2
 """Seconds without a confirmed row that the report always lists."""
 FINGERPRINT = "md5(extract(epoch from at)::text)"
 """Identifies an order of the shop, so that an invented row with its number does not count."""
@@ -50,7 +50,7 @@ class Gap:
     @property
     def is_outage(self) -> bool:
         """Whether it is a long pause or a change of server."""
-        return self.is_measured and (self.seconds >= LONG_GAP or self.old_server != self.new_server)
+        return self.is_measured and (self.seconds >= LONG_GAP_SECONDS or self.old_server != self.new_server)
 
 
 def is_shop(name: str) -> bool:

@@ -27,8 +27,8 @@ VERDICT = HOME / "orders.verdict"
 LOCK = HOME / "orders.lock"
 COPIES = r"^\S*python\S* .*orders\.py"
 """Matches the command line of the client, but not that of an editor."""
-STARTS_WITHIN = 30
-RECOVERS_WITHIN = 20
+STARTS_WITHIN_SECONDS = 30
+RECOVERS_WITHIN_SECONDS = 20
 """Seconds that the client has once a new leader accepts writes."""
 TABLE = "create table web_orders (id bigint generated always as identity, at timestamptz default now())"
 TIMES = "select array_agg(extract(epoch from at)::float8 order by at) from web_orders"
@@ -100,7 +100,7 @@ def start() -> int:
             stdout=log,
             stderr=log,
         )
-    if not wait_for_order(client.pid, STARTS_WITHIN):
+    if not wait_for_order(client.pid, STARTS_WITHIN_SECONDS):
         stop()
         raise NoVerdict(f"orders.py stores no orders on a healthy cluster. Its log ends with:\n{read_log()}")
     print(f"orders.py stores orders on {leaders[0]}.", flush=True)
@@ -111,8 +111,8 @@ def cut(client: int) -> bool:
     """Cut the power of the leader, and return whether this run of the client stores orders on the next one."""
     if subprocess.run(["power-off", "--keep-ssh"]).returncode:
         raise NoVerdict("the failover did not work. Run `heal`, and try again.")
-    print(f"The cluster is back. orders.py has {RECOVERS_WITHIN} seconds to follow.", flush=True)
-    has_recovered = wait_for_order(client, RECOVERS_WITHIN)
+    print(f"The cluster is back. orders.py has {RECOVERS_WITHIN_SECONDS} seconds to follow.", flush=True)
+    has_recovered = wait_for_order(client, RECOVERS_WITHIN_SECONDS)
     clients = find_clients()
     if set(clients) - {client}:
         raise NoVerdict("orders.py was started again during the test. It must recover by itself.")

@@ -22,7 +22,7 @@ from typing import Any
 import psycopg
 
 from .ledger import (
-    LONG_GAP,
+    LONG_GAP_SECONDS,
     SHOP,
     is_shop,
     read_rows,
@@ -35,11 +35,11 @@ NOT_OFF = 2
 
 LEADER_KEY = "/pgha/pgha_patroni_cluster/leader"
 CERTS = Path("/pgha/certs")
-ANSWERS_WITHIN = 15
+ANSWERS_WITHIN_SECONDS = 15
 """Seconds for each answer of a node that is to lose its power."""
-RACE = 10
+RACE_SECONDS = 10
 """Seconds within which a Patroni that has seen the key missing takes it, if it may."""
-STALLED = 40
+STALLED_AFTER_SECONDS = 40
 """Seconds without any change after which no server is going to take over."""
 
 # The node waits for a line before each part, so that all nodes die together, and so that its last answer arrives.
@@ -133,7 +133,7 @@ def expect(sessions: dict[str, subprocess.Popen[bytes]], word: str, problem: str
     """Wait until each node has printed a word, and let all continue."""
     for node, ssh in sessions.items():
         assert ssh.stdout is not None
-        readable, _, _ = select.select([ssh.stdout], [], [], ANSWERS_WITHIN)
+        readable, _, _ = select.select([ssh.stdout], [], [], ANSWERS_WITHIN_SECONDS)
         if not readable or ssh.stdout.readline().decode().strip() != word:
             raise StillOn(problem.format(node=node))
     for ssh in sessions.values():
@@ -163,7 +163,7 @@ def cut_power(victims: Sequence[str], *, at_once: bool, keep_ssh: bool) -> None:
     try:
         expect(sessions, "ready", "`ssh {node} sudo iptables -S` does not work")
         expect(sessions, "dead", "the programs on {node} could not be killed")
-        deadline = time.monotonic() + ANSWERS_WITHIN
+        deadline = time.monotonic() + ANSWERS_WITHIN_SECONDS
         for node in victims:
             while (not keep_ssh and answers(node, 22)) or answers(node, 5432):
                 if time.monotonic() > deadline:
@@ -204,7 +204,7 @@ def find_successor(survivors: Sequence[str], since: float) -> tuple[str, float] 
 def announce(cut: PowerCut, victims: Sequence[str]) -> None:
     """Print the death of the nodes. For the shop, they die with its last order, seconds before that is verified."""
     last = read_rows("shop")[-1] if is_shop("shop") else None
-    stops_shop = last is not None and last.server in victims and last.at > cut.began - LONG_GAP
+    stops_shop = last is not None and last.server in victims and last.at > cut.began - LONG_GAP_SECONDS
     cut.stopped = last.at if last and stops_shop else cut.ended
     verb = "lose their" if len(victims) > 1 else "loses its"
     cut.print_event(f"{' and '.join(victims)} {verb} power.", cut.stopped)
@@ -236,7 +236,7 @@ def follow_failover(cut: PowerCut, victims: Sequence[str], *, leader_died: bool)
             changed = now
         if key != "" or any(map(has_missed_vacancy, survivors)):
             undecided = now
-        if now > undecided + RACE or now > changed + STALLED:
+        if now > undecided + RACE_SECONDS or now > changed + STALLED_AFTER_SECONDS:
             if key:
                 text = f"{key} has the key, but no write gets through."
             elif key is None:

@@ -38,9 +38,9 @@ from .ledger import (
 from .servers import Connection, conninfo, list_servers
 
 WRITER = "/usr/local/bin/writer"
-OPENS_WITHIN = 120
+OPENS_WITHIN_SECONDS = 120
 """Seconds that the opening waits for a server, which is enough for a failover."""
-SELLS_WITHIN = 8
+SELLS_WITHIN_SECONDS = 8
 """Seconds that the count waits for an order. A new connection needs two for each dead server."""
 SETTINGS = "-c statement_timeout=20s -c timezone=UTC -c datestyle=ISO"
 """The text of a row must not depend on a server's settings."""
@@ -79,7 +79,7 @@ def open_shop() -> str:
     for name in ("copies", "power-off"):
         (SHOP / name).unlink(missing_ok=True)
     (SHOP / "alert").write_text(f"{time.time()}\n")
-    deadline = time.monotonic() + OPENS_WITHIN
+    deadline = time.monotonic() + OPENS_WITHIN_SECONDS
     while True:
         start = subprocess.run([WRITER, "start", "--name", "shop"], capture_output=True, text=True)
         if start.returncode == 0:
@@ -233,7 +233,7 @@ def count(*, with_copies: bool) -> str:
         raise SystemExit(f"No result, because the power failure did not test the cluster: {problem}.")
     if not writer.read_pid("shop"):
         raise SystemExit(f"No result, because the shop's program has ended. See {SHOP}/shop.log.")
-    seller = wait_for_order(SELLS_WITHIN)
+    seller = wait_for_order(SELLS_WITHIN_SECONDS)
     orders = read_rows("shop")
     tables = read_tables()
     alert = float((SHOP / "alert").read_text())

@@ -29,7 +29,7 @@ WAL = Path(f"{PGDATA}/pg_wal")
 WALDUMP = "/usr/lib/postgresql/17/bin/pg_waldump"
 BEAT_EVERY = 0.2
 READ_EVERY = 0.5
-READS_ON = 2.0
+READ_AFTER_DEMOTION_SECONDS = 2.0
 """Seconds for which the WAL is still read after the server has become a replica."""
 FIRST_USER_OID = 16384
 """Lower numbers are catalogs, to which autovacuum commits, too."""
@@ -118,7 +118,9 @@ class Watcher:
 
     def read_wal(self) -> None:
         while True:
-            if self.reader and (self.replica_since is None or time.monotonic() < self.replica_since + READS_ON):
+            if self.reader and (
+                self.replica_since is None or time.monotonic() < self.replica_since + READ_AFTER_DEMOTION_SECONDS
+            ):
                 self.reader.read()
             time.sleep(READ_EVERY)
 

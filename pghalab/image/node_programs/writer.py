@@ -24,7 +24,7 @@ import psycopg
 
 from .ledger import (
     FINGERPRINT,
-    LONG_GAP,
+    LONG_GAP_SECONDS,
     Figures,
     Gap,
     Row,
@@ -39,15 +39,15 @@ from .ledger import (
 )
 from .servers import Connection, conninfo, fetch_row, read_nodes
 
-STRIP = 60
+STRIP_SECONDS = 60
 """Seconds that the status covers."""
-LONGEST_RUN = 3600
+MAX_RUN_SECONDS = 3600
 """Seconds after which a forgotten writer ends."""
-LONGEST_REST = 0.2
+MAX_PAUSE_SECONDS = 0.2
 """Seconds. After a failed attempt, the writer rests as long as that took, so that a busy machine can recover."""
 STOP_SIGNALS = {signal.SIGTERM: 3, signal.SIGKILL: 15}
 """The seconds to wait after each. A writer whose server does not answer cannot finish its row, so it is killed."""
-RECOUNT = 2
+RECOUNT_SECONDS = 2
 """Seconds between two counts while the shop misses orders, which a user may be copying back."""
 RESUMES = "WRITER_RESUMES" in os.environ
 """Set by the restore of a snapshot: the writer keeps its confirmed rows, so that those lost before still count."""
@@ -128,7 +128,7 @@ class Writer:
         self.status.confirmed = len(self.rows)
         due = time.time()
         with find_file(self.name, "rows").open("a" if RESUMES else "w", buffering=1) as notes:
-            while not self.ended and (self.is_shop or time.time() < self.status.started + LONGEST_RUN):
+            while not self.ended and (self.is_shop or time.time() < self.status.started + MAX_RUN_SECONDS):
                 began = time.monotonic()
                 try:
                     if connection is None:
@@ -137,7 +137,7 @@ class Writer:
                             (address,) = fetch_row(connection, "select host(inet_server_addr())")
                             self.count_lost(connection)
                         server = self.servers.get(address, address)
-                    elif self.is_shop and self.status.lost and time.time() > self.counted + RECOUNT:
+                    elif self.is_shop and self.status.lost and time.time() > self.counted + RECOUNT_SECONDS:
                         self.count_lost(connection)
                     number += 1
                     with limit_time(self.deadline):
@@ -152,7 +152,7 @@ class Writer:
                     if connection is not None:
                         connection.close()
                     connection = None
-                    time.sleep(min(time.monotonic() - began, LONGEST_REST))
+                    time.sleep(min(time.monotonic() - began, MAX_PAUSE_SECONDS))
                 # Without a pause, a refused connection would be retried thousands of times a second. After an outage,
                 # the writer continues at its rate.
                 due = max(due + 1 / self.status.rate, time.time())
@@ -194,7 +194,7 @@ class Writer:
         while True:
             time.sleep(0.5)
             with self.lock:
-                oldest = int(time.time()) - STRIP
+                oldest = int(time.time()) - STRIP_SECONDS
                 self.status.strip = {at: rows for at, rows in self.status.strip.items() if at >= oldest}
                 text = json.dumps(asdict(self.status))
             path.with_suffix(".new").write_text(text)
@@ -371,7 +371,7 @@ def find_interruptions(rows: Sequence[Row], now: float) -> list[Gap]:
         if gap.is_outage or new.number != old.number + 1:
             interruptions.append(gap)
     last = rows[-1]
-    if now - last.at >= LONG_GAP:
+    if now - last.at >= LONG_GAP_SECONDS:
         interruptions.append(Gap(now - last.at, last.at, now, last.server))
     return interruptions
 

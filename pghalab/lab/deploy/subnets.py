@@ -19,7 +19,7 @@ from pghalab.lab.settings import LabSettings
 
 log = logging.getLogger(__name__)
 
-ROUTE_TIMEOUT = 5
+ROUTE_TIMEOUT_SECONDS = 5
 """Seconds to wait for a command that lists the host's routes."""
 
 
@@ -204,7 +204,7 @@ def _run(command: list[str]) -> str:
             capture_output=True,
             encoding="utf-8",
             errors="replace",
-            timeout=ROUTE_TIMEOUT,
+            timeout=ROUTE_TIMEOUT_SECONDS,
             check=True,
             env=for_tools(),
         )

@@ -29,18 +29,18 @@ P = ParamSpec("P")
 T = TypeVar("T")
 log = logging.getLogger(__name__)
 
-CALL_TIMEOUT = 60
+CALL_TIMEOUT_SECONDS = 60
 """Timeout of a single call in seconds."""
-CONNECT_TIMEOUT = 10
+CONNECT_TIMEOUT_SECONDS = 10
 ANY_API = "1.41"
 """The API version for the request that asks for the engine's version."""
-PAUSE_ATTEMPTS = 5
+MAX_PAUSE_ATTEMPTS = 5
 """Attempts to pause a container."""
-REMOVE_ATTEMPTS = 4
+MAX_REMOVE_ATTEMPTS = 4
 """Attempts to remove a container."""
-REMOVE_DELAY = 0.5
+REMOVE_DELAY_SECONDS = 0.5
 """Seconds between these attempts."""
-THREADS = 16
+MAX_THREADS = 16
 CHANGES = ("create", "start", "die", "pause", "unpause", "destroy", "remove", "rename")
 """Container events that change the lab; `remove` is Podman's name for `destroy`."""
 DOCTOR = "Run `pghalab doctor` to see how to install and start one on this system."
@@ -133,11 +133,11 @@ class Engine:
     def __init__(self, client: DockerClient, address: EngineAddress) -> None:
         self.client = client
         self.address = address
-        self._threads = ThreadPoolExecutor(THREADS, thread_name_prefix="engine")
+        self._threads = ThreadPoolExecutor(MAX_THREADS, thread_name_prefix="engine")
 
     @classmethod
     def connect(cls) -> Engine:
-        """Connect to the engine; blocks for at most `CONNECT_TIMEOUT` seconds; raises LabError."""
+        """Connect to the engine; blocks for at most `CONNECT_TIMEOUT_SECONDS`; raises LabError."""
         address = engine_address.resolve()
         try:
             api_version = _client(address, ANY_API).version(api_version=False)["ApiVersion"]
@@ -146,7 +146,7 @@ class Engine:
         except Exception as error:
             log.info("no engine: %r", error)
             raise explain_unreachable(error, address) from error
-        client.api.timeout = CALL_TIMEOUT
+        client.api.timeout = CALL_TIMEOUT_SECONDS
         return cls(client, address)
 
     def close(self) -> None:
@@ -190,7 +190,7 @@ class Engine:
         """
         import docker.errors
 
-        for tries_left in reversed(range(REMOVE_ATTEMPTS)):
+        for tries_left in reversed(range(MAX_REMOVE_ATTEMPTS)):
             try:
                 self.api.remove_container(container, force=True, v=True)
                 return
@@ -198,7 +198,7 @@ class Engine:
                 if error.status_code != HTTPStatus.INTERNAL_SERVER_ERROR or not tries_left:
                     raise
                 log.info("removing %s again: %r", container, error)
-            time.sleep(REMOVE_DELAY)
+            time.sleep(REMOVE_DELAY_SECONDS)
 
     def pause_container(self, container: str) -> None:
         """Pause a container; blocks, and raises the SDK's exceptions.
@@ -208,7 +208,7 @@ class Engine:
         """
         import docker.errors
 
-        for tries_left in reversed(range(PAUSE_ATTEMPTS)):
+        for tries_left in reversed(range(MAX_PAUSE_ATTEMPTS)):
             try:
                 self.api.pause(container)
                 return
@@ -329,7 +329,11 @@ def _client(address: EngineAddress, api: str) -> DockerClient:
     import docker
 
     client = docker.DockerClient(
-        base_url=address.url, version=api, timeout=CONNECT_TIMEOUT, tls=address.tls(), max_pool_size=2 * THREADS
+        base_url=address.url,
+        version=api,
+        timeout=CONNECT_TIMEOUT_SECONDS,
+        tls=address.tls(),
+        max_pool_size=2 * MAX_THREADS,
     )
     client.api.trust_env = False
     return client

@@ -12,7 +12,7 @@ from pghalab.lab.types import Report
 
 log = logging.getLogger(__name__)
 
-CANCEL_TIMEOUT = 10.0
+CANCEL_TIMEOUT_SECONDS = 10.0
 """Seconds to wait for a cancelled task before its thread is abandoned."""
 
 
@@ -105,9 +105,9 @@ async def run_in_thread(work: Callable[[Report, Cancellation], None], report: Re
         if not ended:
             cancel.cancel()
         try:
-            await asyncio.wait_for(thread_ended.wait(), CANCEL_TIMEOUT)
+            await asyncio.wait_for(thread_ended.wait(), CANCEL_TIMEOUT_SECONDS)
         except TimeoutError:
-            log.warning("a cancelled task did not end within %s s", CANCEL_TIMEOUT)
+            log.warning("a cancelled task did not end within %s s", CANCEL_TIMEOUT_SECONDS)
 
 
 def open_client(cancel: Cancellation, timeout: int | None = None) -> Any:

@@ -23,7 +23,7 @@ CHOICE = "PGHALAB_COPY"
 """The variable that selects the target: `file` or `terminal`."""
 TOOL_SECONDS = 2.0
 """Timeout of a clipboard tool, which may hang without its display."""
-TERMINAL_LIMIT = 74_994
+MAX_TERMINAL_COPY_BYTES = 74_994
 """Limit for OSC 52 in bytes: xterm's limit, the lowest of the common terminals."""
 _EMULATORS = (
     ("x-terminal-emulator", "-e"),
@@ -79,7 +79,7 @@ async def copy_text(text: str, what: str, file: Path, terminal: Callable[[str], 
         for tool in clipboard_tools(os.environ, sys.platform):
             if await _run_tool(tool, text):
                 return f"{copied} with {tool.words[0]}."
-    fits = len(text.encode()) <= TERMINAL_LIMIT
+    fits = len(text.encode()) <= MAX_TERMINAL_COPY_BYTES
     if choice == "file" or not fits:
         await asyncio.to_thread(write_atomic, file, text)
         why = "" if choice == "file" else " It is too long for the terminal's clipboard."

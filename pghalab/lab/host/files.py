@@ -22,9 +22,9 @@ from pghalab.lab.host.access import suggest_access
 from pghalab.lab.host.paths import state_root
 from pghalab.lab.types import LabError
 
-STATE_LIMIT = 32_000_000
+MAX_STATE_BYTES = 32_000_000
 """Largest state file that is read, in bytes."""
-ABANDONED = 60.0
+ABANDONED_AFTER_SECONDS = 60.0
 """Age in seconds after which an unlocked temporary file counts as abandoned."""
 _FULL = (errno.ENOSPC, errno.EDQUOT)
 _UNWRITABLE = (errno.EFBIG, errno.EROFS)
@@ -36,7 +36,7 @@ class UnusableFile(ValueError):
     """The file exists but its content or type is invalid; the message says why."""
 
 
-def read_text(path: Path, limit: int = STATE_LIMIT, *, errors: str = "strict") -> str:
+def read_text(path: Path, limit: int = MAX_STATE_BYTES, *, errors: str = "strict") -> str:
     """Read a text file of at most `limit` bytes: UTF-8, or UTF-16 with a byte order mark.
 
     Raises OSError and UnusableFile.
@@ -76,7 +76,7 @@ def open_regular(path: Path) -> BufferedReader:
     return file
 
 
-def read_json(path: Path, limit: int = STATE_LIMIT) -> Any:
+def read_json(path: Path, limit: int = MAX_STATE_BYTES) -> Any:
     """Read a JSON file; raises OSError and UnusableFile."""
     text = read_text(path, limit)
     try:
@@ -185,7 +185,7 @@ def _remove_temporary_files(path: Path) -> None:
 def _remove_abandoned(path: Path) -> None:
     status = path.lstat()
     is_own_file = stat.S_ISREG(status.st_mode) and status.st_uid == os.geteuid() and status.st_nlink == 1
-    if not is_own_file or time.time() - status.st_mtime < ABANDONED:
+    if not is_own_file or time.time() - status.st_mtime < ABANDONED_AFTER_SECONDS:
         return
     handle = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_NOFOLLOW | os.O_CLOEXEC)
     try:

@@ -13,12 +13,12 @@ from pathlib import Path
 
 from pghalab.lab.host.files import UnusableFile, read_text
 
-LONGEST_LINE = 256 * 1024
+MAX_LINE_BYTES = 256 * 1024
 """Longest line of the protocol, in bytes."""
 _FOLDER = "door"
 _SOCKET = "socket"
 _ELSEWHERE = "elsewhere"
-_LONGEST_PATH = 100
+_MAX_PATH_BYTES = 100
 """Longest path of a socket in bytes; the limit is 104 on macOS and 108 on Linux, with a null byte."""
 _log = logging.getLogger(__name__)
 
@@ -39,11 +39,11 @@ async def serve(lab_folder: Path, serve: Serve) -> AsyncGenerator[None, None]:
         _clear(old)
     socket_path = folder / _SOCKET
     other_folder = None
-    if len(os.fsencode(socket_path)) > _LONGEST_PATH:
+    if len(os.fsencode(socket_path)) > _MAX_PATH_BYTES:
         other_folder = create_socket_folder()
         socket_path = Path(other_folder.name, _SOCKET)
         (folder / _ELSEWHERE).write_text(other_folder.name)
-    server = await asyncio.start_unix_server(serve, socket_path, limit=LONGEST_LINE)
+    server = await asyncio.start_unix_server(serve, socket_path, limit=MAX_LINE_BYTES)
     own_inode = socket_path.lstat().st_ino
     try:
         yield
@@ -70,7 +70,7 @@ async def connect(lab_folder: Path) -> tuple[asyncio.StreamReader, asyncio.Strea
     folder = lab_folder / _FOLDER
     try:
         socket_path = (_read_other_folder(folder) or folder) / _SOCKET
-        return await asyncio.open_unix_connection(socket_path, limit=LONGEST_LINE)
+        return await asyncio.open_unix_connection(socket_path, limit=MAX_LINE_BYTES)
     except OSError as error:
         _log.debug("no console answers in %s: %s", folder, error)
         return None

@@ -12,7 +12,7 @@ from typing import Any
 
 from pghalab.lab.host import ipc
 
-MAX_UNSENT = 1_000_000
+MAX_UNSENT_BYTES = 1_000_000
 """Bytes that may wait for the other end. If it reads nothing, it is disconnected."""
 RECONNECT_SECONDS = 1.0
 """Seconds between two attempts to connect."""
@@ -43,7 +43,7 @@ class JsonLines:
         """Send a message; return False if the other end is disconnected."""
         if self._writer.is_closing():
             return False
-        if self._writer.transport.get_write_buffer_size() > MAX_UNSENT:
+        if self._writer.transport.get_write_buffer_size() > MAX_UNSENT_BYTES:
             _log.warning("a program that reads nothing from the control socket is disconnected")
             self._writer.transport.abort()
             return False

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from pghalab.lab.host.paths import LOG_NAME, create_folder, log_file, state_root
 
-LONGEST_RECORD = 20_000
+MAX_RECORD_CHARACTERS = 20_000
 """Longest log record, in characters."""
 
 
@@ -69,8 +69,8 @@ class _Formatter(logging.Formatter):
         from pghalab.redact import Secrets
 
         text = super().format(record)
-        if len(text) > LONGEST_RECORD:
-            text = f"{text[:LONGEST_RECORD]}… ({len(text)} characters)"
+        if len(text) > MAX_RECORD_CHARACTERS:
+            text = f"{text[:MAX_RECORD_CHARACTERS]}… ({len(text)} characters)"
         return Secrets().redact(text)
 
 

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from pghalab import codec
 
-PS_TIMEOUT = 5
+PS_TIMEOUT_SECONDS = 5
 _BOOT_ID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
 
 
@@ -123,7 +123,12 @@ def started(pid: int) -> str:
 def _read_output(command: list[str]) -> str:
     try:
         result = subprocess.run(
-            command, capture_output=True, text=True, timeout=PS_TIMEOUT, check=False, env={**os.environ, "LC_ALL": "C"}
+            command,
+            capture_output=True,
+            text=True,
+            timeout=PS_TIMEOUT_SECONDS,
+            check=False,
+            env={**os.environ, "LC_ALL": "C"},
         )
     except (OSError, subprocess.SubprocessError):
         return ""

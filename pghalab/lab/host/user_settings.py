@@ -13,10 +13,10 @@ from typing import NamedTuple
 from pghalab.lab.host import files, paths
 from pghalab.text import join_words, one_line
 
-LIMIT = 100_000
+MAX_FILE_BYTES = 100_000
 """Largest settings file that is read, in bytes."""
-MOST_LINES = 1_000
-SHOWN = 60
+MAX_LINES = 1_000
+MAX_QUOTED_CHARACTERS = 60
 """Characters of an invalid line that are shown in its message."""
 SECTIONS: Mapping[str, str] = {"keymap": "keys", "demo": "presentations", "course": "the default course"}
 """The sections with their purposes."""
@@ -55,7 +55,7 @@ def load(otherwise: str) -> tuple[UserSettings, list[str]]:
     """Return the user's settings, and a message if they cannot be read, which ends with `otherwise`."""
     path = paths.user_settings_file()
     try:
-        text = files.read_text(path, LIMIT)
+        text = files.read_text(path, MAX_FILE_BYTES)
         if "\0" in text:
             raise files.UnusableFile("it is not a text file")
         return read(text), []
@@ -71,9 +71,9 @@ def read(text: str) -> UserSettings:
     settings = UserSettings()
     section = ""
     rows = text.splitlines()
-    if len(rows) > MOST_LINES:
-        settings.wrong[MOST_LINES + 1] = f"only the first {MOST_LINES} lines are read"
-    for number, row in enumerate(map(str.strip, rows[:MOST_LINES]), 1):
+    if len(rows) > MAX_LINES:
+        settings.wrong[MAX_LINES + 1] = f"only the first {MAX_LINES} lines are read"
+    for number, row in enumerate(map(str.strip, rows[:MAX_LINES]), 1):
         if not row or row.startswith("#"):
             continue
         if _ODD_SPACE.search(_TEXT_OR_COMMENT.sub("", row)) and not _HEAD.fullmatch(row):
@@ -93,6 +93,6 @@ def read(text: str) -> UserSettings:
 def quote(text: str) -> str:
     """Quote a line of the file for a message."""
     text = one_line(text)
-    if len(text) > SHOWN:
-        text = text[:SHOWN] + "…"
+    if len(text) > MAX_QUOTED_CHARACTERS:
+        text = text[:MAX_QUOTED_CHARACTERS] + "…"
     return f"`{text}`"

@@ -45,7 +45,7 @@ PHASES = 5
 """The base image, and each `phase` of the script `install-node`."""
 _PHASE = re.compile(r"  ==> (.+)")
 LAST_LINES = 20
-MAX_TEXT = 160
+MAX_TEXT_CHARACTERS = 160
 """Characters of an instruction or an error that are shown."""
 # Docker prints "Step 1/3 : FROM", Podman "STEP 1/3: FROM".
 _STEP = re.compile(r"(?:Step|STEP) (\d+)/(\d+) ?: (.*)")
@@ -157,8 +157,10 @@ class BuildLog:
         """Return an error with the failed step and the last lines of its output."""
         where = f"step {self.step} of {self.steps + self._extra}" if self.step else "its first step"
         last = "\n".join(f"  {line}" for line in self._tail)
-        cause = truncate(remove_overwritten_text(error), MAX_TEXT)
-        what = f"Building the image failed in {where}: {truncate(self.instruction, MAX_TEXT)}\n{last}\n{cause}"
+        cause = truncate(remove_overwritten_text(error), MAX_TEXT_CHARACTERS)
+        what = (
+            f"Building the image failed in {where}: {truncate(self.instruction, MAX_TEXT_CHARACTERS)}\n{last}\n{cause}"
+        )
         return LabError(
             what.replace("\n\n", "\n"),
             todo="Fix the cause, then build again. The build resumes at this step.",
@@ -176,7 +178,7 @@ class BuildLog:
             self.steps = int(match[2])
             self.instruction = match[3]
             self._tail.clear()
-            return f"step {self.step} of {self.steps + self._extra}: {truncate(self.instruction, MAX_TEXT)}"
+            return f"step {self.step} of {self.steps + self._extra}: {truncate(self.instruction, MAX_TEXT_CHARACTERS)}"
         if match := _BUILT.match(line):
             self.image_id = self.image_id or match[1]
         if _CACHED.match(line):

@@ -39,9 +39,9 @@ from pghalab.lab.types import LabError, ProgressReporter, Report
 
 log = logging.getLogger(__name__)
 
-PAUSE_LIMIT = 8.0
+MAX_PAUSE_SECONDS = 8.0
 """Longest pause in seconds. Patroni renews its leader key at least 20 s before it expires."""
-RESERVE = 512 * 1024 * 1024
+MIN_FREE_BYTES = 512 * 1024 * 1024
 """Bytes that must stay free on the disk for the running lab."""
 
 
@@ -206,8 +206,8 @@ async def _require_free_space(engine: Engine, copier: str, report: Report) -> in
     """Return the free bytes on the engine's disk; raises LabError if they are not enough."""
     output = await scripts.run_script(engine, copier, scripts.MEASURE)
     used, free = map(int, output.split())
-    if used + RESERVE > free:
-        raise disk_space_error(used + RESERVE, free, "a snapshot of this lab")
+    if used + MIN_FREE_BYTES > free:
+        raise disk_space_error(used + MIN_FREE_BYTES, free, "a snapshot of this lab")
     report(f"the lab's volumes take {megabytes(used)}\n")
     return free
 
@@ -252,12 +252,12 @@ async def _copy_changes(engine: Engine, copier: str, running: Mapping[str, Found
         )
         paused_at = time.time()
         log.info("frozen in %.2f s", time.monotonic() - began)
-        await scripts.run_script(engine, copier, scripts.COPY, f"{PAUSE_LIMIT:g}")
+        await scripts.run_script(engine, copier, scripts.COPY, f"{MAX_PAUSE_SECONDS:g}")
         log.info("copied after %.2f s", time.monotonic() - began)
     except LabError as error:
-        if f"exited with status {scripts.SLOW} " in error.what:
+        if f"exited with status {scripts.TIMED_OUT_STATUS} " in error.what:
             raise LabError(
-                f"Copying the volumes took too long: the nodes may be paused for at most {PAUSE_LIMIT:g} s.",
+                f"Copying the volumes took too long: the nodes may be paused for at most {MAX_PAUSE_SECONDS:g} s.",
                 todo="Try again when the machine is less busy, or stop the nodes first: pghalab stop, pghalab snapshot",
                 kind="timeout",
             ) from error

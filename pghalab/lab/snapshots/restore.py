@@ -18,7 +18,7 @@ from pghalab.lab.docker.resources import LAB_LABEL, FoundContainer
 from pghalab.lab.polling import rest_after
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.snapshots import scripts, store
-from pghalab.lab.snapshots.create import RESERVE, disk_space_error
+from pghalab.lab.snapshots.create import MIN_FREE_BYTES, disk_space_error
 from pghalab.lab.snapshots.store import FORMAT, RESTORE_LABEL, SnapshotInfo, megabytes, restore_volume
 from pghalab.lab.speed import Deadline, SpeedMeter
 from pghalab.lab.types import LabError, ProgressReporter, Report
@@ -113,8 +113,8 @@ async def restore(
 async def _require_free_space(engine: Engine, copier: str, snapshot: SnapshotInfo) -> None:
     output = await scripts.run_script(engine, copier, scripts.MEASURE)
     used, free = map(int, output.split())
-    if snapshot.size + RESERVE > used + free:
-        raise disk_space_error(snapshot.size + RESERVE - used, free, f"restoring snapshot {snapshot.name}")
+    if snapshot.size + MIN_FREE_BYTES > used + free:
+        raise disk_space_error(snapshot.size + MIN_FREE_BYTES - used, free, f"restoring snapshot {snapshot.name}")
 
 
 def _require_compatible(settings: LabSettings, snapshot: SnapshotInfo, versions: Mapping[str, str]) -> None:

@@ -32,11 +32,11 @@ CLIENTS = "http://127.0.0.1:12379"
 PEERS = "http://127.0.0.1:12380"
 """The peer URL of the temporary etcd."""
 ETCD_SECONDS = 30.0
-SETTLED = 0.5
+SETTLED_AFTER_SECONDS = 0.5
 """Seconds without a change after which a member's list is complete."""
-RESERVE = 512 * 1024 * 1024
+MIN_FREE_BYTES = 512 * 1024 * 1024
 """Bytes that must stay free on the disk."""
-LARGEST = 64 * 1024 * 1024
+MAX_FILE_BYTES = 64 * 1024 * 1024
 """Size of the largest text file that is rewritten, in bytes."""
 
 
@@ -73,7 +73,7 @@ class AddressChange:
     def rewrite_file(self, path: Path, *, binary: bool = False) -> None:
         """Rewrite a text file, and with `binary` also one with null bytes; its owner, mode and time stay."""
         before = path.lstat()
-        if before.st_size > LARGEST:
+        if before.st_size > MAX_FILE_BYTES:
             return
         content = path.read_bytes()
         changed = self.apply(content)
@@ -92,7 +92,7 @@ class AddressChange:
                 file = old.extractfile(member) if member.isreg() else None
                 if file is None:
                     archive.addfile(member)
-                elif member.size > LARGEST:
+                elif member.size > MAX_FILE_BYTES:
                     archive.addfile(member, file)
                 else:
                     content = file.read()
@@ -118,7 +118,7 @@ def copy_volumes(source: Path, target: Path, prefix: str) -> None:
     size = disk_usage(source)
     free = shutil.disk_usage(target).free
     # The copy, and the volumes of the new lab.
-    needed = 2 * size + RESERVE
+    needed = 2 * size + MIN_FREE_BYTES
     if needed > free:
         raise Problem(f"The copy needs {needed / 2**30:.1f} GiB, but {free / 2**30:.1f} GiB are free.")
     for volume in sorted(source.iterdir()):
@@ -211,7 +211,7 @@ class TemporaryEtcd:
             if answer != seen:
                 seen = answer
                 since = time.monotonic()
-            return time.monotonic() - since > SETTLED and json.loads(answer) is not None
+            return time.monotonic() - since > SETTLED_AFTER_SECONDS and json.loads(answer) is not None
 
         members: list[dict[str, Any]] = json.loads(self._wait(f"{PEERS}/members", is_settled))
         return members

@@ -23,10 +23,10 @@ TO = "/snapshot"
 """The folder of the snapshot in the copy container."""
 LISTS = "/tmp/pghalab.lists"
 """The folder of the file lists in the copy container."""
-SLOW = 124
+TIMED_OUT_STATUS = 124
 """The exit status of a copy that timed out."""
 
-ANSWERS = 10.0
+ROLE_TIMEOUT_SECONDS = 10.0
 """Seconds to wait for Patroni's role. A restore must know the leader to start it first."""
 
 PROXIES = ("haproxy", "pgbouncer")
@@ -67,7 +67,7 @@ for name in {_SERVICES}; do
     done
     [ $number = 0 ] || echo $name
 done
-if {_leads(ANSWERS)}; then echo leader; fi
+if {_leads(ROLE_TIMEOUT_SECONDS)}; then echo leader; fi
 cd /
 {CHANGED}
 {{ printf 'etc/hosts\\0'; changed "$1"; }} | pack -f {FOLDER}/files.tar -T -

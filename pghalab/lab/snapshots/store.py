@@ -25,9 +25,9 @@ PAUSED_LABEL = "pghalab.snapshot.freezes"
 RESTORE_LABEL = "pghalab.restore"
 """The snapshot that is being restored; an interrupted restore is completed later."""
 
-AUTOMATIC = 5
+MAX_AUTOMATIC_SNAPSHOTS = 5
 """Number of automatic snapshots to keep."""
-ROOMY = 5 * 1024**3
+MIN_FREE_BYTES_TO_KEEP_ALL = 5 * 1024**3
 """With this many free bytes, the snapshots before all lessons are kept; each has about 150 MB."""
 FORMAT = 1
 _NAME = re.compile(r"[a-z0-9][a-z0-9_-]{0,40}")
@@ -252,14 +252,15 @@ async def remove_volume(engine: Engine, name: str) -> None:
 async def prune(engine: Engine, lab: str, *, free: int) -> list[str]:
     """Remove old automatic snapshots and return their names; raises LabError.
 
-    The newest `AUTOMATIC` are kept, and with `ROOMY` free bytes also the newest snapshot before each lesson.
+    The newest `MAX_AUTOMATIC_SNAPSHOTS` are kept, and with `MIN_FREE_BYTES_TO_KEEP_ALL` also the newest snapshot
+    before each lesson.
     """
     automatic = [snapshot for snapshot in list_finished(await engine.volumes(), lab).values() if snapshot.automatic]
-    kept = {snapshot.name for snapshot in automatic[-AUTOMATIC:]}
-    if free >= ROOMY:
+    kept = {snapshot.name for snapshot in automatic[-MAX_AUTOMATIC_SNAPSHOTS:]}
+    if free >= MIN_FREE_BYTES_TO_KEEP_ALL:
         beginnings = {snapshot.before: snapshot.name for snapshot in automatic if snapshot.before}
         others = [snapshot.name for snapshot in automatic if not snapshot.before]
-        kept = {*beginnings.values(), *others[-AUTOMATIC:]}
+        kept = {*beginnings.values(), *others[-MAX_AUTOMATIC_SNAPSHOTS:]}
     outdated = [snapshot.name for snapshot in automatic if snapshot.name not in kept]
     for name in outdated:
         await remove(engine, lab, name)

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, cast
 from pghalab.lab.speed import SAMPLE_COMMAND, Deadline, SpeedMeter, parse_slowdown
 from pghalab.lab.ssh.connection import Cause, ConnectionTimeouts, SilenceCheck, SshConnection
 from pghalab.lab.ssh.remote_process import (
-    WINDOW,
+    WINDOW_BYTES,
     CommandSession,
     command_line,
     end_line,
@@ -47,19 +47,19 @@ COMMANDS = 3
 """Parallel commands on a node; sshd's default limit is 10 sessions (MaxSessions in sshd_config(5))."""
 PROBES = 5
 """Parallel probes on a node."""
-RESERVED = 2
+RESERVED_SESSIONS = 2
 """Additional sessions, reserved for stopping commands and for measuring the speed."""
-SHELLS = 10
+MAX_SHELLS = 10
 """Parallel shells on a node; the image's sshd allows 64 sessions for a connection."""
-CAPTURE = 1024 * 1024
+MAX_CAPTURED_CHARACTERS = 1024 * 1024
 """Characters of each stream that `run` returns."""
-END_LIMIT = 20.0
+STOP_TIMEOUT_SECONDS = 20.0
 """Timeout in seconds for stopping a command: up to 1 s to cancel a query, then SIGTERM, and after 20 checks SIGKILL.
 The checks take 2 s on an idle machine and longer on a busy one."""
-END_ATTEMPTS = 3
-MAX_COMMAND = 80
+MAX_STOP_ATTEMPTS = 3
+MAX_QUOTED_CHARACTERS = 80
 """Characters of a command that a message quotes."""
-PATIENCE = 60.0
+MAX_ABANDONED_SECONDS = 60.0
 """Seconds in which an abandoned or late probe may finish before it is stopped.
 
 Most finish within 10 ms. On an overloaded machine they miss their time limits, and stopping each would cost far more
@@ -110,8 +110,8 @@ class SshNode:
         self._link.on_connected = self._end_lost_runs
         self._command_slots = asyncio.Semaphore(COMMANDS)
         self._probe_slots = asyncio.Semaphore(PROBES)
-        self._reserved = asyncio.Semaphore(RESERVED)
-        self._shells = asyncio.Semaphore(SHELLS)
+        self._reserved = asyncio.Semaphore(RESERVED_SESSIONS)
+        self._shells = asyncio.Semaphore(MAX_SHELLS)
         self._tunnels = Tunnels(self._open_channel)
         self._background: set[asyncio.Task[None]] = set()
         self._closing = asyncio.Event()
@@ -167,7 +167,7 @@ class SshNode:
         self._closing.set()
         await self._tunnels.close()
         if self._background:
-            await asyncio.wait(self._background, timeout=END_LIMIT)
+            await asyncio.wait(self._background, timeout=STOP_TIMEOUT_SECONDS)
         await self._link.close()
         if self._sampling is not None:
             await asyncio.wait([self._sampling])
@@ -180,7 +180,7 @@ class SshNode:
         A probe is a short command of the console that starts nothing on other nodes.
         """
         output: dict[str, list[str]] = {"stdout": [], "stderr": []}
-        space_left = {"stdout": CAPTURE, "stderr": CAPTURE}
+        space_left = {"stdout": MAX_CAPTURED_CHARACTERS, "stderr": MAX_CAPTURED_CHARACTERS}
         async with contextlib.aclosing(
             self.stream(command, user=user, timeout=timeout, stdin=stdin, probe=True)
         ) as events:
@@ -192,7 +192,7 @@ class SshNode:
                         output[event.stream].append(text)
                 elif event.how == "timeout":
                     raise LabError(
-                        f"a command did not finish within {timeout:g} s: {truncate(command, MAX_COMMAND)}",
+                        f"a command did not finish within {timeout:g} s: {truncate(command, MAX_QUOTED_CHARACTERS)}",
                         node=self._name,
                         kind="timeout",
                     )
@@ -216,8 +216,8 @@ class SshNode:
         """Run a shell command and yield its output, then one `CommandResult`; raises LabError if it cannot start.
 
         The command and all its processes, here and on nodes that it reached over SSH, are stopped at the timeout, and
-        if the generator is closed or its consumer cancelled. A `probe` first gets `PATIENCE` seconds to finish, in the
-        background.
+        if the generator is closed or its consumer cancelled. A `probe` first gets `MAX_ABANDONED_SECONDS` to finish,
+        in the background.
         If the connection is lost, the command is stopped after the reconnect. Background processes of a command that
         has exited keep running. On a slow machine, the timeout is extended like a `Deadline`, except for a probe.
         """
@@ -242,7 +242,7 @@ class SshNode:
         session = CommandSession()
         line = command_line(command, user, run)
         opening = asyncio.ensure_future(
-            connection.create_session(lambda: cast(Any, session), line, encoding=None, window=WINDOW)
+            connection.create_session(lambda: cast(Any, session), line, encoding=None, window=WINDOW_BYTES)
         )
         how: HowEnded = "stopped"
         try:
@@ -288,7 +288,9 @@ class SshNode:
         connection = await self._link.connection(self._timeouts.connect)
         session = CommandSession()
         opening = asyncio.ensure_future(
-            connection.create_session(lambda: cast(Any, session), follow_line(command), encoding=None, window=WINDOW)
+            connection.create_session(
+                lambda: cast(Any, session), follow_line(command), encoding=None, window=WINDOW_BYTES
+            )
         )
 
         def close(_: object) -> None:
@@ -316,7 +318,7 @@ class SshNode:
         connection = await self._link.connection(self._timeouts.connect)
         if self._shells.locked():
             raise LabError(
-                f"{SHELLS} shells are already open on this node.", node=self._name, todo="Close one.", kind="busy"
+                f"{MAX_SHELLS} shells are already open on this node.", node=self._name, todo="Close one.", kind="busy"
             )
         await self._shells.acquire()
         try:
@@ -328,7 +330,7 @@ class SshNode:
                     term_type=term,
                     term_size=size,
                     encoding=None,
-                    window=WINDOW,
+                    window=WINDOW_BYTES,
                 )
         except TimeoutError as error:
             self._shells.release()
@@ -387,7 +389,7 @@ class SshNode:
         for run in commands_by_run:
             await self.end_run(run)
             await self._end_on_others(run)
-        return [truncate(command, MAX_COMMAND) for command in commands_by_run.values()]
+        return [truncate(command, MAX_QUOTED_CHARACTERS) for command in commands_by_run.values()]
 
     def _get_slots(self, *, probe: bool) -> asyncio.Semaphore:
         return self._probe_slots if probe else self._command_slots
@@ -418,11 +420,11 @@ class SshNode:
             if probe and await self._finishes(session, opening):
                 self._runs_to_end.pop(run, None)
                 return
-            async with asyncio.timeout(END_LIMIT):
+            async with asyncio.timeout(STOP_TIMEOUT_SECONDS):
                 # Before the command has started, it has no processes that could be stopped.
                 await asyncio.wait({opening})
                 session.discard()
-                for _ in range(END_ATTEMPTS):
+                for _ in range(MAX_STOP_ATTEMPTS):
                     if not await self.end_run(run):
                         break
                     self._runs_to_end.pop(run, None)
@@ -433,7 +435,7 @@ class SshNode:
                 if not probe:
                     await self._end_on_others(run)
         except TimeoutError:
-            _log.warning("%s: run %s did not stop within %g s", self._name, run, END_LIMIT)
+            _log.warning("%s: run %s did not stop within %g s", self._name, run, STOP_TIMEOUT_SECONDS)
         finally:
             if opening.done() and not opening.cancelled():
                 opening.exception()
@@ -442,7 +444,7 @@ class SshNode:
             self._get_slots(probe=probe).release()
 
     async def _finishes(self, session: CommandSession, opening: asyncio.Future[Any]) -> bool:
-        """Wait `PATIENCE` seconds for a probe to finish, but not while the node is being closed."""
+        """Wait `MAX_ABANDONED_SECONDS` for a probe to finish, but not while the node is being closed."""
 
         async def finish() -> None:
             await asyncio.wait({opening})
@@ -451,7 +453,7 @@ class SshNode:
 
         session.discard()
         tasks = [asyncio.ensure_future(awaitable) for awaitable in (finish(), self._closing.wait())]
-        await asyncio.wait(tasks, timeout=PATIENCE, return_when=asyncio.FIRST_COMPLETED)
+        await asyncio.wait(tasks, timeout=MAX_ABANDONED_SECONDS, return_when=asyncio.FIRST_COMPLETED)
         for task in tasks:
             task.cancel()
         # Without an exit status, the connection is lost.

@@ -16,13 +16,13 @@ from pghalab.lab.types import Output, User
 if TYPE_CHECKING:
     import asyncssh
 
-WINDOW = 256 * 1024
+WINDOW_BYTES = 256 * 1024
 """SSH window size in bytes."""
-HIGH_WATER = 256 * 1024
+MAX_BUFFERED_BYTES = 256 * 1024
 """Buffered bytes at which reading from the channel pauses."""
-PIECE = 64 * 1024
+MAX_PIECE_BYTES = 64 * 1024
 """Largest number of bytes in one `Output`."""
-QUIET = 1.0
+QUIET_SECONDS = 1.0
 """Seconds without output after which an exited command counts as finished, despite running background processes."""
 
 RUN_VARIABLE = "PGHALAB_RUN"
@@ -142,7 +142,7 @@ def orphans_line(run_prefix: str) -> str:
 
 
 class CommandSession:
-    """The asyncssh session of a command. It buffers about HIGH_WATER bytes, then pauses the node."""
+    """The asyncssh session of a command. It buffers about `MAX_BUFFERED_BYTES`, then pauses the node."""
 
     def __init__(self) -> None:
         self.exit_status: int | None = None
@@ -166,11 +166,13 @@ class CommandSession:
         while not self._pieces:
             if self.closed.is_set() or (self._eof and self.exit_status is not None):
                 return False
-            if self._after_exit > WINDOW + HIGH_WATER:  # More than was in transit, so a background process is printing.
+            if (
+                self._after_exit > WINDOW_BYTES + MAX_BUFFERED_BYTES
+            ):  # More than was in transit, so a background process is printing.
                 return False
             self._changed.clear()
             try:
-                async with asyncio.timeout(QUIET if self.exit_status is not None else None):
+                async with asyncio.timeout(QUIET_SECONDS if self.exit_status is not None else None):
                     await self._changed.wait()
             except TimeoutError:
                 return False
@@ -183,13 +185,13 @@ class CommandSession:
         is_error, data = self._pieces.popleft()
         parts = [data]
         size = len(data)
-        while self._pieces and self._pieces[0][0] is is_error and size < PIECE:
+        while self._pieces and self._pieces[0][0] is is_error and size < MAX_PIECE_BYTES:
             parts.append(self._pieces.popleft()[1])
             size += len(parts[-1])
         self.buffered -= size
         if self.exit_status is not None:
             self._after_exit += size
-        if self._flow and self._flow.paused and self.buffered < HIGH_WATER // 2:
+        if self._flow and self._flow.paused and self.buffered < MAX_BUFFERED_BYTES // 2:
             self._flow.resume()
         yield from self._decode(is_error, b"".join(parts))
 
@@ -241,7 +243,7 @@ class CommandSession:
         self._pieces.append((datatype is not None, data))
         self.buffered += len(data)
         self._changed.set()
-        if self.buffered >= HIGH_WATER and self._flow:
+        if self.buffered >= MAX_BUFFERED_BYTES and self._flow:
             self._flow.pause()
 
     def exit_status_received(self, status: int) -> None:

@@ -20,7 +20,7 @@ from pghalab.out import descriptor, is_plain_terminal, say
 
 LEAVE_KEY = b"\x1d"
 LEAVE_NAME = "Ctrl-]"
-CHUNK = 32 * 1024
+CHUNK_BYTES = 32 * 1024
 """Bytes of input that are read at once."""
 
 
@@ -60,7 +60,7 @@ async def run_shell(node: SshNode, user: User = "root", observer: ShellObserver 
 
     def on_input() -> None:
         try:
-            data = os.read(source, CHUNK)
+            data = os.read(source, CHUNK_BYTES)
         except BlockingIOError:  # Another process made the terminal non-blocking.
             return
         except OSError:
@@ -124,7 +124,7 @@ def _write_all(sink: int, data: bytes) -> None:
         data = data[os.write(sink, data) :]
 
 
-MOST_EARLY = 64 * 1024
+MAX_EARLY_BYTES = 64 * 1024
 """Bytes of output that are buffered before `listen` is called; after that, the node is paused."""
 
 
@@ -199,7 +199,7 @@ class ShellSession(asyncssh.SSHClientSession[bytes]):
             self._deliver(data)
             return
         self._waiting += data
-        if len(self._waiting) >= MOST_EARLY:
+        if len(self._waiting) >= MAX_EARLY_BYTES:
             self._flow.pause()
 
     def eof_received(self) -> bool:

@@ -15,11 +15,11 @@ from dataclasses import dataclass
 from functools import cache
 
 _INTRODUCER = b"\x1b]7717;"
-LONGEST = 8192
+MAX_MARK_BYTES = 8192
 """Longest mark, in bytes."""
-LONGEST_TEXT = 4096
+MAX_COMMAND_BYTES = 4096
 """Longest command text in a mark, in bytes."""
-DEEPEST = 32
+MAX_NESTED_SHELLS = 32
 """Largest number of nested shells that are tracked."""
 _END = re.compile(rb"\x07|\x1b\\|[\x00-\x1f\x7f-\xff]")
 _SHELL = r"(?P<shell>[0-9a-f]{16})"
@@ -56,7 +56,7 @@ class StartMark:
     user: str
     node: str
     text: str
-    """The text as entered, truncated after `LONGEST_TEXT` bytes; empty if the shell does not know it."""
+    """The text as entered, truncated after `MAX_COMMAND_BYTES`; empty if the shell does not know it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,7 +90,7 @@ class _Shell:
 
 
 class ShellIntegrationParser:
-    """Parse the marks in a terminal's output; it buffers at most `LONGEST` bytes."""
+    """Parse the marks in a terminal's output; it buffers at most `MAX_MARK_BYTES`."""
 
     def __init__(self) -> None:
         self._incomplete = b""
@@ -118,8 +118,8 @@ class ShellIntegrationParser:
         data = self._incomplete + data
         at = 0
         while (start := data.find(_INTRODUCER, at)) >= 0:
-            end = _END.search(data, start + len(_INTRODUCER), start + LONGEST)
-            if end is None and len(data) - start < LONGEST:
+            end = _END.search(data, start + len(_INTRODUCER), start + MAX_MARK_BYTES)
+            if end is None and len(data) - start < MAX_MARK_BYTES:
                 break
             events += self._decode_output(data[at:start])
             at = start + len(_INTRODUCER)
@@ -196,7 +196,7 @@ class ShellIntegrationParser:
             yield from self._leave_shell()
         for outer in self._shells:
             outer.whole = False
-        if len(self._shells) == DEEPEST:
+        if len(self._shells) == MAX_NESTED_SHELLS:
             # Stop tracking the outermost shell.
             outermost = self._shells.pop(0)
             if outermost.runs:
@@ -230,6 +230,6 @@ def _incomplete_start(data: bytes) -> int:
 
 def _decode_command(encoded: str) -> str:
     try:
-        return base64.b64decode(encoded, validate=True)[:LONGEST_TEXT].decode(errors="replace")
+        return base64.b64decode(encoded, validate=True)[:MAX_COMMAND_BYTES].decode(errors="replace")
     except (binascii.Error, ValueError):
         return ""

@@ -18,7 +18,7 @@ from pghalab.lab.types import LabError
 if TYPE_CHECKING:
     import asyncssh
 
-CHUNK = 64 * 1024
+CHUNK_BYTES = 64 * 1024
 
 _REFUSED = re.compile(r"refused|^connect(ion)? failed$|\[Errno (61|111)\]", re.IGNORECASE)
 """Messages of SSH servers for a refused connection.
@@ -102,7 +102,7 @@ class Tunnel:
 
 
 async def _pump(source: _Reader, sink: _Writer) -> None:
-    while data := await source.read(CHUNK):
+    while data := await source.read(CHUNK_BYTES):
         sink.write(data)
         await sink.drain()
 

@@ -27,7 +27,7 @@ CODE_CHARACTERS = "abcdefghjkmnpqrstuvwxyz23456789"
 """Without `0`, `o`, `1`, `l` and `i`, which look alike."""
 MAX_OLD_CODES = 100
 _FILE = "viewers.json"
-_LIMIT = 4096
+_MAX_FILE_BYTES = 4096
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,7 +55,7 @@ def load_address(folder: Path) -> Address | None:
 
 def _read_address(folder: Path) -> Address | None:
     with contextlib.suppress(OSError, ValueError):
-        address: Address = from_json(Address, files.read_json(folder / _FILE, _LIMIT))
+        address: Address = from_json(Address, files.read_json(folder / _FILE, _MAX_FILE_BYTES))
         if 0 < address.port < 65536 and all(map(is_code, (address.code, *address.old_codes))):
             return address
     return None

@@ -65,7 +65,7 @@ def hide_in_log(word: str) -> None:
 HTTP_LOG.addFilter(MalformedRequestFilter())
 
 
-MAX_WRONG = 30
+MAX_WRONG_CODES = 30
 """Wrong codes from one address within `WINDOW_SECONDS`. Then new viewers from there must wait."""
 WINDOW_SECONDS = 60.0
 MAX_SOURCES = 10_000
@@ -82,7 +82,7 @@ class GuessLimit:
     def blocks(self, address: str) -> bool:
         """Whether the address must wait before its next attempt."""
         until, count = self._wrong.get(_source(address), (0.0, 0))
-        return count >= MAX_WRONG and self._clock() < until
+        return count >= MAX_WRONG_CODES and self._clock() < until
 
     def add(self, address: str) -> None:
         """Count a wrong code."""
@@ -110,7 +110,7 @@ def _source(address: str) -> str:
 
 MAX_FILES = 4096
 """Open files for all connections."""
-KEEPALIVE = 30.0
+KEEPALIVE_SECONDS = 30.0
 """Seconds for which a connection may be idle."""
 COOKIE = "viewer"
 POLICY = {
@@ -188,7 +188,7 @@ class CodeServer:
             application,
             access_log=None,
             logger=HTTP_LOG,
-            keepalive_timeout=KEEPALIVE,
+            keepalive_timeout=KEEPALIVE_SECONDS,
             handler_cancellation=True,
             shutdown_timeout=1.0,
         )

@@ -23,9 +23,9 @@ if TYPE_CHECKING:
 
 MAX_LINES = 200
 """Lines of output in an entry: the last ones."""
-MAX_OUTPUT = 40_000
+MAX_OUTPUT_CHARACTERS = 40_000
 """Characters of output in an entry. An entry must fit into one line of the control socket."""
-MAX_TEXT = 20_000
+MAX_TEXT_CHARACTERS = 20_000
 _FAILURES: tuple[Outcome, ...] = ("failed", "stopped", "refused")
 
 
@@ -139,9 +139,9 @@ def build_entry(
         position=course.steps.index(step),
         lesson=state.text(lesson.title),
         title=state.text(step.title),
-        text=text[:MAX_TEXT],
+        text=text[:MAX_TEXT_CHARACTERS],
         where=command.who,
-        command=clean(command.text)[:MAX_TEXT],
+        command=clean(command.text)[:MAX_TEXT_CHARACTERS],
         action=card.text if card is not None and not command.text else "",
         output=output,
         status=status,
@@ -193,7 +193,7 @@ def add_results(
             for prediction in state.predictions(state.course.lesson_of(step.id))
             if prediction.question.measured_by == step.id and prediction.measured is not None
         ),
-        explanation=state.text(step.after)[:MAX_TEXT],
+        explanation=state.text(step.after)[:MAX_TEXT_CHARACTERS],
     )
 
 
@@ -235,7 +235,7 @@ def _describe_run(run: LiveRun) -> str:
 def _last_lines(lines: list[str]) -> str:
     text = "\n".join(lines[-MAX_LINES:])
     # Only whole lines are cut off: half a secret would not be recognised.
-    return text if len(text) <= MAX_OUTPUT else text[-MAX_OUTPUT:].partition("\n")[2]
+    return text if len(text) <= MAX_OUTPUT_CHARACTERS else text[-MAX_OUTPUT_CHARACTERS:].partition("\n")[2]
 
 
 def _build_question(state: SessionState, step: Step) -> PageQuestion | None:

@@ -49,7 +49,7 @@ if TYPE_CHECKING:
 NAME = "viewers"
 MAX_SERVERS = 4
 MAX_VIEWERS = 100_000
-MAX_ADDRESS = 200
+MAX_ADDRESS_CHARACTERS = 200
 """Characters."""
 MAX_ANSWERS = 2000
 """Viewers whose answer to a question counts."""
@@ -259,7 +259,7 @@ class PageFeed:
             case {"viewers": int(number)} if 0 <= number <= MAX_VIEWERS:
                 server.viewers = number
                 self._update_audience()
-            case {"address": str(address)} if len(address) <= MAX_ADDRESS:
+            case {"address": str(address)} if len(address) <= MAX_ADDRESS_CHARACTERS:
                 server.address = address
                 self._update_audience()
             case {"votes": dict(data)}:

@@ -14,7 +14,7 @@ from pghalab.presenter.audience.page_state import Ballot, PageState
 
 REPORT_INTERVAL = 0.2
 """Seconds between two reports of viewers and answers."""
-MAX_TEXT = 100_000
+MAX_TEXT_CHARACTERS = 100_000
 """Characters of one text that is accepted."""
 
 
@@ -47,9 +47,9 @@ class FeedClient:
     def _receive(self, message: Any) -> None:
         match message:
             case {"page": dict(data)}:
-                self._page.set_status(from_json(PageStatus, data, MAX_TEXT))
+                self._page.set_status(from_json(PageStatus, data, MAX_TEXT_CHARACTERS))
             case {"entry": dict(data)}:
-                entry: PageEntry = from_json(PageEntry, data, MAX_TEXT)
+                entry: PageEntry = from_json(PageEntry, data, MAX_TEXT_CHARACTERS)
                 if (question := entry.question or entry.estimate) is not None:
                     self.ballot.set_question(entry.step, question)
                 self._page.set_entry(entry)

@@ -9,9 +9,9 @@ import sys
 from pghalab.lab.types import LabError
 from pghalab.text import clean
 
-START_TIMEOUT = 30.0
+START_TIMEOUT_SECONDS = 30.0
 """Seconds until it prints its address, on a slow machine."""
-STOP_TIMEOUT = 5.0
+STOP_TIMEOUT_SECONDS = 5.0
 
 
 class PageProcess:
@@ -43,7 +43,7 @@ class PageProcess:
         assert process.stdout is not None and process.stderr is not None
         urls: list[str] = []
         try:
-            async with asyncio.timeout(START_TIMEOUT):
+            async with asyncio.timeout(START_TIMEOUT_SECONDS):
                 while line := (await process.stdout.readline()).decode(errors="replace"):
                     if line.startswith("  http"):
                         urls.append(clean(line).strip())
@@ -54,7 +54,9 @@ class PageProcess:
                     raise LabError(error or "`pghalab serve` ended without an error message.", kind="unspecified")
         except TimeoutError as error:
             await self.stop()
-            raise LabError(f"`pghalab serve` did not start within {START_TIMEOUT:g} s.", kind="timeout") from error
+            raise LabError(
+                f"`pghalab serve` did not start within {START_TIMEOUT_SECONDS:g} s.", kind="timeout"
+            ) from error
         self._addresses = tuple(urls)
         self._output = asyncio.ensure_future(_discard(process.stdout, process.stderr))
         return self._addresses
@@ -69,7 +71,7 @@ class PageProcess:
         assert process.stdin is not None
         process.stdin.close()
         try:
-            async with asyncio.timeout(STOP_TIMEOUT):
+            async with asyncio.timeout(STOP_TIMEOUT_SECONDS):
                 await process.wait()
         except TimeoutError:
             with contextlib.suppress(ProcessLookupError):

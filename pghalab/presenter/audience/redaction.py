@@ -11,7 +11,7 @@ from pghalab.redact import Secrets
 
 COVER = "•"
 """Replaces each hidden character on a projected screen."""
-SHORTEST = 2
+MIN_NAME_CHARACTERS = 2
 """Characters of a name. A shorter one would match inside ordinary text."""
 _COMMON = {"localhost", "/root", "/"}
 """Names and folders that every machine has, the nodes too."""
@@ -23,7 +23,9 @@ class AudienceRedactor:
     def __init__(self, secrets: Iterable[str], names: Mapping[str, str]) -> None:
         """`names` maps each private name to its replacement."""
         self._secrets = Secrets(secrets)
-        self._names = {name: other for name, other in names.items() if len(name) >= SHORTEST and name not in _COMMON}
+        self._names = {
+            name: other for name, other in names.items() if len(name) >= MIN_NAME_CHARACTERS and name not in _COMMON
+        }
         longest_first = "|".join(re.escape(name) for name in sorted(self._names, key=len, reverse=True))
         self._pattern = re.compile(rf"(?<![\w-])(?:{longest_first})(?![\w-])") if self._names else None
 

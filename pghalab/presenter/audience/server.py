@@ -28,15 +28,15 @@ _log = logging.getLogger(__name__)
 MAX_VIEWERS = 300
 MAX_TABS = 4
 """Open pages of one browser."""
-WRITE_TIMEOUT = 20.0
+WRITE_TIMEOUT_SECONDS = 20.0
 """Seconds after which a browser that reads nothing is disconnected."""
 PING_INTERVAL = 10.0
 """Seconds between two signs of life."""
-BETWEEN_UPDATES = 0.2
+MIN_UPDATE_INTERVAL_SECONDS = 0.2
 """Seconds between two updates of one browser."""
-BETWEEN_ANSWERS = 0.3
+MIN_ANSWER_INTERVAL_SECONDS = 0.3
 """Seconds between two answers of one browser."""
-MAX_ANSWER = 1024
+MAX_ANSWER_BYTES = 1024
 """Bytes."""
 _FILES = {"": "index.html", **{name: name for name in ("page.css", "page.js", "map.js", "icon.svg")}}
 _ALIVE = b"event: alive\ndata: 1\n\n"
@@ -81,7 +81,7 @@ class PageServer(CodeServer):
             web.get("/{code}", self._add_slash, allow_head=False),
             web.get("/{code}/{name:[a-z.]*}", self._file, allow_head=False),
         )
-        await self.serve(listening, routes, MAX_ANSWER)
+        await self.serve(listening, routes, MAX_ANSWER_BYTES)
 
     async def stop(self) -> None:
         """Disconnect everyone."""
@@ -141,9 +141,9 @@ class PageServer(CodeServer):
                             continue
                         except TimeoutError:
                             changes = _ALIVE
-                    async with asyncio.timeout(WRITE_TIMEOUT):
+                    async with asyncio.timeout(WRITE_TIMEOUT_SECONDS):
                         await response.write(changes)
-                    await asyncio.sleep(BETWEEN_UPDATES)
+                    await asyncio.sleep(MIN_UPDATE_INTERVAL_SECONDS)
         except (OSError, TimeoutError) as error:
             _log.info("a viewer has disconnected: %r", error)
 
@@ -162,7 +162,7 @@ class PageServer(CodeServer):
         if viewer is None or viewer not in self._streams:
             raise web.HTTPForbidden
         now = time.monotonic()
-        if now - self._answered.get(viewer, -BETWEEN_ANSWERS) < BETWEEN_ANSWERS:
+        if now - self._answered.get(viewer, -MIN_ANSWER_INTERVAL_SECONDS) < MIN_ANSWER_INTERVAL_SECONDS:
             raise web.HTTPTooManyRequests
         self._answered[viewer] = now
         try:

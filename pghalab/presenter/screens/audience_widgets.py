@@ -46,7 +46,7 @@ from pghalab.widgets.shell.shell_pane import ShellPane
 from pghalab.widgets.shell.terminal import TerminalView
 from pghalab.widgets.text import paragraph, plain
 
-LINES = 200
+MAX_OUTPUT_LINES = 200
 """The number of lines that are kept: the audience sees the end of the output."""
 
 
@@ -87,9 +87,9 @@ class AudienceCard(Vertical):
             # Put the remark before the versions, which may be cut off.
             label = recorded.title.replace(" · ", " · the real step is still running · ", 1)
             mark.update(Content.styled(label, f"bold {WARN}"))
-            lines: Sequence[str] = recorded.lines[-LINES:]
+            lines: Sequence[str] = recorded.lines[-MAX_OUTPUT_LINES:]
         else:
-            lines = run.buffer.lines[-LINES:] if run is not None else []
+            lines = run.buffer.lines[-MAX_OUTPUT_LINES:] if run is not None else []
         view = self.query_one(OutputView)
         view.set_class(bool(lines), "-some")
         view.show(lines)
@@ -99,7 +99,7 @@ class AudienceCard(Vertical):
 
 TEXT_WIDTH = 84
 """The columns of a page of text; see `AudiencePage.DEFAULT_CSS`."""
-FEWEST_ROWS = 4
+MIN_OUTPUT_ROWS = 4
 """The rows that an output keeps even if its explanation then needs another page."""
 
 
@@ -124,13 +124,13 @@ class ExplainedOutput(Widget):
 
     def fit(self, rows: int) -> None:
         """Use no more than this many rows, as far as the named lines allow it."""
-        if (rows := max(FEWEST_ROWS, rows)) != self._most_rows:
+        if (rows := max(MIN_OUTPUT_ROWS, rows)) != self._most_rows:
             self._most_rows = rows
             self.refresh(layout=True)
 
     def _list_rows(self, width: int) -> list[Content]:
         rows = lay_out(self._lines, width, height=self._most_rows, mentions=self._mentions)
-        if len(rows) > self._most_rows > FEWEST_ROWS:
+        if len(rows) > self._most_rows > MIN_OUTPUT_ROWS:
             # Small gaps are not folded, which here would cost the text another page.
             rows = lay_out(self._lines, width, height=self._most_rows - 1, mentions=self._mentions)
         return [_format_row(row) for row in rows]
@@ -298,7 +298,7 @@ def build_explanation(
 
 
 def _build_output(lesson: Lesson, step: Step, state: SessionState, run: LiveRun | None) -> list[Widget]:
-    printed = "\n".join(run.buffer.lines[-LINES:]).strip("\n") if run is not None else ""
+    printed = "\n".join(run.buffer.lines[-MAX_OUTPUT_LINES:]).strip("\n") if run is not None else ""
     # A silent command prints nothing, but its shell may print the number of a job.
     if step.silent or not printed.strip():
         return []
@@ -323,7 +323,7 @@ def _build_correction(step: Step, state: SessionState) -> Static:
     return Static(Content.assemble(head, paragraph(state.text(step.correction))), classes="correction")
 
 
-MAX_BAR = 20
+MAX_BAR_COLUMNS = 20
 """The length of the longest bar in columns."""
 
 
@@ -356,7 +356,7 @@ class AudienceQuestion(Static):
 
 
 def _draw_bar(count: int, whole: int) -> Content:
-    length = round(MAX_BAR * count / whole) if whole else 0
+    length = round(MAX_BAR_COLUMNS * count / whole) if whole else 0
     return Content.assemble("     ", ("█" * length, ACCENT), (f" {count}", QUIET))
 
 

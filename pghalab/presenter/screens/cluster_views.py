@@ -23,10 +23,10 @@ from pghalab.presenter.screens.map_layout import (
 )
 from pghalab.presenter.shown_cluster import hide_countdown
 from pghalab.widgets.cluster_map import MapView
-from pghalab.widgets.live_pane import PANE_ORDER, STALE_AFTER, LivePane, PaneColumn
+from pghalab.widgets.live_pane import PANE_ORDER, STALE_AFTER_SECONDS, LivePane, PaneColumn
 from pghalab.widgets.story import StoryView
 
-BROAD = 160
+MIN_WIDE_COLUMNS = 160
 """The columns from which tables are beside the step."""
 SIDE_COLUMNS = 60
 """The width of the tables beside the step; see `demo.tcss`."""
@@ -67,7 +67,7 @@ class ClusterViews(Vertical):
     def show_with_step(self, cluster: ClusterState, height: int, views: StepViews, *, has_story: bool) -> None:
         """Show the views that fit into a height together with a step."""
         width = self.screen.size.width
-        is_beside = width >= BROAD and bool(views.tables)
+        is_beside = width >= MIN_WIDE_COLUMNS and bool(views.tables)
         tables = {} if is_beside else {name: self._count_table_rows(name, cluster) for name in views.tables}
         if views.has_map:
             heights = self._list_map_heights(cluster, width - SIDE_COLUMNS if is_beside else width)
@@ -103,7 +103,7 @@ class ClusterViews(Vertical):
 
     def tick(self, cluster: ClusterState) -> None:
         """Show the age of the data; called every second."""
-        is_stale = time.monotonic() - cluster.nodes.taken_at > STALE_AFTER and not cluster.recorded
+        is_stale = time.monotonic() - cluster.nodes.taken_at > STALE_AFTER_SECONDS and not cluster.recorded
         self.query_one("#large-map").set_class(is_stale, "-stale")
         if (panes := self.query_one(PaneColumn)).display:
             panes.tick()

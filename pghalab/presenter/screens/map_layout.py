@@ -7,7 +7,7 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from pghalab.cluster.map.drawing import LEAST_WIDTH, draw_map
+from pghalab.cluster.map.drawing import MIN_MAP_COLUMNS, draw_map
 from pghalab.cluster.models import ClusterState
 from pghalab.course.command_lines import break_lines, split_commands
 from pghalab.course.models import Step
@@ -54,7 +54,7 @@ def count_rows(lines: Sequence[str], width: int) -> int:
 
 def list_map_heights(cluster: ClusterState, width: int) -> tuple[int, ...]:
     """Return the rows of the map for each size of its boxes that fits the width, the smallest first."""
-    if width < LEAST_WIDTH:
+    if width < MIN_MAP_COLUMNS:
         return ()
     heights = [len(draw_map(cluster, width, _ANY_HEIGHT))]
     while (smaller := len(draw_map(cluster, width, heights[0] - 1))) < heights[0]:

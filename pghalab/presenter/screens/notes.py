@@ -27,9 +27,9 @@ from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN
 from pghalab.widgets.keys import KeyLine, bindings, key, sort_bindings
 from pghalab.widgets.text import paragraph, plain, render_qr_code
 
-LATE_AFTER = 60.0
+LATE_AFTER_SECONDS = 60.0
 """Seconds behind the plan from which the delay is highlighted."""
-MOST_CHECKS = 4
+MAX_CHECKS = 4
 """The number of checks that are shown; failed ones come first."""
 _LABEL = re.compile(r"(Say|Asked|Point at|Next): ")
 _QUESTION = re.compile(r"[^?]*\?")
@@ -55,7 +55,9 @@ def render_times(status: PresentationStatus) -> list[Content]:
     """Return the lines beside the clock: time left, comparison with the plan, and state."""
     begins = status.planned - status.remaining
     if (behind := status.elapsed - begins - status.for_step) > 0:
-        fits = plain(f"{format_duration(behind)} behind the plan", f"bold {WARN}" if behind > LATE_AFTER else WARN)
+        fits = plain(
+            f"{format_duration(behind)} behind the plan", f"bold {WARN}" if behind > LATE_AFTER_SECONDS else WARN
+        )
     elif status.elapsed < begins:
         fits = plain(f"{format_duration(begins - status.elapsed)} ahead of the plan", OK)
     else:
@@ -148,12 +150,12 @@ def render_checks(results: Iterable[CheckStatus]) -> Content:
     rows = list(results)
     failed = [result for result in rows if not result.ok]
     lines = []
-    for result in failed[:MOST_CHECKS]:
+    for result in failed[:MAX_CHECKS]:
         mark = plain("✗ " if result.known else "? ", BAD if result.known else WARN)
         location = f" ({result.node})" if result.node and result.node not in result.saw else ""
         lines.append(Content.assemble(mark, plain(_join_lines(f"{result.check}: {result.saw}{location}"))))
-    if len(failed) > MOST_CHECKS:
-        lines.append(plain(f"and {len(failed) - MOST_CHECKS} more failed", QUIET))
+    if len(failed) > MAX_CHECKS:
+        lines.append(plain(f"and {len(failed) - MAX_CHECKS} more failed", QUIET))
     passed = len(rows) - len(failed)
     if passed:
         lines.append(plain(f"✓ {passed} of {len(rows)} checks pass" if failed else f"✓ {_list_checks(rows)}", OK))
@@ -202,7 +204,7 @@ def _join_lines(text: str) -> str:
     return " ".join(text.split())
 
 
-SILENCE = 5.0
+MAX_SILENCE_SECONDS = 5.0
 """Seconds without a message from the console before a warning. The console sends one every second."""
 NO_PRESENTATION = "No presentation is running. Start one with `pghalab demo`."
 CONNECTING = "Connecting to the console…"
@@ -290,7 +292,7 @@ class NotesScreen(Screen[None]):
         if self._last_update is None:
             return
         silent = monotonic() - self._last_message_at
-        quiet = self._last_update.console == "shows" and silent > SILENCE
+        quiet = self._last_update.console == "shows" and silent > MAX_SILENCE_SECONDS
         self._show_part("warnings", render_warnings(self._last_update, int(silent) if quiet else 0))
 
     def _show_part(self, name: str, content: Content) -> None:

@@ -32,11 +32,11 @@ from pghalab.presenter.screens.audience_widgets import (
     has_explanation,
 )
 from pghalab.presenter.screens.bottom_line import BottomLine
-from pghalab.presenter.screens.cluster_views import BROAD, SIDE_COLUMNS, ClusterViews, StepViews
+from pghalab.presenter.screens.cluster_views import MIN_WIDE_COLUMNS, SIDE_COLUMNS, ClusterViews, StepViews
 from pghalab.presenter.screens.dialogs import EndPresentation, PresenterWarnings
 from pghalab.presenter.screens.map_layout import MAP, STRIP_ROWS, TEXT_ROWS, StepRows, has_map
 from pghalab.presenter.screens.redaction import OutputRedactor
-from pghalab.presenter.screens.work_area import ROOMY, Work, WorkArea, count_work_rows
+from pghalab.presenter.screens.work_area import MIN_PADDED_COLUMNS, Work, WorkArea, count_work_rows
 from pghalab.presenter.shown_cluster import hide_bootstrap_alarms
 from pghalab.presenter.status import Phase, PresentationChanged, describe_repair, describe_stage_work
 from pghalab.presenter.typing_simulator import TypingSpeed
@@ -77,14 +77,14 @@ again, and **{demo.mend}** repairs the lab first. `pghalab notes` in a second te
 **{demo.by-keys}** types one character of the command with every key.
 The symbols mean ‖ paused, ▸ automatic, ◂ showing an earlier step.
 """
-_LAST_KEYS = 3
+_MAX_SHOWN_KEYS = 3
 """The number of recent keys that are shown."""
 _TYPES = ("space", "enter")
 
 
 ContentKind = Literal["text", "question", "work", "result", "explanation", "waiting", "end", "live"]
 """The kind of content that fills the screen."""
-SMALLEST = (80, 24)
+MIN_SCREEN_CELLS = (80, 24)
 _FAILURE_LINES = 3
 """The last lines that failed stage work shows of its output."""
 
@@ -93,7 +93,12 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     """Shows a `Presentation` to the audience. The console's other keys and notices are disabled."""
 
     CSS_PATH = "demo.tcss"
-    HORIZONTAL_BREAKPOINTS = [(0, "-narrow"), (80, "-wide"), (ROOMY, "-roomy"), (BROAD, "-broad")]  # noqa: RUF012
+    HORIZONTAL_BREAKPOINTS = [  # noqa: RUF012
+        (0, "-narrow"),
+        (80, "-wide"),
+        (MIN_PADDED_COLUMNS, "-roomy"),
+        (MIN_WIDE_COLUMNS, "-broad"),
+    ]
     VERTICAL_BREAKPOINTS = [(0, "-low"), (16, "-short"), (24, "-high")]  # noqa: RUF012
     AUTO_FOCUS = ""
     HELP = HELP
@@ -255,7 +260,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     def note_key(self, event: events.Key) -> None:
         """Note a key press. Keys that are typed into a shell are not shown."""
         if self._shows_keys and not (self.presentation.own_shell and event.is_printable):
-            self._pressed = (*self._pressed, format_key(event.key))[-_LAST_KEYS:]
+            self._pressed = (*self._pressed, format_key(event.key))[-_MAX_SHOWN_KEYS:]
             self.draw()
 
     def on_key(self, event: events.Key) -> None:
@@ -537,7 +542,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         tables = [name for name in step.watch if name != MAP]
         if content == "work":
             width = self.size.width
-            if tables and width >= BROAD:
+            if tables and width >= MIN_WIDE_COLUMNS:
                 width -= SIDE_COLUMNS
             rows = count_work_rows(self.presentation, self._work, width)
         elif content == "text":
@@ -575,10 +580,10 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         """Fit the map and the bottom line, and warn the presenter if the terminal is too small."""
         if self.is_mounted:
             self._draw_cluster()
-        if self.is_mounted and (event.size.width < SMALLEST[0] or event.size.height < SMALLEST[1]):
+        if self.is_mounted and (event.size.width < MIN_SCREEN_CELLS[0] or event.size.height < MIN_SCREEN_CELLS[1]):
             size = f"{event.size.width}x{event.size.height}"
             self.presentation.notices.add(
-                f"The terminal has {size}: the audience needs at least {SMALLEST[0]}x{SMALLEST[1]}.",
+                f"The terminal has {size}: the audience needs at least {MIN_SCREEN_CELLS[0]}x{MIN_SCREEN_CELLS[1]}.",
                 lambda: self.size == event.size,
             )
 

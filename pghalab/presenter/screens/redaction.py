@@ -14,7 +14,7 @@ from pghalab.presenter.audience.redaction import COVER, AudienceRedactor
 
 PENDING_SECONDS = 0.05
 """Seconds for which the beginning of a possible secret is held back."""
-MIN_LENGTH = 6
+MIN_SECRET_CHARACTERS = 6
 """The minimum length of a covered secret. A shorter one is part of many words."""
 
 
@@ -22,7 +22,7 @@ class OutputRedactor:
     """Covers secrets in a stream of bytes, even if they are split between pieces."""
 
     def __init__(self, secrets: Sequence[str]) -> None:
-        self._secrets = [secret.encode() for secret in secrets if len(secret) >= MIN_LENGTH]
+        self._secrets = [secret.encode() for secret in secrets if len(secret) >= MIN_SECRET_CHARACTERS]
 
     def wrap(self, draw: Listener, draw_later: Callable[[bytes], object]) -> Listener:
         """Return a listener that covers the secrets and passes the rest to `draw`.

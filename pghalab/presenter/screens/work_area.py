@@ -36,7 +36,7 @@ _UNKNOWN_OUTPUT = ("", "")
 """Stands for the output of a step that is not silent, if its author has not recorded any."""
 _SIDE_PADDING = 4
 _MAX_COUNTED_LINES = 100
-ROOMY = 110
+MIN_PADDED_COLUMNS = 110
 """The columns from which the shell has padding."""
 
 
@@ -108,7 +108,7 @@ def count_work_rows(presentation: Presentation, work: Work, width: int) -> StepR
     step = work.step
     frame = _count_frame_rows(presentation, work, max(1, width - _SIDE_PADDING))
     # A card has padding, and the shell has it on a wide screen.
-    has_padding = work.source == "card" or not is_typed(step) or width >= ROOMY
+    has_padding = work.source == "card" or not is_typed(step) or width >= MIN_PADDED_COLUMNS
     columns = width - _SIDE_PADDING - 2 if has_padding else width
     # The row after the command is the prompt, or empty.
     command = count_command_rows(presentation.session.get_command(step).text, columns) + 1

@@ -36,9 +36,9 @@ from pghalab.widgets.text import plain
 
 LAST_SECONDS = 60
 """The player is warned when so many seconds are left."""
-WIDE = 160
+MIN_WIDE_COLUMNS = 160
 """From this width on, the pages are beside the shell."""
-WIDEST_PAGE = 76
+MAX_PAGE_COLUMNS = 76
 SHELL_COLUMNS = 110
 """The width that `patronictl list` needs with a tag. Without one, it needs 86."""
 HINTS = "Colleague"
@@ -47,7 +47,7 @@ HINTS = "Colleague"
 class DeskScreen(NightScreen):
     """The shell with the pages above or beside it."""
 
-    HORIZONTAL_BREAKPOINTS: list[tuple[int, str]] | None = [(0, "-narrow"), (WIDE, "-wide")]  # noqa: RUF012
+    HORIZONTAL_BREAKPOINTS: list[tuple[int, str]] | None = [(0, "-narrow"), (MIN_WIDE_COLUMNS, "-wide")]  # noqa: RUF012
     VERTICAL_BREAKPOINTS: list[tuple[int, str]] | None = [(0, "-low"), (34, "-high")]  # noqa: RUF012
     BINDINGS: ClassVar[list[BindingType]] = bindings("night")
 
@@ -87,8 +87,8 @@ class DeskScreen(NightScreen):
 
     def on_resize(self) -> None:
         """Give the pages the columns that the shell can spare."""
-        spare = min(WIDEST_PAGE, self.size.width - SHELL_COLUMNS)
-        self._pages.styles.width = spare if self.size.width >= WIDE else None
+        spare = min(MAX_PAGE_COLUMNS, self.size.width - SHELL_COLUMNS)
+        self._pages.styles.width = spare if self.size.width >= MIN_WIDE_COLUMNS else None
 
     def _connect(self) -> None:
         self._shell.resize(*self._view.available_size)

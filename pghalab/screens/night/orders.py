@@ -9,8 +9,8 @@ from textual.content import Content
 from textual.widget import Widget
 
 from pghalab.cluster.models import WriterStatus
-from pghalab.cluster.render import ENOUGH
-from pghalab.cluster.write_status import SILENT
+from pghalab.cluster.render import MIN_RATE_SHARE
+from pghalab.cluster.write_status import OUTAGE_AFTER_SECONDS
 from pghalab.cluster.writers import HISTORY_SECONDS
 from pghalab.theme import BAD, OK, QUIET, WARN
 from pghalab.widgets.text import plain
@@ -26,7 +26,7 @@ def describe_shop(shop: WriterStatus | None) -> Content:
         return plain("? No figures from the shop", QUIET)
     if not shop.runs:
         return plain("■ The shop's program has stopped", f"bold {BAD}")
-    if shop.silent >= SILENT:
+    if shop.silent >= OUTAGE_AFTER_SECONDS:
         return plain(f"✗ No order for {shop.silent:.0f} s", f"bold {BAD}")
     if not shop.per_second:
         return plain("◐ The shop is opening", QUIET)
@@ -45,7 +45,7 @@ def draw_bars(per_second: Sequence[int], rate: int, width: int, height: int) -> 
         if not count:
             return "×" if row == 0 else " ", BAD
         eighths = max(1, round(8 * height * count / top))
-        return _BLOCKS[min(8, max(0, eighths - 8 * row))], WARN if count < int(rate * ENOUGH) else OK
+        return _BLOCKS[min(8, max(0, eighths - 8 * row))], WARN if count < int(rate * MIN_RATE_SHARE) else OK
 
     return [
         Content.assemble(

@@ -47,7 +47,7 @@ if TYPE_CHECKING:
 
 TYPED_ELSEWHERE = "typed-elsewhere"
 """The name of the diagnosis of a command in the wrong shell."""
-RECENT_COMMANDS = 16
+MAX_RECENT_COMMANDS = 16
 """Recent commands whose output is kept, for steps of several lines."""
 EFFECT_SECONDS = 5.0
 """Seconds within which checks see the effect of a command, also on a slow machine."""
@@ -82,7 +82,7 @@ class CommandTracker:
         """For each step, its command as it was last inserted at a prompt."""
         self.unfinished_step = ""
         """The step of which a presentation is still to enter more commands, so that it has no result yet."""
-        self._recent: deque[tuple[str, ShellCommand]] = deque(maxlen=RECENT_COMMANDS)
+        self._recent: deque[tuple[str, ShellCommand]] = deque(maxlen=MAX_RECENT_COMMANDS)
         """The last commands that ended, each with the step that was open."""
         self._terminals: weakref.WeakSet[ShellCommandParser] = weakref.WeakSet()
         state.bus.listen(self._on_event)
@@ -98,7 +98,7 @@ class CommandTracker:
 
     def forget(self, steps: Collection[str]) -> None:
         """Ignore the commands that were typed for these steps so far."""
-        self._recent = deque((entry for entry in self._recent if entry[0] not in steps), maxlen=RECENT_COMMANDS)
+        self._recent = deque((entry for entry in self._recent if entry[0] not in steps), maxlen=MAX_RECENT_COMMANDS)
         for commands in (self._candidates, self._matching_output, self.misplaced_commands):
             for step in steps:
                 commands.pop(step, None)

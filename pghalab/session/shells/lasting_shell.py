@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from pghalab.lab.types import LabError, Listener, Node, Terminal
 from pghalab.session.shells.member_table import MemberTableFilter
-from pghalab.session.shells.open_shells import LEFT_BEHIND, MAX_UNSENT
+from pghalab.session.shells.open_shells import LEFT_BEHIND, MAX_UNSENT_BYTES
 from pghalab.session.shells.shell_commands import ShellCommandParser
 from pghalab.text import one_line
 
@@ -54,7 +54,7 @@ class LastingShell:
         if self._terminal is not None:
             self._terminal.write(data)
             self.parser.enter(data)
-        elif self._open_requested.is_set() and len(self._unsent) + len(data) <= MAX_UNSENT:
+        elif self._open_requested.is_set() and len(self._unsent) + len(data) <= MAX_UNSENT_BYTES:
             self._unsent += data
 
     def resize(self, columns: int, rows: int) -> None:

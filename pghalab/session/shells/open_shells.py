@@ -20,7 +20,7 @@ from pghalab.text import one_line
 
 ShellState = Literal["opening", "open", "lost", "closed"]
 
-MAX_UNSENT = 64 * 1024
+MAX_UNSENT_BYTES = 64 * 1024
 """Bytes that may be typed before a shell is open."""
 LINK_REPORT_SECONDS = 2.0
 """Seconds to wait for the report of a lost link after a shell ended without an exit status."""
@@ -107,7 +107,7 @@ class Shell:
 
         Input is kept until the shell is open, and rejected with a warning while the shell is lost.
         """
-        if self.state == "opening" and len(self._unsent) + len(data) <= MAX_UNSENT:
+        if self.state == "opening" and len(self._unsent) + len(data) <= MAX_UNSENT_BYTES:
             self._unsent += data
         elif self.state == "open" and self._terminal is not None:
             self._unanswered += len(data)

@@ -26,7 +26,7 @@ from pghalab.text import HeadTailBuffer, clean, one_line, shorten
 if TYPE_CHECKING:
     from pghalab.course.journal import Journal, LogFile
 
-LOG_LIMIT = 1_000_000
+MAX_LOG_BYTES = 1_000_000
 """Bytes of a command's output kept on disk; full-screen programs print without end."""
 _PASTED = re.compile(rb"\x1b\[200~.*?\x1b\[201~", re.DOTALL)
 _DRAWN = re.compile(r"\x1b\[\?1049h.*?(?:\x1b\[\?1049l|\Z)", re.DOTALL)
@@ -36,7 +36,7 @@ _DIALOGUE = re.compile(r"(?:^|[\s;&|])(?:psql|patronictl)\b")
 _READS_PROFILE = re.compile(r"(?:\.|source) +\S*\.profile")
 MAX_TYPED_AHEAD_CHARACTERS = 4096
 """A terminal keeps no more than this for a program that does not read."""
-_NAMED = 40
+_MAX_QUOTED_CHARACTERS = 40
 """Characters of a command that are quoted in a message."""
 
 
@@ -67,7 +67,7 @@ class ShellCommand(Run):
     @property
     def name(self) -> str:
         """The quoted command, for use in a message."""
-        return f"`{shorten(one_line(self.command), _NAMED)}`" if self.command else "a command"
+        return f"`{shorten(one_line(self.command), _MAX_QUOTED_CHARACTERS)}`" if self.command else "a command"
 
     def read_output(self) -> str:
         """Return the cleaned output so far, without the screens of full-screen programs such as editors.
@@ -259,7 +259,7 @@ class ShellCommandParser:
             return
         command.printed.add(text)
         if command.log_file is None and (journal := self._journal()) is not None:
-            command.log_file = journal.log("typed", LOG_LIMIT)
+            command.log_file = journal.log("typed", MAX_LOG_BYTES)
             command.log = command.log_file.path
         if command.log_file is not None:
             command.log_file.write(text)

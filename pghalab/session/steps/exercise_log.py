@@ -18,9 +18,9 @@ from pghalab.text import shorten
 if TYPE_CHECKING:
     from pghalab.course.running.runner import Runner
 
-MOST_COMMANDS: Final = 10
+MAX_COMMANDS: Final = 10
 """The number of an exercise's last commands that are saved. The journal has all of them."""
-LONGEST_COMMAND: Final = 400
+MAX_COMMAND_CHARACTERS: Final = 400
 """The most characters of a saved command."""
 
 
@@ -51,9 +51,9 @@ class ExerciseLog:
             self._attempted.add(step.id)
         record = runner.progress.record(step.id)
         # A secret that is cut in half would not be recognised.
-        line = f"{command.who} {shorten(runner.journal.secrets.redact(command.command), LONGEST_COMMAND)}"
+        line = f"{command.who} {shorten(runner.journal.secrets.redact(command.command), MAX_COMMAND_CHARACTERS)}"
         if record.commands[-1:] != [line]:
-            record.commands = [*record.commands, line][-MOST_COMMANDS:]
+            record.commands = [*record.commands, line][-MAX_COMMANDS:]
             runner.progress.save()
 
     def note_inserted(self, step_id: str) -> None:

@@ -19,7 +19,7 @@ from pghalab.session.repair import find_obstacle
 from pghalab.session.state import SessionState
 from pghalab.session.task_runner import TaskRunner
 
-ENTER_PAUSE = 1.5
+ENTER_PAUSE_SECONDS = 1.5
 """Seconds without Enter after stage work, before Enter runs a command again."""
 
 Prepare = Callable[[Lesson], object]
@@ -172,7 +172,7 @@ class StageWork:
         """
         is_held = self.is_busy or self._clock() < self._enter_held_until
         if is_held:
-            self._enter_held_until = self._clock() + ENTER_PAUSE
+            self._enter_held_until = self._clock() + ENTER_PAUSE_SECONDS
         self._enter_held_on = page.id if is_held else ""
         return is_held
 
@@ -239,6 +239,6 @@ class StageWork:
 
     def _finish(self) -> None:
         self._queue = []
-        self._enter_held_until = self._clock() + ENTER_PAUSE
+        self._enter_held_until = self._clock() + ENTER_PAUSE_SECONDS
         self._idle.set()
         self._state.bus.publish(StageWorkChanged())

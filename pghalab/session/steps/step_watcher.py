@@ -28,7 +28,7 @@ from pghalab.session.task_runner import TaskRunner
 
 OPEN_STEP_INTERVAL = 2.0
 """Seconds between two checks of the open step while it is not done. Some commands change it without an event."""
-LONGEST_REST = 20.0
+MAX_PAUSE_SECONDS = 20.0
 """Longest pause in seconds after a check."""
 MAX_LATE_EFFECT_SECONDS = 600.0
 """How long a step is checked after its command while answers are late, even if the user has moved on."""
@@ -163,7 +163,7 @@ class StepWatcher:
             await self.check_open_step(backend)
             await self.check_undecided_steps(backend)
             # A learner waits for the next check, so the pause is short.
-            await rest_after(began, 0, LONGEST_REST, factor=1)
+            await rest_after(began, 0, MAX_PAUSE_SECONDS, factor=1)
 
     async def check_open_step(self, backend: Backend) -> None:
         """Check the open step if that can complete it, and find out whether its lesson can begin."""

@@ -15,7 +15,7 @@ from pghalab.theme import BAD, OK, QUIET, WARN
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.text import format_node_names, paragraph, plain
 
-MOST_REASONS = 3
+MAX_REASONS = 3
 """The most reasons below a goal. The list of checks has all."""
 MAX_EXPECTED_CHARACTERS = 70
 """Below a goal, a longer expectation would push the command off the screen. The list of checks has it."""
@@ -144,9 +144,9 @@ def _list_reasons(failures: Sequence[CheckResult]) -> list[Content]:
         Content("" if same[0].known else "Cannot be checked: ") + _describe_failure(same, brief=True)
         for same in _group_alike(failures)
     ]
-    if len(reasons) <= MOST_REASONS:
+    if len(reasons) <= MAX_REASONS:
         return reasons
-    kept = reasons[: MOST_REASONS - 1]
+    kept = reasons[: MAX_REASONS - 1]
     return [*kept, Content.styled(f"{len(reasons) - len(kept)} more findings", QUIET)]
 
 

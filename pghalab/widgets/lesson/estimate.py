@@ -24,7 +24,7 @@ from pghalab.widgets.text import paragraph
 
 HOW = "Type a number and press Enter. No answer is wrong."
 _EXAMPLES = {"rows": "a whole number, such as 5 or 1200", "seconds": "a number, such as 5 or 2.5"}
-_LONGEST = 20
+_MAX_INPUT_CHARACTERS = 20
 _LESSON_ACTIONS = ("lesson.hint", "lesson.skip", "lesson.notes", "lesson.why", "app.repair")
 """The actions whose keys a step, its hints and the top line name."""
 
@@ -90,7 +90,7 @@ class EstimateCard(Vertical):
         """Create the question and the field."""
         yield Static(paragraph(self._text(self.question.text)), classes="question")
         with Horizontal():
-            yield _NumberField(compact=True, max_length=_LONGEST)
+            yield _NumberField(compact=True, max_length=_MAX_INPUT_CHARACTERS)
             yield Static(self.question.unit, classes="unit")
         yield Static(Content.styled(HOW, QUIET), classes="explain")
 

@@ -19,7 +19,7 @@ from pghalab.widgets.common import ScrollKeys
 from pghalab.widgets.keys import bindings, key
 from pghalab.widgets.lesson.output_layout import Mention, OutputRow, OutputWords, lay_out
 
-SIDE_BY_SIDE = 120
+MIN_SIDE_BY_SIDE_COLUMNS = 120
 """The width from which expected and actual output are shown side by side."""
 MARKS: Mapping[RowVerdict, str] = {"same": " ", "allowed": "≈", "differs": "≠", "missing": "-", "extra": "+"}
 LEGEND = "≈ may differ · ≠ differs · - is missing · + was not expected"
@@ -30,7 +30,7 @@ def format_comparison(comparison: Comparison, width: int) -> list[str]:
     """Return the comparison as lines: a summary, a legend, and both outputs."""
     head = [f"The output is {summarize(comparison)}." if comparison.fits else f"{summarize(comparison)}.", LEGEND, ""]
     cut = [f"… {comparison.uncompared_lines} more lines were not compared …"] if comparison.uncompared_lines else []
-    if width < SIDE_BY_SIDE:
+    if width < MIN_SIDE_BY_SIDE_COLUMNS:
         return [*head, *(line for row in comparison.rows for line in _stack(row)), *cut]
     half = (width - len(_BETWEEN) - 2) // 2
     left = min(half, max((cell_len(row.expected or "") for row in comparison.rows), default=0))
@@ -69,7 +69,7 @@ def _stack(row: Row) -> Iterator[str]:
 
 MAX_ROWS = 16
 """The maximum height of a view that scrolls; see `DEFAULT_CSS`."""
-UNLIMITED = 10_000
+UNLIMITED_ROWS = 10_000
 """More rows than a folded output has. Its view does not scroll, because the lesson around it does."""
 END = -1
 
@@ -120,7 +120,7 @@ class OutputView(ScrollView, ScrollKeys, can_focus=True):
         if whole != self._whole:
             # Setting a style lays out the whole screen, which delays the keys while a command prints.
             self._whole = whole
-            self.styles.max_height = None if whole else UNLIMITED
+            self.styles.max_height = None if whole else UNLIMITED_ROWS
         self._mentions = () if whole else self._words.find(self._lines)
         self._wrap(self._text_width)
         grows = before != min(len(self._rows), MAX_ROWS)

@@ -10,15 +10,15 @@ from itertools import pairwise, takewhile
 
 from rich.cells import cell_len, set_cell_size
 
-from pghalab.course.kept_values import TIMEOUT
+from pghalab.course.kept_values import TIMEOUT_SECONDS
 from pghalab.course.models import Lesson, Step
 from pghalab.course.steps import EstimateStep
-from pghalab.session.output_buffer import SHOWN_LINES
+from pghalab.session.output_buffer import MAX_SHOWN_LINES
 from pghalab.text import clean
 
-SMALL_GAP = 2
+MAX_UNFOLDED_GAP_ROWS = 2
 """Up to this many rows stay between two visible ones: the row that replaces them would hardly save room."""
-MOST_MENTIONS = 6
+MAX_MENTIONS = 6
 """If a word is in more lines than this, the text does not point at each of them, and the first one is enough."""
 FOLD = "⋯"
 _CODE = re.compile(r"(?<!`)(`+)(?!`)(.+?)(?<!`)\1(?!`)", re.DOTALL)
@@ -76,7 +76,7 @@ class OutputWords:
     def _find_words(self, lines: Sequence[str]) -> Iterator[Mention]:
         for word in self.words:
             starts = [(at, line.find(word)) for at, line in enumerate(lines) if word in line]
-            if len(starts) > MOST_MENTIONS:
+            if len(starts) > MAX_MENTIONS:
                 starts = starts[:1]
             for at, start in starts:
                 yield Mention(at, start, start + len(word))
@@ -88,7 +88,7 @@ class OutputWords:
         text = "\n".join(lines)
         for pattern in self.patterns:
             try:
-                match = regex.search(pattern, text, regex.MULTILINE, timeout=TIMEOUT)
+                match = regex.search(pattern, text, regex.MULTILINE, timeout=TIMEOUT_SECONDS)
             except (TimeoutError, regex.error):
                 continue  # The check or the estimate that has the pattern reports this.
             if match is None or not match[0]:
@@ -112,7 +112,7 @@ class OutputWords:
             if label is not None and f" {label[1].lower()} " in self.text:
                 places.setdefault(label[1], []).append(at)
         for line_numbers in places.values():
-            if len(line_numbers) > MOST_MENTIONS:
+            if len(line_numbers) > MAX_MENTIONS:
                 line_numbers = line_numbers[:1]
             for at in line_numbers:
                 yield Mention(at, 0, len(lines[at]))
@@ -138,7 +138,7 @@ def _list_column_heads(lines: Sequence[str]) -> Iterator[tuple[str, Mention]]:
 def _find_headings(lines: Sequence[str]) -> list[Mention]:
     """Find the lines that name a node or a file. Without one, its lines would seem to belong to the one before."""
     headings = [Mention(at, 0, len(line)) for at, line in enumerate(lines) if _HEADING.match(line)]
-    return headings if len(headings) <= MOST_MENTIONS else []
+    return headings if len(headings) <= MAX_MENTIONS else []
 
 
 def find_output_words(lesson: Lesson, step: Step, text: Callable[[str], str] = str) -> OutputWords:
@@ -236,7 +236,7 @@ def _fold_rows(rows: Sequence[OutputRow], height: int, named: Collection[int], k
     result: list[OutputRow] = []
     for before, at in pairwise([-1, *sorted(visible), len(rows)]):
         gap = at - before - 1
-        if gap > SMALL_GAP:
+        if gap > MAX_UNFOLDED_GAP_ROWS:
             result.append(OutputRow(f"{FOLD} {gap} more lines{key} {FOLD}"))
         else:
             result += rows[before + 1 : at]
@@ -250,7 +250,7 @@ def _count_gaps(visible: Collection[int], last: int) -> int:
     return sum(after - before > 1 for before, after in pairwise([-1, *sorted(visible), last + 1]))
 
 
-@lru_cache(maxsize=2 * SHOWN_LINES)
+@lru_cache(maxsize=2 * MAX_SHOWN_LINES)
 def wrap_line(line: str, width: int) -> tuple[str, ...]:
     """Wrap a line, if possible after a space or between the parts of an address."""
     if width < 1 or len(line) <= width // 2 or _is_framed(line):

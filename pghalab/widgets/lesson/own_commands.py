@@ -8,7 +8,7 @@ from textual.app import ComposeResult
 from textual.containers import Vertical
 from textual.widgets import Static
 
-from pghalab.session.steps.exercise_log import MOST_COMMANDS
+from pghalab.session.steps.exercise_log import MAX_COMMANDS
 from pghalab.session.steps.step_command import StepCommand
 from pghalab.widgets.lesson.command import CommandView
 
@@ -30,6 +30,6 @@ class OwnCommands(Vertical):
         """Show these commands, each with its shell."""
         self.display = bool(commands)
         if commands:
-            heading = "Yours" if len(commands) < MOST_COMMANDS else f"Yours, the last {len(commands)}"
+            heading = "Yours" if len(commands) < MAX_COMMANDS else f"Yours, the last {len(commands)}"
             self.query_one(".heading", Static).update(heading)
             self.query_one(CommandView).show_all([StepCommand(who, text) for who, text in commands])

@@ -139,7 +139,7 @@ class QuestionCard(Vertical):
         return Content.assemble(mark, (f"{'abcd'[index]}  ", "bold"), text)
 
 
-MOST = 9
+MAX_MEMBERS = 9
 
 
 class QuorumTable(Vertical, can_focus=True):
@@ -180,7 +180,7 @@ class QuorumTable(Vertical, can_focus=True):
 
     def action_members(self, by: int) -> None:
         """Add or remove a member."""
-        self.members = min(MOST, max(1, self.members + by))
+        self.members = min(MAX_MEMBERS, max(1, self.members + by))
         self.failed = min(self.failed, self.members)
 
     def action_failed(self, by: int) -> None:
@@ -216,7 +216,7 @@ class QuorumTable(Vertical, can_focus=True):
             Content(""),
             Content.styled("   Members   Majority   Failures survived", QUIET),
         ]
-        for count in range(1, MOST + 1):
+        for count in range(1, MAX_MEMBERS + 1):
             row = EtcdView((), count, count)
             mark = "▸" if count == self.members else " "
             note = f"  no gain over {count - 1}" if count % 2 == 0 else ""

@@ -44,11 +44,11 @@ Part = TypeVar("Part", bound=Widget)
 
 RESULTS = "StepCard, StepCard OutputView, ChecksView, .predictions, .after, .correction"
 """The widgets that show the result of a run."""
-FOLLOW_UNTIL_STILL = 0.9
+SETTLED_AFTER_SECONDS = 0.9
 """Seconds after which a widget that did not move is considered in place."""
 ROWS_BEFORE_RESULT = 3
 """The rows of an output that stay above the first one that the step names, such as the head of a table."""
-JUST_BEGUN = 1.0
+JUST_BEGUN_SECONDS = 1.0
 """Seconds within which a run counts as just started."""
 _CONTINUE = "{lesson.onward}: continue · {lesson.previous}: back"
 
@@ -297,7 +297,7 @@ class StepView(KeyScroll, can_focus=True):
         if run is not self._run:
             self._run = run
             # If the run started earlier, the user comes back to read the text first.
-            if run is not None and running and run.elapsed < JUST_BEGUN:
+            if run is not None and running and run.elapsed < JUST_BEGUN_SECONDS:
                 self.show_results()
         if self._is_opening:
             self._is_opening = False
@@ -571,7 +571,9 @@ class StepView(KeyScroll, can_focus=True):
             if placed != self._result_regions:
                 self._result_regions = placed
                 self._results_moved_at = now
-            elif now - self._results_moved_at > FOLLOW_UNTIL_STILL and not (self._run is not None and self._run.active):
+            elif now - self._results_moved_at > SETTLED_AFTER_SECONDS and not (
+                self._run is not None and self._run.active
+            ):
                 self._follows_results = False
 
     def on_key(self, event: Key) -> None:

@@ -47,7 +47,7 @@ class TaskProgressBar(ProgressBar):
             self.update(total=part.of, progress=part.number - 0.5)
 
 
-MOST_NOTES = 2
+MAX_NOTES = 2
 """The maximum number of explained differences on the card."""
 LIVE_LINES = 100
 """The number of lines that are shown while the step runs. The layout of all lines would delay keys."""
@@ -255,7 +255,7 @@ def _describe_comparison(comparison: Comparison, wide: str) -> Content:
         return Content.styled("= output as expected", QUIET)
     notes = dict.fromkeys(row.note for row in comparison.rows if row.note and row.verdict not in FITTING)
     line = Content.styled(f"≠ {summarize(comparison, f'{wide} shows both beside each other')}", WARN)
-    return Content("\n").join([line, *(plain(f"  {note}") for note in list(notes)[:MOST_NOTES])])
+    return Content("\n").join([line, *(plain(f"  {note}") for note in list(notes)[:MAX_NOTES])])
 
 
 def describe_run(run: LiveRun, status: StepStatus, *, hides_checks: bool = False) -> Content:

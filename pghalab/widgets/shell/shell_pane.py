@@ -250,7 +250,7 @@ class ShellPane(Vertical):
                 if shell.problem:
                     raise LabError(shell.problem)
                 # The end of a shell or of its connection draws nothing, so no single event covers all causes.
-                await asyncio.sleep(PROMPT_POLL)
+                await asyncio.sleep(PROMPT_POLL_SECONDS)
 
     def _update_tabs(self) -> None:
         for number, view in self._views.items():
@@ -358,6 +358,6 @@ class ShellPane(Vertical):
 
 PLACEHOLDER = 0
 """The number of the shell that is about to open."""
-PROMPT_POLL = 0.02
+PROMPT_POLL_SECONDS = 0.02
 """Seconds between two checks for a prompt."""
 _KEYS = "{shell.leave} leaves · {lesson.previous-shell} {lesson.next-shell} other shells · {shell.search} searches"

@@ -27,32 +27,32 @@ from textual.widget import Widget
 
 from pghalab.terminal import Terminal, warm_up
 from pghalab.terminal.engine import NoEngineError
-from pghalab.terminal.screen import MIN_SIZE
+from pghalab.terminal.screen import MIN_SIZE_CELLS
 from pghalab.widgets.keys import keys
 from pghalab.widgets.shell.terminal_input import Mouse, SearchLine, key_name
 from pghalab.widgets.shell.terminal_render import render_row
 
 _log = logging.getLogger(__name__)
 
-FRAME = 1 / 60
+MIN_FRAME_SECONDS = 1 / 60
 """Shortest time in seconds between two frames with little output."""
 
-SMALL_OUTPUT = 4 * 1024
+SMALL_OUTPUT_BYTES = 4 * 1024
 """Bytes of output that are drawn in no time. More is about a screen of text."""
 
-LONG_FRAME = 1 / 40
+LONG_FRAME_SECONDS = 1 / 40
 """Pause in seconds after a frame with more output than that, which repaints the whole screen."""
 
-SLICE = 32 * 1024
+SLICE_BYTES = 32 * 1024
 """Bytes that are fed between two checks of the time."""
 
-MAX_FEEDING = 0.008
+MAX_FEEDING_SECONDS = 0.008
 """Seconds that one frame spends on feeding. The rest waits for the next frame, so that keys are answered in between."""
 
-MAX_BACKLOG = 256 * 1024
+MAX_BACKLOG_BYTES = 256 * 1024
 """Bytes that may wait to be drawn before `receive` makes the caller wait."""
 
-COMPRESS_AFTER = 2.0
+COMPRESS_AFTER_SECONDS = 2.0
 """Seconds without output after which the scrollback is compressed."""
 
 MAX_REPLIES = 4096
@@ -88,7 +88,7 @@ class OutputThrottle:
 
     def feed(self, data: bytes) -> None:
         """Draw output: at once after a pause, so that a key is echoed immediately, else with the next frame."""
-        self._waiting.extend(data[start : start + SLICE] for start in range(0, len(data), SLICE))
+        self._waiting.extend(data[start : start + SLICE_BYTES] for start in range(0, len(data), SLICE_BYTES))
         if self._frame is None and self.terminal is not None and time.monotonic() >= self._next_frame:
             self._draw()
         else:
@@ -97,7 +97,7 @@ class OutputThrottle:
     def receive(self, data: bytes) -> Awaitable[object] | None:
         """Feed output. If much is waiting to be drawn, return an awaitable that ends when there is room for more."""
         self.feed(data)
-        if self.terminal is None or self.backlog <= MAX_BACKLOG:
+        if self.terminal is None or self.backlog <= MAX_BACKLOG_BYTES:
             return None
         self._drawn.clear()
         return self._drawn.wait()
@@ -114,7 +114,7 @@ class OutputThrottle:
             return
         began = time.monotonic()
         size = 0
-        while self._waiting and time.monotonic() < began + MAX_FEEDING:
+        while self._waiting and time.monotonic() < began + MAX_FEEDING_SECONDS:
             piece = self._waiting.popleft()
             size += len(piece)
             self.terminal.screen.feed(piece)
@@ -122,14 +122,16 @@ class OutputThrottle:
             self._answer(bytes(self._replies[:MAX_REPLIES]))
             self._replies.clear()
         self._paint()
-        self._next_frame = time.monotonic() + LONG_FRAME if size > SMALL_OUTPUT else began + FRAME
+        self._next_frame = (
+            time.monotonic() + LONG_FRAME_SECONDS if size > SMALL_OUTPUT_BYTES else began + MIN_FRAME_SECONDS
+        )
         if self._waiting:
             self._schedule()
-        if self.backlog <= MAX_BACKLOG:
+        if self.backlog <= MAX_BACKLOG_BYTES:
             self._drawn.set()
         if self._compression is not None:
             self._compression.cancel()
-        self._compression = asyncio.get_running_loop().call_later(COMPRESS_AFTER, self._compress)
+        self._compression = asyncio.get_running_loop().call_later(COMPRESS_AFTER_SECONDS, self._compress)
 
     def _reply(self, data: bytes) -> None:
         if len(self._replies) < MAX_REPLIES:
@@ -138,7 +140,7 @@ class OutputThrottle:
     def _compress(self) -> None:
         self._compression = None
         if self.terminal is not None and self.terminal.screen.compress_scrollback():
-            self._compression = asyncio.get_running_loop().call_later(LONG_FRAME, self._compress)
+            self._compression = asyncio.get_running_loop().call_later(LONG_FRAME_SECONDS, self._compress)
 
     def close(self) -> None:
         """Free the terminal's memory."""
@@ -488,4 +490,4 @@ class TerminalView(Widget, can_focus=True):
 
 
 def _limit_size(width: int, height: int) -> tuple[int, int]:
-    return max(MIN_SIZE, width), max(MIN_SIZE, height)
+    return max(MIN_SIZE_CELLS, width), max(MIN_SIZE_CELLS, height)

@@ -17,7 +17,7 @@ from textual.widgets import Input, Static
 
 from pghalab.terminal import Terminal
 from pghalab.terminal.keys import NAMED, NO_MODIFIERS, Modifiers
-from pghalab.terminal.selection import MAX_NEEDLE, Unit
+from pghalab.terminal.selection import MAX_NEEDLE_CHARACTERS, Unit
 from pghalab.widgets.common import TextField
 from pghalab.widgets.keys import bindings
 
@@ -165,7 +165,7 @@ class SearchLine(Horizontal):
 
     def compose(self) -> ComposeResult:
         """Create the input and the number of matches."""
-        yield SearchInput(placeholder="search upwards: Enter, ↑ ↓, Esc", max_length=MAX_NEEDLE, compact=True)
+        yield SearchInput(placeholder="search upwards: Enter, ↑ ↓, Esc", max_length=MAX_NEEDLE_CHARACTERS, compact=True)
         yield Static(markup=False)
 
     def open(self) -> None:

@@ -9,7 +9,7 @@ import pytest
 from pghalab.classroom.board import Board
 from pghalab.classroom.board_server import Command
 from pghalab.presenter.audience.address import new_code
-from pghalab.presenter.audience.code_server import MAX_WRONG
+from pghalab.presenter.audience.code_server import MAX_WRONG_CODES
 from tests.recorded_class import BOARD, JOIN, RecordedClass
 
 
@@ -105,7 +105,7 @@ async def test_participant_has_one_connection(served, client):
 async def test_wrong_guesses_block_one_browser_behind_a_proxy(served, client):
     made, base = served
     made.classroom = replace(made.classroom, public_url="https://class.example.org/")
-    for _ in range(MAX_WRONG):
+    for _ in range(MAX_WRONG_CODES):
         assert await status(client, f"{base}/{new_code()}/", headers={"X-Forwarded-For": "192.0.2.1"}) == 403
     assert await status(client, f"{base}/{JOIN}/", headers={"X-Forwarded-For": "192.0.2.1"}) == 429
     assert await status(client, f"{base}/{JOIN}/", headers={"X-Forwarded-For": "192.0.2.2"}) == 200

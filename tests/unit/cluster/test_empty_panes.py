@@ -148,7 +148,7 @@ async def test_missing_cluster_is_confirmed_by_every_node(at):
 
 async def test_panes_follow_the_data_on_the_nodes(at, monkeypatch):
     monkeypatch.setattr(monitor, "ETCD_EVERY", 0.02)
-    monkeypatch.setattr(polling, "FIRST_RETRY", 0.02)
+    monkeypatch.setattr(polling, "FIRST_RETRY_SECONDS", 0.02)
     at.stop()
     for name in at.lab.nodes:
         at.set_paths(name)

@@ -107,7 +107,7 @@ async def test_waiting_member_is_asked_over_its_peer_port():
 
 
 async def test_member_list_comes_from_the_peer_port_if_clients_get_no_answer(monkeypatch):
-    monkeypatch.setattr(etcd, "TIMEOUT", etcd.ASK_PEER_AFTER + 0.3)
+    monkeypatch.setattr(etcd, "TIMEOUT_SECONDS", etcd.ASK_PEER_AFTER_SECONDS + 0.3)
     with silent_server() as silent, http_server({"/members": (200, b'[{"id":16}]')}) as port:
         node = FakeNode("pgha1", ports={2379: silent, 2380: port})
         assert await etcd.fetch_members(node) == (EtcdMember("10", "", (), ()),)
@@ -277,8 +277,8 @@ async def test_watch_moves_to_the_next_member_and_reports_a_loss_once(monkeypatc
 
 
 async def test_member_that_starts_during_a_round_is_asked_at_once(monkeypatch):
-    monkeypatch.setattr(etcd, "FIRST_PAUSE", 60.0)
-    monkeypatch.setattr(etcd, "LONGEST_PAUSE", 60.0)
+    monkeypatch.setattr(etcd, "FIRST_PAUSE_SECONDS", 60.0)
+    monkeypatch.setattr(etcd, "MAX_PAUSE_SECONDS", 60.0)
     members = Members(monkeypatch, 3)
 
     def may_serve(name):

@@ -85,7 +85,7 @@ async def test_silent_member_delays_the_first_state_only_for_a_while(seen):
     seen.answers["pgha3"] = SILENT
     await seen.poll()
     assert seen.members.awaits_first_answers()
-    seen.now += etcd.FIRST_ANSWERS_TIMEOUT
+    seen.now += etcd.FIRST_ANSWERS_TIMEOUT_SECONDS
     await seen.poll("pgha1")
     assert not seen.members.awaits_first_answers()
 
@@ -210,7 +210,7 @@ async def test_changing_state_is_settled_after_a_while(seen):
         seen.answers["pgha3"] = row("pgha3", errors="etcdserver: no leader" if len(told) % 4 < 2 else "")
         await seen.poll()
         told.append(seen.members.is_stable())
-        seen.now += etcd.PUBLISH_AFTER / 2
+        seen.now += etcd.PUBLISH_AFTER_SECONDS / 2
     assert told[:3] == [False, False, True]
 
 
@@ -224,7 +224,7 @@ async def test_reverted_change_is_settled(seen):
         seen.answers["pgha3"] = row("pgha3")
         await seen.poll()
         assert seen.members.is_stable()
-        seen.now += etcd.PUBLISH_AFTER
+        seen.now += etcd.PUBLISH_AFTER_SECONDS
 
 
 def counts(seen):

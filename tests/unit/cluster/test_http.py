@@ -111,8 +111,8 @@ async def test_service_may_begin_and_stop_to_use_tls(server_tls):
         (b"HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\n{}", "Patroni gave no answer: "),
         (b"HTTP/1.1 200 OK\r\nX: " + b"x" * 200_000, "Patroni gave no answer: "),
         (
-            b"HTTP/1.0 200 OK\r\n\r\n" + b"x" * (http.LONGEST_BODY + 1),
-            f"Patroni gave no answer: it is longer than {http.LONGEST_BODY} bytes",
+            b"HTTP/1.0 200 OK\r\n\r\n" + b"x" * (http.MAX_BODY_BYTES + 1),
+            f"Patroni gave no answer: it is longer than {http.MAX_BODY_BYTES} bytes",
         ),
     ],
 )

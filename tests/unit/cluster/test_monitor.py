@@ -31,8 +31,8 @@ async def test_start_publishes_all_states_and_no_event(monitored):
 
 @pytest.mark.parametrize("is_connecting", [False, True])
 async def test_member_without_a_first_answer_is_not_missing(monitored, monkeypatch, is_connecting):
-    monkeypatch.setattr(polling, "ROUND_TIMEOUT", 0.02)
-    monkeypatch.setattr(etcd, "FIRST_ANSWERS_TIMEOUT", 600.0)
+    monkeypatch.setattr(polling, "ROUND_TIMEOUT_SECONDS", 0.02)
+    monkeypatch.setattr(etcd, "FIRST_ANSWERS_TIMEOUT_SECONDS", 600.0)
     fetch_endpoint = etcd.fetch_endpoint
     late = monitored.lab.nodes["pgha3"]
     others_repeated = asyncio.Event()
@@ -123,7 +123,7 @@ async def test_changed_key_is_published_without_a_poll(monitored):
 async def test_new_leader_is_asked_until_it_accepts_writes(monitored, monkeypatch):
     monkeypatch.setattr(monitor, "POSTGRES_EVERY", 60.0)
     monkeypatch.setattr(monitor, "PATRONI_EVERY", 60.0)
-    monkeypatch.setattr(monitor, "FIRST_RETRY", 0.02)
+    monkeypatch.setattr(monitor, "FIRST_RETRY_SECONDS", 0.02)
     monitored.postgres["pgha1"] = postgres.ServerRole(False, "7")
     async with monitored.watched():
         await monitored.until(lambda: monitored.last("nodes").value[0].writes is False)
@@ -182,7 +182,7 @@ async def test_defect_in_a_poll_does_not_stop_the_monitor(monitored):
 
 
 async def test_missing_engine_keeps_the_last_rows(monitored, monkeypatch):
-    monkeypatch.setattr(monitor, "CONTAINERS_RETRY", 0.02)
+    monkeypatch.setattr(monitor, "CONTAINERS_RETRY_SECONDS", 0.02)
     async with monitored.watched() as one:
         monitored.lab.engine_error = "the engine does not answer"
         one.refresh()
@@ -217,7 +217,7 @@ async def test_new_cluster_is_not_compared_with_the_removed_one(monitored):
 
 
 async def test_silent_engine_is_reported(monitored, monkeypatch):
-    monkeypatch.setattr(monitor, "CONTAINERS_TIMEOUT", 0.05)
+    monkeypatch.setattr(monitor, "CONTAINERS_TIMEOUT_SECONDS", 0.05)
     async with monitored.watched() as one:
         silence = asyncio.Event()
         real = monitored.lab.containers
@@ -305,7 +305,7 @@ async def test_reported_process_is_starting(monitored):
 
 
 async def test_member_count_is_published_once_settled(monitored, monkeypatch):
-    monkeypatch.setattr(monitor, "CONFIRM_AFTER", 0.05)
+    monkeypatch.setattr(monitor, "CONFIRM_AFTER_SECONDS", 0.05)
     async with monitored.watched():
         start = len(monitored.updates)
         monitored.etcd["pgha3"] = ServiceNotRunning("etcd is not running on pgha3")
@@ -326,7 +326,7 @@ async def test_member_count_is_published_once_settled(monitored, monkeypatch):
 
 
 async def test_waiting_member_is_found_over_its_peer_port(monitored, monkeypatch):
-    monkeypatch.setattr(etcd, "ASK_PEER_AFTER", 0.01)
+    monkeypatch.setattr(etcd, "ASK_PEER_AFTER_SECONDS", 0.01)
     silence = asyncio.Event()
 
     async def silent(node):
@@ -356,7 +356,7 @@ async def test_waiting_member_is_found_over_its_peer_port(monitored, monkeypatch
 
 
 async def test_slow_member_does_not_count_as_waiting(monitored, monkeypatch):
-    monkeypatch.setattr(etcd, "ASK_PEER_AFTER", 0.01)
+    monkeypatch.setattr(etcd, "ASK_PEER_AFTER_SECONDS", 0.01)
     real = monitored.fetch_endpoint
     silent = False
 
@@ -412,8 +412,8 @@ async def test_server_that_only_its_patroni_reported_is_asked_again(monitored, m
     monitored.postgres["pgha1"] = NoAnswer("PostgreSQL does not answer within 1.5 s")
     real = monitored.role
 
-    async def slow(lab, name, *, timeout=postgres.ROLE_TIMEOUT, listener=None):
-        return waits if name == "pgha1" and timeout > postgres.ROLE_TIMEOUT else await real(lab, name)
+    async def slow(lab, name, *, timeout=postgres.ROLE_TIMEOUT_SECONDS, listener=None):
+        return waits if name == "pgha1" and timeout > postgres.ROLE_TIMEOUT_SECONDS else await real(lab, name)
 
     monkeypatch.setattr(postgres, "fetch_role", slow)
     nodes = (await monitor.Monitor(monitored.lab).poll_once()).nodes

@@ -233,7 +233,7 @@ class Asked:
         self.asked.append(node.name)
         found = self.leases.get(node.name)
         if isinstance(found, LabError):
-            self.now += etcd.TIMEOUT
+            self.now += etcd.TIMEOUT_SECONDS
             raise found
         return found
 

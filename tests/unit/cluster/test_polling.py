@@ -88,7 +88,7 @@ async def test_refresh_polls_now():
 
 
 async def test_failed_poll_repeats_soon_and_then_less_often(monkeypatch):
-    monkeypatch.setattr(polling, "FIRST_RETRY", 0.02)
+    monkeypatch.setattr(polling, "FIRST_RETRY_SECONDS", 0.02)
     polls = Polls(every=60.0)
     polls.failing = {"b"}
     async with polls.running():
@@ -108,7 +108,7 @@ async def test_failed_poll_repeats_soon_and_then_less_often(monkeypatch):
 
 
 async def test_defect_counts_as_a_failed_poll(monkeypatch):
-    monkeypatch.setattr(polling, "FIRST_RETRY", 0.02)
+    monkeypatch.setattr(polling, "FIRST_RETRY_SECONDS", 0.02)
     polls = Polls()
     polls.broken = {"c"}
     async with polls.running():
@@ -117,7 +117,7 @@ async def test_defect_counts_as_a_failed_poll(monkeypatch):
 
 
 async def test_slow_node_does_not_delay_the_others(monkeypatch):
-    monkeypatch.setattr(polling, "ROUND_TIMEOUT", 0.02)
+    monkeypatch.setattr(polling, "ROUND_TIMEOUT_SECONDS", 0.02)
     polls = Polls()
     polls.holding["a"] = asyncio.Event()
     async with polls.running():

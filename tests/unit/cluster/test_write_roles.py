@@ -107,7 +107,7 @@ async def test_refused_logins_are_repeated_rarely(monkeypatch):
     assert asked.probes >= 120 - asked.logins
     assert asked.services.state("postgres", "pgha2") == "running"
     asked.answer = postgres.ServerRole(False, "7")
-    asked.now += postgres.LONGEST_PAUSE
+    asked.now += postgres.MAX_PAUSE_SECONDS
     await asked.roles.poll("pgha2")
     assert asked.roles.answers.writes("pgha2") is False
 

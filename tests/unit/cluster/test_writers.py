@@ -105,7 +105,7 @@ def test_several_writers_get_a_line_each(width):
 
 @asynccontextmanager
 async def watched(script, monkeypatch):
-    monkeypatch.setattr(writers, "CHECK_AGAIN_AFTER", 0.01)
+    monkeypatch.setattr(writers, "CHECK_AGAIN_AFTER_SECONDS", 0.01)
     node = FakeLab(5).nodes["pgha4"]
     seen = asyncio.Queue[Writes]()
     node.script = script
@@ -139,7 +139,7 @@ async def test_watch_publishes_each_status_until_the_last_writer_has_ended(monke
 
 
 async def test_last_status_is_kept_for_a_while_without_a_connection(monkeypatch):
-    monkeypatch.setattr(writers, "SHOWN_FOR", 0.01)
+    monkeypatch.setattr(writers, "MAX_SHOWN_AGE_SECONDS", 0.01)
 
     async def script(node, command):
         yield Output("stdout", CHECKS[0] + "\n\n")
@@ -154,7 +154,7 @@ async def test_last_status_is_kept_for_a_while_without_a_connection(monkeypatch)
 
 
 async def test_monitor_follows_a_writer_that_connects_to_postgresql(monkeypatch):
-    monkeypatch.setattr(writers, "CHECK_AGAIN_AFTER", 0.01)
+    monkeypatch.setattr(writers, "CHECK_AGAIN_AFTER_SECONDS", 0.01)
     monitored = MonitoredLab(monkeypatch, count=5)
     node = monitored.lab.nodes["pgha4"]
 

@@ -60,6 +60,6 @@ def test_silent_command_shows_its_activity(monkeypatch, command, function, text)
         await until(lambda: f" s: {text}\n" in out.getvalue())
 
     monkeypatch.setattr(sys, "stdout", out)
-    monkeypatch.setattr(activity, "LONGEST_SILENCE", 0.01)
+    monkeypatch.setattr(activity, "MAX_SILENCE_SECONDS", 0.01)
     monkeypatch.setattr(snapshots, function, wait_for_line)
     assert cli.main([command]) == 0

@@ -16,7 +16,7 @@ from pghalab.course.estimates import (
 from pghalab.course.journal.reader import GivenEstimate, read_journal
 from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.lint import lint
-from pghalab.course.reading.timing import THINKING, talk_time
+from pghalab.course.reading.timing import THINKING_SECONDS, talk_time
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.lab.types import CommandResult, Output
 from pghalab.session.events import EstimatesReceived, QuestionHidden, QuestionShown
@@ -230,7 +230,7 @@ async def test_presentation_asks_for_estimates_and_keeps_them(bench_with_shells)
     async with presentation(bench_with_shells, GUESS, READ, MEASURES) as tester:
         await tester.wait_for("say", "guess")
         assert tester.status.question is None and tester.status.does == "next step"
-        assert talk_time(tester.show.step) > THINKING
+        assert talk_time(tester.show.step) > THINKING_SECONDS
         (asked,) = [event for event in tester.published.events if isinstance(event, QuestionShown)]
         assert (asked.step, asked.text, asked.options) == ("guess", "How long is the outage?", ())
         tester.session.bus.publish(EstimatesReceived("guess", (5.0, 30.0)))

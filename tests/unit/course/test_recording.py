@@ -195,7 +195,7 @@ def test_invalid_recording_is_an_error(data, words, tmp_path):
 
 
 def test_size_of_a_recording_is_limited(tmp_path, monkeypatch):
-    monkeypatch.setattr(recording, "LARGEST", 1000)
+    monkeypatch.setattr(recording, "MAX_FILE_BYTES", 1000)
     file = tmp_path / "x.gz"
     file.write_bytes(packed("\n" + "x" * 1000))
     with pytest.raises(LabError, match="too large"):

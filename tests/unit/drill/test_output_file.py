@@ -25,7 +25,7 @@ def test_password_is_removed_across_chunks(tmp_path, split):
 
 
 def test_output_past_the_limit_is_cut_off_once(tmp_path, monkeypatch):
-    monkeypatch.setattr(output_file, "LARGEST", 50)
+    monkeypatch.setattr(output_file, "MAX_RUN_BYTES", 50)
     assert write(tmp_path / "output", *["x" * 40] * 5) == "x" * 50 + "\n--- pghalab: cut off after 5e-05 MB ---\n"
 
 

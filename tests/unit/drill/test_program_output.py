@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pghalab.drill.program_output import BUFFER_BYTES, LINES, ProgramOutput
+from pghalab.drill.program_output import BUFFER_BYTES, MAX_LINES, ProgramOutput
 
 
 def test_password_is_removed_across_chunks():
@@ -21,4 +21,4 @@ def test_password_at_the_edge_of_the_buffer_is_dropped():
 def test_only_the_last_lines_are_returned():
     output = ProgramOutput()
     output.add("\n".join(map(str, range(50_000))).encode())
-    assert output.read_lines() == [str(number) for number in range(50_000 - LINES, 50_000)]
+    assert output.read_lines() == [str(number) for number in range(50_000 - MAX_LINES, 50_000)]

@@ -136,7 +136,7 @@ def test_no_cause_is_guessed_without_the_old_leader(logs, name):
 
 def test_small_blocks_give_the_same_report(logs, monkeypatch):
     expected = explain(logs / "diskfull/before", is_full=True)
-    monkeypatch.setattr(program, "BLOCK_SIZE", 2000)
+    monkeypatch.setattr(program, "BLOCK_BYTES", 2000)
     assert explain(logs / "diskfull/before", is_full=True) == expected
 
 
@@ -583,7 +583,7 @@ def test_only_the_minutes_around_an_outage_are_parsed(tmp_path, monkeypatch):
     write_logs(tmp_path, postgresql=lines)
     parsed = []
     parse_line = program.parse_line
-    monkeypatch.setattr(program, "BLOCK_SIZE", 16000)
+    monkeypatch.setattr(program, "BLOCK_BYTES", 16000)
     monkeypatch.setattr(program, "parse_line", lambda row: parsed.append(row) or parse_line(row))
     assert conclude(tmp_path) == "oak -> no: The disk of oak was full."
     assert len(parsed) < len(lines) / 10
@@ -843,7 +843,7 @@ def test_promotion_of_a_standby_cluster_is_no_outage(tmp_path):
 @pytest.mark.parametrize("block_size", [2000, 2**18])
 @pytest.mark.parametrize("order", [list, reversed])
 def test_gap_in_the_log_of_the_leader_is_named(tmp_path, monkeypatch, block_size, order):
-    monkeypatch.setattr(program, "BLOCK_SIZE", block_size)
+    monkeypatch.setattr(program, "BLOCK_BYTES", block_size)
     report = explain(write_logs(tmp_path, oak=order(beat(0, 3610) + beat(6000, 9000))))
     assert report.startswith("Cannot tell whether there was an outage: the leader's log has a gap.")
     assert "from 2026-03-01 11:00:00 local time to 2026-03-01 11:40:00 local time" in report
@@ -939,7 +939,7 @@ def test_owner_is_not_believed_while_the_store_fails(logs):
     "message", ["updated leader lock during promote", "promoted self to leader because I had the session lock"]
 )
 def test_promotion_that_hangs_is_measured_to_its_last_line(tmp_path, monkeypatch, message):
-    monkeypatch.setattr(program, "BLOCK_SIZE", 2000)
+    monkeypatch.setattr(program, "BLOCK_BYTES", 2000)
     elm = [*FOLLOWS, (61, PROMOTED), *((second, f"INFO: {message}") for second in range(71, 1262, 10))]
     assert "its promotion was still running after 1200 s." in explain(write_logs(tmp_path, oak=HEALTHY, elm=elm))
 

@@ -7,7 +7,7 @@ import pytest
 from pghalab.lab import polling
 
 
-@pytest.mark.parametrize(("attempt", "pause"), [(0.01, 0.2), (0.5, 2), (60, polling.LONGEST_REST)])
+@pytest.mark.parametrize(("attempt", "pause"), [(0.01, 0.2), (0.5, 2), (60, polling.MAX_PAUSE_SECONDS)])
 async def test_pause_grows_with_the_attempt_within_limits(monkeypatch, attempt, pause):
     pauses = []
 

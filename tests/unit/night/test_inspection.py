@@ -15,7 +15,7 @@ STARTING = {"role": "replica", "state": "starting", "database_system_identifier"
 @pytest.fixture
 def game(tmp_path, own_state, monkeypatch):
     monkeypatch.setattr(inspection, "CHECK_EVERY", 0.0)
-    monkeypatch.setattr(inspection, "ANSWERS_WITHIN", 0.0)
+    monkeypatch.setattr(inspection, "ANSWERS_WITHIN_SECONDS", 0.0)
     return Game(tmp_path, monkeypatch)
 
 

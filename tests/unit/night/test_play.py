@@ -137,7 +137,7 @@ async def test_orders_that_return_are_seen_before_the_count(game, monkeypatch):
         watch._publish(Reading((selling,), None, 0.0))
 
     monkeypatch.setattr(observation.WriterWatch, "run", follow)
-    monkeypatch.setattr(observation, "LATE_STATUS", 60.0)
+    monkeypatch.setattr(observation, "STATUS_TIMEOUT_SECONDS", 60.0)
     attempt = await game.play()
     assert attempt.shop is selling and texts(attempt)[-1] == "The shop is taking orders on pgha2."
 
@@ -190,7 +190,7 @@ async def test_night_whose_ending_did_not_run_is_not_won(game):
     ],
 )
 async def test_fault_is_listed_only_if_it_was_seen(game, monkeypatch, answer, lines):
-    monkeypatch.setattr(evaluator, "CONNECT_TIMEOUT", 0.0)
+    monkeypatch.setattr(evaluator, "CONNECT_TIMEOUT_SECONDS", 0.0)
     game.node.answers["is-empty"] = answer
     assert format_report(await game.play())[1:] == lines
 

@@ -11,8 +11,8 @@ import pytest
 
 from pghalab.lab.host import ipc, json_lines
 from pghalab.presenter.notes_server import (
-    LONGEST_TEXT,
     MAX_CLIENTS,
+    MAX_TEXT_CHARACTERS,
     NAME,
     ORDERS,
     NotesClient,
@@ -136,7 +136,7 @@ def test_every_command_is_a_method():
         b"next\n",
         b'{"do": "close"}\n',
         b"[" * 100_000 + b"\n",
-        b"x" * (ipc.LONGEST_LINE + 10),
+        b"x" * (ipc.MAX_LINE_BYTES + 10),
     ],
     ids=["no JSON", "no command", "deep", "endless"],
 )
@@ -225,7 +225,7 @@ async def test_long_status_is_shortened(tmp_path, status):
         (now,) = (one.status for one in heard[-1:])
         assert now is not None and heard[-1].console == "shows"
         assert (now.lesson, now.phase, now.title) == (STATUS.lesson, STATUS.phase, STATUS.title)
-        assert len(now.notes) <= LONGEST_TEXT and status.notes.startswith(now.notes)
+        assert len(now.notes) <= MAX_TEXT_CHARACTERS and status.notes.startswith(now.notes)
 
 
 async def test_client_controls_a_real_presentation(tmp_path, lab, sources):

@@ -1,6 +1,6 @@
 """Messages for the presenter, and when they end."""
 
-from pghalab.presenter.notices import MOST_NOTICES, NOTICE_SECONDS, Notices
+from pghalab.presenter.notices import MAX_NOTICES, NOTICE_SECONDS, Notices
 
 
 def test_notice_ends_when_it_no_longer_applies():
@@ -25,4 +25,4 @@ def test_last_notices_are_shown():
     notices = Notices(lambda: 0.0, lambda: None)
     for number in range(9):
         notices.add(str(number))
-    assert notices.current == ["6", "7", "8"] and MOST_NOTICES == 3
+    assert notices.current == ["6", "7", "8"] and MAX_NOTICES == 3

@@ -33,8 +33,8 @@ from pghalab.presenter.rehearsal import (
     typing_seconds,
 )
 from pghalab.presenter.setup_checks import (
-    NODE_MEMORY,
-    PROGRAM_MEMORY,
+    NODE_MEMORY_MIB,
+    PROGRAM_MEMORY_MIB,
     check_free_memory,
     check_processor,
     check_second_terminal,
@@ -193,9 +193,9 @@ def test_notes_need_a_second_terminal():
 
 
 def test_memory_of_running_nodes_is_already_taken():
-    needed = PROGRAM_MEMORY + 5 * NODE_MEMORY
+    needed = PROGRAM_MEMORY_MIB + 5 * NODE_MEMORY_MIB
     assert check_free_memory(needed, 5).ok and not check_free_memory(needed - 1, 5).ok
-    assert check_free_memory(PROGRAM_MEMORY, 0).ok
+    assert check_free_memory(PROGRAM_MEMORY_MIB, 0).ok
     assert check_free_memory(None, 5).ok and "not checked" in check_free_memory(None, 5).found
 
 

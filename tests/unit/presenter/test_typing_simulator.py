@@ -9,14 +9,21 @@ import pytest
 from pghalab.lab.host import user_settings
 from pghalab.lab.host.paths import user_settings_file
 from pghalab.presenter import settings
-from pghalab.presenter.typing_simulator import FASTEST, LONGEST, SLOWEST, TypingSimulator, TypingSpeed, simulate_delays
+from pghalab.presenter.typing_simulator import (
+    MAX_COMMAND_SECONDS,
+    MAX_SPEED_FACTOR,
+    MIN_SPEED_FACTOR,
+    TypingSimulator,
+    TypingSpeed,
+    simulate_delays,
+)
 
 COMMAND = "sudo -E -u postgres /bin/bash -l <<'END'\necho \"$PGDATA\"\nEND"
 
 
 def test_long_command_is_typed_faster():
-    assert sum(simulate_delays("x" * 2000, 0.5, Random(1))) == pytest.approx(LONGEST)
-    assert sum(simulate_delays(COMMAND, 0.5, Random(1))) < LONGEST
+    assert sum(simulate_delays("x" * 2000, 0.5, Random(1))) == pytest.approx(MAX_COMMAND_SECONDS)
+    assert sum(simulate_delays(COMMAND, 0.5, Random(1))) < MAX_COMMAND_SECONDS
 
 
 def test_every_character_is_typed_once_in_order():
@@ -42,7 +49,7 @@ def test_late_characters_are_typed_together():
 def test_speed_is_limited():
     tempo = TypingSpeed()
     assert tempo.faster(1).faster(-1).speed == pytest.approx(1.0)
-    assert tempo.faster(99).speed == FASTEST and tempo.faster(-99).speed == SLOWEST
+    assert tempo.faster(99).speed == MAX_SPEED_FACTOR and tempo.faster(-99).speed == MIN_SPEED_FACTOR
     assert TypingSpeed(1.0, 0.2, True).faster(1).instant
 
 

@@ -43,7 +43,7 @@ class Watched:
 async def watched(tmp_path, lab, sources, monkeypatch):
     for name in ("ETCD_EVERY", "PATRONI_EVERY", "POSTGRES_EVERY", "CONTAINERS_EVERY"):
         monkeypatch.setattr(monitor, name, 0.05)
-    monkeypatch.setattr(polling, "FIRST_RETRY", 0.02)
+    monkeypatch.setattr(polling, "FIRST_RETRY_SECONDS", 0.02)
     cluster_of_three(lab, sources)
     wired = Wired(lab, sources, monkeypatch)
     bench = Bench(tmp_path / "state", lab, sources, watches=True)

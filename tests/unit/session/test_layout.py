@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from pghalab.session.layout import LIMIT, Layout
+from pghalab.session.layout import MAX_FILE_BYTES, Layout
 
 
 def test_layout_is_saved(tmp_path):
@@ -45,7 +45,7 @@ def test_unchanged_layout_is_not_written(tmp_path):
         b'{"version": 1, "hidden": "etcd", "zoomed": ["lesson"]}',
         b'{"version": 1, "hidden": {"etcd": 1}, "zoomed": {"lesson": ["etcd"], "other": "etcd"}}',
         b'{"version": 1, "hidden": ["lesson", "\\u001b[2J", ["etcd"], null], "zoomed": {"lesson": "top"}}',
-        b'{"version": 1, "hidden": ["etcd"]' + b" " * LIMIT + b"}",
+        b'{"version": 1, "hidden": ["etcd"]' + b" " * MAX_FILE_BYTES + b"}",
         b"[" * 5_000,
     ],
 )

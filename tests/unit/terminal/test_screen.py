@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from pghalab.terminal.screen import PLAIN, SCROLLBACK, Cursor, Run, Screen, Style
+from pghalab.terminal.screen import MIN_SCROLLBACK_LINES, PLAIN, Cursor, Run, Screen, Style
 from pghalab.text import remove_control_characters
 
 
@@ -111,21 +111,21 @@ def test_cursor_position_and_shape(screen):
 def test_scrollback_has_ten_thousand_lines(screen):
     for columns in (20, 80, 120, 300):
         screen.resize(columns, 4)
-        screen.drawn(b"".join(b"%d\r\n" % number for number in range(3 * SCROLLBACK)))
-        assert SCROLLBACK <= screen.scroll_position.total - 4 <= 3 * SCROLLBACK, columns
-        screen.scroll(-SCROLLBACK)
+        screen.drawn(b"".join(b"%d\r\n" % number for number in range(3 * MIN_SCROLLBACK_LINES)))
+        assert MIN_SCROLLBACK_LINES <= screen.scroll_position.total - 4 <= 3 * MIN_SCROLLBACK_LINES, columns
+        screen.scroll(-MIN_SCROLLBACK_LINES)
         screen.update()
-        assert screen.lines[0] == (Run(str(2 * SCROLLBACK - 3), 5),), columns
-        assert screen.scroll_position.below == SCROLLBACK
+        assert screen.lines[0] == (Run(str(2 * MIN_SCROLLBACK_LINES - 3), 5),), columns
+        assert screen.scroll_position.below == MIN_SCROLLBACK_LINES
         screen.scroll_to_end()
         screen.update()
         assert screen.scroll_position.below == 0
 
 
 def test_scrollback_of_an_endless_line_is_limited(screen):
-    rows = 10 * SCROLLBACK
+    rows = 10 * MIN_SCROLLBACK_LINES
     screen.drawn(b"x" * rows * screen.columns)
-    assert SCROLLBACK <= screen.scroll_position.total - screen.rows <= 3 * SCROLLBACK
+    assert MIN_SCROLLBACK_LINES <= screen.scroll_position.total - screen.rows <= 3 * MIN_SCROLLBACK_LINES
 
 
 def test_scrolled_screen_stays_during_output(screen):

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from pghalab.terminal.screen import Screen
-from pghalab.terminal.selection import MAX_NEEDLE, Selection, Unit
+from pghalab.terminal.selection import MAX_NEEDLE_CHARACTERS, Selection, Unit
 
 
 @pytest.fixture
@@ -120,7 +120,7 @@ def test_search_without_a_match(selection):
     assert selection.find("seven") == (0, 0)
     assert selection.text == ""
     assert selection.find("") == (0, 0)
-    assert selection.find("y" * 10 * MAX_NEEDLE) == (0, 0)
+    assert selection.find("y" * 10 * MAX_NEEDLE_CHARACTERS) == (0, 0)
     selection.end_search()
     assert selection.find("six") == (1, 1)
 

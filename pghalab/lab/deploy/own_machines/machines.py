@@ -12,9 +12,9 @@ from pghalab.lab.types import LabError
 _HOST_NAME = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?", re.IGNORECASE)
 _FOLDERS = ("application", "ca")
 """Other folders of the export. A machine's folder is copied to it, and `ca` has the authority's key."""
-_MEMBERS = 3
+_MIN_MEMBERS = 3
 """The smallest number of etcd members that survives the loss of one."""
-_SERVERS = 2
+_MIN_SERVERS = 2
 """The smallest number of database servers for a failover."""
 
 _PRIVATE = [IPv4Network(network) for network in ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16")]
@@ -85,9 +85,9 @@ def _parse_network(entry: str) -> IPv4Network:
 
 def _require_enough(machines: list[Machine]) -> None:
     _require_different(machines)
-    if sum(machine.database for machine in machines) < _SERVERS:
+    if sum(machine.database for machine in machines) < _MIN_SERVERS:
         raise _bad_value("One database server cannot fail over.", "Add another one to `--hosts`.")
-    if len(machines) < _MEMBERS:
+    if len(machines) < _MIN_MEMBERS:
         raise _bad_value(
             "Two etcd members do not survive the loss of one.",
             "Add a third machine to `--hosts`, or to `--etcd-hosts` if it needs no database.",

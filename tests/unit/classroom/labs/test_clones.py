@@ -24,7 +24,7 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.node_pool import NodePool
 from pghalab.lab.settings import default_settings, load_settings
 from pghalab.lab.snapshots import clone, scripts
-from pghalab.lab.snapshots.store import AUTOMATIC, CoursePosition, restore_volume
+from pghalab.lab.snapshots.store import MAX_AUTOMATIC_SNAPSHOTS, CoursePosition, restore_volume
 from pghalab.lab.types import LabError
 from tests.fake_lab.engine import FakeDocker
 from tests.paths import ROOT
@@ -204,7 +204,7 @@ async def test_moves_keep_the_newest_states_and_the_participants_snapshots(docke
     for _ in range(12):
         await EngineLabs().move(NAMES[0], snapshot, lambda _: None)
     kept = await read_snapshots(NAMES[0])
-    assert len(kept) == AUTOMATIC + 2 and kept.keys() >= {"before-move", "lesson-12"}
+    assert len(kept) == MAX_AUTOMATIC_SNAPSHOTS + 2 and kept.keys() >= {"before-move", "lesson-12"}
 
 
 async def test_interrupted_move_does_not_hide_the_earlier_state(docker, snapshot):
@@ -267,7 +267,7 @@ async def test_services_start_only_in_a_lab_that_had_stopped(docker, snapshot, m
 
     async def start(runner, report):
         started.append(runner.lab.name)
-        if len(started) < clones.ATTEMPTS:
+        if len(started) < clones.MAX_ATTEMPTS:
             raise LabError("etcd does not answer.")
 
     async def connected(lab):
@@ -283,7 +283,7 @@ async def test_services_start_only_in_a_lab_that_had_stopped(docker, snapshot, m
     for each in nodes(docker, NAMES[0]).values():
         docker.held[each].state = "exited"
     await EngineLabs().resume(NAMES[0], lambda _: None)
-    assert started == [NAMES[0]] * clones.ATTEMPTS
+    assert started == [NAMES[0]] * clones.MAX_ATTEMPTS
     assert {docker.held[each].state for each in nodes(docker, NAMES[0]).values()} == {"running"}
 
 
@@ -301,12 +301,12 @@ async def test_change_waits_for_the_console_of_a_killed_server(docker, snapshot,
 
 async def test_large_lab_is_paused_when_the_disk_is_full(docker, disk, monkeypatch):
     engine = docker.engine()
-    disk.size = disk_guard.DISK_LIMIT
+    disk.size = disk_guard.MAX_LAB_BYTES
     monkeypatch.setattr(disk_guard.disk_space, "measure_engine_disk", lambda info: 1000)
     assert await disk_guard.pause_large_labs(engine, ["pgha"]) == {}
     monkeypatch.setenv("PGHALAB_MIN_FREE_GB", "1")
     assert await disk_guard.pause_large_labs(engine, NAMES) == {}, "the lab is not of the class"
-    assert await disk_guard.pause_large_labs(engine, ["pgha"]) == {"pgha": 5 * disk_guard.DISK_LIMIT}
+    assert await disk_guard.pause_large_labs(engine, ["pgha"]) == {"pgha": 5 * disk_guard.MAX_LAB_BYTES}
     assert {one.state for one in docker.held.values()} == {"paused"}
 
 

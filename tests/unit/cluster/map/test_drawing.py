@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab.cluster.map.drawing import LEAST_WIDTH, draw_map
+from pghalab.cluster.map.drawing import MIN_MAP_COLUMNS, draw_map
 from pghalab.cluster.map.strip import draw_strip
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.render import build_headline
@@ -43,7 +43,7 @@ def test_picture(name, snapshot):
 @pytest.mark.parametrize("name", NAMES)
 def test_map_fits_every_width_and_shows_no_placeholder(name):
     cluster = load_state(name)
-    for width in (LEAST_WIDTH, 44, 47, 69, 70, 98, 200):
+    for width in (MIN_MAP_COLUMNS, 44, 47, 69, 70, 98, 200):
         for text in (draw(cluster, (width, 0)), draw(cluster, (width, 30)), to_text(draw_strip(cluster, width))):
             assert max(map(len, text.splitlines())) <= width and "None" not in text
     assert 2 <= len(draw_strip(cluster, 78)) <= 3

@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from pghalab.cluster.story.log_lines import MAX_LINE_CHARS, LogParser
+from pghalab.cluster.story.log_lines import MAX_LINE_CHARACTERS, LogParser
 from tests.fake_lab.node import format_log_line
 
 START = 1_800_000_000.0
@@ -14,7 +14,7 @@ NOISE = (
     "\n",
     "2027-13-45 99:00:00,000 INFO: no such day\n",
     "\x1b[2J\x00\ufffd\n",
-    format_log_line("x" * MAX_LINE_CHARS, at=START + 1),
+    format_log_line("x" * MAX_LINE_CHARACTERS, at=START + 1),
 )
 
 

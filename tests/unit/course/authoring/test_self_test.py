@@ -59,7 +59,7 @@ async def test_finished_steps_are_skipped(tmp_path):
 
 
 async def test_wrong_diagnosis_fails(tmp_path, monkeypatch):
-    monkeypatch.setattr(module, "REPAIR_TIMEOUT", 0.05)
+    monkeypatch.setattr(module, "REPAIR_TIMEOUT_SECONDS", 0.05)
     monkeypatch.setattr(module, "RETRY_EVERY", 0.01)
     knows = f"{START}\ndiagnoses: [etcd-root]"
     (proof,) = await proofs(tmp_path / "well", starts_etcd, knows)
@@ -77,7 +77,7 @@ async def test_wrong_diagnosis_fails(tmp_path, monkeypatch):
 
 
 async def test_unstable_result_fails(tmp_path, monkeypatch):
-    monkeypatch.setattr(module, "REPAIR_TIMEOUT", 0.0)
+    monkeypatch.setattr(module, "REPAIR_TIMEOUT_SECONDS", 0.0)
 
     def flickers(node, command):
         node.processes["etcd"] = "postgres"

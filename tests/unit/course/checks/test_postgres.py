@@ -100,7 +100,7 @@ async def test_replication(lab, sources):
 
 
 async def test_marker(lab, sources, monkeypatch):
-    monkeypatch.setattr("pghalab.course.checks.postgres._ARRIVAL_TIMEOUT", 0.2)
+    monkeypatch.setattr("pghalab.course.checks.postgres._ARRIVAL_TIMEOUT_SECONDS", 0.2)
     cluster_of_three(lab, sources)
     assert failed(await look(lab, sources, "marker")) == ""
     sources.copies = False

@@ -20,8 +20,8 @@ async def never(*_, **__):
 
 @pytest.fixture
 def impatient(monkeypatch):
-    monkeypatch.setattr(facts_module, "TIMEOUT", 0.05)
-    monkeypatch.setattr(facts_module, "ENGINE_TIMEOUT", 0.05)
+    monkeypatch.setattr(facts_module, "TIMEOUT_SECONDS", 0.05)
+    monkeypatch.setattr(facts_module, "ENGINE_TIMEOUT_SECONDS", 0.05)
 
 
 @pytest.mark.parametrize(
@@ -136,7 +136,7 @@ async def test_probe_caches_answers(lab, sources):
 
 
 async def test_frozen_node_times_out_once(lab, sources, monkeypatch):
-    monkeypatch.setattr("pghalab.course.checks.probe.FIRST_TIMEOUT", 0.3)
+    monkeypatch.setattr("pghalab.course.checks.probe.FIRST_TIMEOUT_SECONDS", 0.3)
     cluster_of_three(lab, sources)
     lab.nodes["pgha5"].hangs = True
     facts = ClusterProbe(lab, sources)
@@ -149,7 +149,7 @@ async def test_frozen_node_times_out_once(lab, sources, monkeypatch):
 
 
 async def test_slow_node_has_more_time_for_the_next_probe(lab, sources, monkeypatch):
-    monkeypatch.setattr("pghalab.course.checks.probe.FIRST_TIMEOUT", 0.1)
+    monkeypatch.setattr("pghalab.course.checks.probe.FIRST_TIMEOUT_SECONDS", 0.1)
     cluster_of_three(lab, sources)
     node = lab.nodes["pgha1"]
     run = lab.nodes["pgha1"].run
@@ -166,7 +166,7 @@ async def test_slow_node_has_more_time_for_the_next_probe(lab, sources, monkeypa
     for _ in range(2):
         async with aclosing(ClusterProbe(lab, sources, slow_nodes=slow_nodes)) as probe:
             assert await probe.processes(node)
-    monkeypatch.setattr("pghalab.course.checks.probe.FIRST_TIMEOUT", 2.0)
+    monkeypatch.setattr("pghalab.course.checks.probe.FIRST_TIMEOUT_SECONDS", 2.0)
     async with aclosing(ClusterProbe(lab, sources, slow_nodes=slow_nodes)) as probe:
         assert await probe.processes(node)
     assert slow_nodes == set()
@@ -218,7 +218,7 @@ async def test_every_check_explains_missing_lab(sources):
 
 
 async def test_silent_etcd_member_does_not_delay_keys(lab, sources, monkeypatch):
-    monkeypatch.setattr(facts_module, "FIRST_TIMEOUT", 0.2)
+    monkeypatch.setattr(facts_module, "FIRST_TIMEOUT_SECONDS", 0.2)
     cluster_of_three(lab, sources)
     real = sources.keys
 

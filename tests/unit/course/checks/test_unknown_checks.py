@@ -207,7 +207,7 @@ checks:
 async def test_failed_check_does_not_wait_for_an_unknown_one(tmp_path, lab, monkeypatch):
     lab.nodes["pgha3"].slow = 1000
     made = runner(tmp_path, lab, BOTH)
-    monkeypatch.setattr(evaluator, "CONNECT_TIMEOUT", 60.0)
+    monkeypatch.setattr(evaluator, "CONNECT_TIMEOUT_SECONDS", 60.0)
     async with asyncio.timeout(10):
         async for event in made.run("one"):
             if isinstance(event, CommandStarted):

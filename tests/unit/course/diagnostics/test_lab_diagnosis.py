@@ -10,7 +10,7 @@ import pytest
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.models import ClusterAlert
-from pghalab.course.checks.probe import MAX_FILE_SIZE, ClusterProbe
+from pghalab.course.checks.probe import MAX_FILE_BYTES, ClusterProbe
 from pghalab.course.diagnostics import lab_diagnosis as module
 from pghalab.course.diagnostics.base import ETCD_YAML, TRACES, Diagnosis, detect_mistake
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab, to_findings
@@ -173,7 +173,7 @@ async def test_slow_checks_are_listed_as_unchecked(lab, sources, monkeypatch):
     monkeypatch.setattr(
         module, "MISTAKES", {name: module.MISTAKES[name] for name in ("etcd-root", "superuser-password")}
     )
-    monkeypatch.setattr(module, "TIMEOUT", 2.0)
+    monkeypatch.setattr(module, "TIMEOUT_SECONDS", 2.0)
     found = await seen(lab, sources)
     assert [one.name for one in found.diagnoses] == ["etcd-root"]
     assert found.unchecked == ("1 of 2 checks did not finish within 2 s: superuser-password",)
@@ -237,7 +237,7 @@ async def test_inspect_reads_files_with_any_content(tmp_path):
         assert len(node.ran) == asked
         assert found == await alone.file(node, path)
         asked = len(node.ran)
-        assert found is None or found.text == texts.get(Path(path).name, "")[:MAX_FILE_SIZE]
+        assert found is None or found.text == texts.get(Path(path).name, "")[:MAX_FILE_BYTES]
     await alone.aclose()
     await together.aclose()
 

@@ -25,7 +25,7 @@ from pghalab.course.events import (
 from pghalab.course.journal import Journal
 from pghalab.course.journal.export import to_json_export
 from pghalab.course.journal.journal import Answered, VerbRan, Versions
-from pghalab.course.journal.reader import OUTPUT_PART, read_journal
+from pghalab.course.journal.reader import OUTPUT_PART_BYTES, read_journal
 from pghalab.course.journal.recordings import to_asciicast
 from pghalab.course.journal.runbook import code_block, escape_markdown, inline_code, to_markdown
 from pghalab.course.run import Run
@@ -139,10 +139,10 @@ def test_only_logs_of_the_journal_are_read(journal, tmp_path):
 
 
 def test_middle_of_a_long_output_is_omitted(journal):
-    ran(journal, "a", "seq", "first line\n" + "x" * 100 + "\n" + "y\n" * 2 * OUTPUT_PART + "last line\n")
+    ran(journal, "a", "seq", "first line\n" + "x" * 100 + "\n" + "y\n" * 2 * OUTPUT_PART_BYTES + "last line\n")
     found = select(journal)
     text = found.output(found.commands[0])
-    assert text.startswith("first line\n") and text.endswith("\nlast line") and len(text) < 2 * OUTPUT_PART + 100
+    assert text.startswith("first line\n") and text.endswith("\nlast line") and len(text) < 2 * OUTPUT_PART_BYTES + 100
     assert re.search(r"\[… \d+ bytes omitted …\]", text)
     assert len("".join(to_markdown(found))) < 3000 and "lines omitted" in "".join(to_markdown(found))
 

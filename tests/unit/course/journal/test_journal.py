@@ -3,7 +3,7 @@
 from pghalab.course.events import CheckResult, ChecksSeen, CommandStarted, Printed, StepEnded, StepStarted
 from pghalab.course.journal import Journal
 from pghalab.course.journal.journal import Versions
-from pghalab.course.journal.storage import LOGS_KEPT
+from pghalab.course.journal.storage import MAX_LOGS
 from pghalab.lab.types import Output
 from pghalab.text import HeadTailBuffer
 
@@ -70,11 +70,11 @@ def test_secrets_are_removed(tmp_path):
 def test_oldest_logs_are_removed(tmp_path):
     folder = tmp_path / "logs"
     folder.mkdir()
-    for number in range(LOGS_KEPT + 5):
+    for number in range(MAX_LOGS + 5):
         (folder / f"20250101-{number:06}-a.log").touch()
     with Journal(tmp_path).log("a") as log:
         kept = sorted(folder.iterdir())
-    assert len(kept) == LOGS_KEPT
+    assert len(kept) == MAX_LOGS
     assert (kept[0].name, kept[-1]) == ("20250101-000006-a.log", log.path)
 
 

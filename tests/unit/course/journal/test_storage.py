@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from pghalab.course.journal import storage
-from pghalab.course.journal.storage import AGE_CHECK_EVERY, LONGEST, MAX_AGE, JsonLinesFile
+from pghalab.course.journal.storage import AGE_CHECK_EVERY, MAX_AGE_SECONDS, MAX_LINE_BYTES, JsonLinesFile
 from pghalab.redact import Secrets
 
 HUGE = 100_000_000
@@ -40,7 +40,7 @@ def test_torn_line_is_skipped(torn, tmp_path):
 
 def test_old_entries_are_removed(tmp_path):
     kept = JsonLinesFile(tmp_path / "x.jsonl")
-    began = time.time() - 2 * MAX_AGE
+    began = time.time() - 2 * MAX_AGE_SECONDS
     day = 86_400.0
     for number in range(181):
         at = began + number * day
@@ -51,13 +51,13 @@ def test_old_entries_are_removed(tmp_path):
             last = max(entry["at"] for entry in map(json.loads, kept.before.read_text().splitlines()))
             os.utime(kept.before, (last, last))
         oldest = next(iter(kept.entries()))["at"]
-        assert at - oldest <= MAX_AGE + day + AGE_CHECK_EVERY, number
+        assert at - oldest <= MAX_AGE_SECONDS + day + AGE_CHECK_EVERY, number
     assert names(kept)[-1] == "180"
 
 
 def test_old_files_are_rotated_at_the_first_write(tmp_path):
     kept = JsonLinesFile(tmp_path / "x.jsonl")
-    long_ago = time.time() - 3 * MAX_AGE
+    long_ago = time.time() - 3 * MAX_AGE_SECONDS
     for path, name in ((kept.before, "older"), (kept.path, "old")):
         path.write_text(json.dumps({"at": long_ago, "name": name}) + "\n")
         os.utime(path, (long_ago, long_ago))
@@ -80,7 +80,7 @@ def test_huge_file_is_read_in_lines(tmp_path):
     assert names(kept) == ["first", "behind it"]
     peak = tracemalloc.get_traced_memory()[1]
     tracemalloc.stop()
-    assert peak < 10 * LONGEST < HUGE / 4
+    assert peak < 10 * MAX_LINE_BYTES < HUGE / 4
     add(kept, "third", 3.0)
     assert names(kept)[-1] == "third" and kept.path.stat().st_size < 1000, "later lines go to a new file"
 
@@ -148,7 +148,7 @@ def test_log_of_a_large_output_is_limited(tmp_path):
 def test_old_logs_are_removed(tmp_path):
     old = tmp_path / "20200101-000000-a.log"
     old.touch()
-    os.utime(old, (time.time() - MAX_AGE - 60,) * 2)
+    os.utime(old, (time.time() - MAX_AGE_SECONDS - 60,) * 2)
     recent = tmp_path / "20200102-000000-a.log"
     recent.touch()
     storage.create_log(tmp_path, "b", 100, Secrets()).close()

@@ -7,9 +7,15 @@ import pytest
 
 from pghalab.cluster.models import NodeHealth
 from pghalab.course.authoring.output_recorder import suggest_rules
-from pghalab.course.output_diff.compare import LONGEST_LINE, MOST_LINES, compare, describe_differences, parse_lines
+from pghalab.course.output_diff.compare import (
+    MAX_LINE_CHARACTERS,
+    MAX_LINES,
+    compare,
+    describe_differences,
+    parse_lines,
+)
 from pghalab.course.output_diff.models import summarize
-from pghalab.course.output_diff.rules import MOST_RULES, NONE, TYPES, RuleError, Rules, mask_values, read_rules
+from pghalab.course.output_diff.rules import MAX_RULES, NONE, TYPES, RuleError, Rules, mask_values, read_rules
 from pghalab.course.reading.lint import find_unused_rules
 from pghalab.course.templating import LabNames
 from tests.paths import RECORDINGS
@@ -232,7 +238,7 @@ def test_invalid_rule_is_reported(rule, words):
     with pytest.raises(RuleError, match=re.escape(words)):
         read_rules([rule])
     with pytest.raises(RuleError, match="more than"):
-        read_rules(["typed number"] * (MOST_RULES + 1))
+        read_rules(["typed number"] * (MAX_RULES + 1))
 
 
 @pytest.mark.parametrize(
@@ -456,11 +462,11 @@ def test_summary(expected, printed, words):
     ids=range(13),
 )
 def test_hostile_output_is_compared_quickly(printed):
-    expected = "\n".join([STATUS, LIST, *(f"line {number} of it" for number in range(MOST_LINES))])
+    expected = "\n".join([STATUS, LIST, *(f"line {number} of it" for number in range(MAX_LINES))])
     started = time.process_time()
     comparison = compare(expected, printed, Rules(any_order=False), LabNames())
     assert time.process_time() - started < 2
-    assert len(comparison.rows) <= 2 * MOST_LINES
-    assert all(len(row.printed or "") <= LONGEST_LINE for row in comparison.rows)
+    assert len(comparison.rows) <= 2 * MAX_LINES
+    assert all(len(row.printed or "") <= MAX_LINE_CHARACTERS for row in comparison.rows)
     assert all("\x1b" not in (row.printed or "") and "\0" not in (row.printed or "") for row in comparison.rows)
     assert not comparison.fits

@@ -12,7 +12,7 @@ from pghalab.course.output_diff.models import summarize
 from pghalab.course.output_diff.rules import NONE
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandResult, Output
-from pghalab.widgets.lesson.output import LEGEND, SIDE_BY_SIDE, format_comparison
+from pghalab.widgets.lesson.output import LEGEND, MIN_SIDE_BY_SIDE_COLUMNS, format_comparison
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.course import write_course
 from tests.unit.course.output_diff.test_compare import STATUS, node
@@ -227,7 +227,7 @@ def test_narrow_page_shows_lines_below_each_other():
 
 
 def test_wide_page_shows_two_columns():
-    found = page(EXPECTED, CHANGED, SIDE_BY_SIDE)
+    found = page(EXPECTED, CHANGED, MIN_SIDE_BY_SIDE_COLUMNS)
     assert [line for line in found if "↳" not in line][3:] == [
         "  expected    │ printed",
         "  ────────────┼────────────",

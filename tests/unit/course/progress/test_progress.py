@@ -77,7 +77,7 @@ def test_progress_of_a_long_course_is_read_again(tmp_path):
 
 
 def test_progress_that_could_not_be_read_again_is_not_written(tmp_path, monkeypatch):
-    monkeypatch.setattr("pghalab.course.progress.progress.STATE_LIMIT", 2_000)
+    monkeypatch.setattr("pghalab.course.progress.progress.MAX_STATE_BYTES", 2_000)
     progress = Progress(tmp_path / "p.json")
     progress.mark_done("a")
     progress.save()

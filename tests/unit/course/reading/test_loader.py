@@ -2,7 +2,7 @@ import os
 
 import pytest
 
-from pghalab.course.reading.loader import MOST_LESSONS, load_course, read_titles
+from pghalab.course.reading.loader import MAX_LESSONS, load_course, read_titles
 from pghalab.course.steps import QuestionStep, ReadStep
 from tests.shipped import shipped_course
 
@@ -346,6 +346,6 @@ def test_hostile_lesson_folder_is_read(tmp_path):
     (tmp_path / "02-b.md").symlink_to("/dev/zero")
     (tmp_path / "03-c.md").write_bytes(b"\xff\xfe" * 100)
     (tmp_path / "04-d.md").mkdir()
-    for number in range(5, MOST_LESSONS + 9):
+    for number in range(5, MAX_LESSONS + 9):
         (tmp_path / f"{number:03}-e.md").write_text(HEAD)
-    assert len(read_titles(tmp_path).lessons) == MOST_LESSONS - 4
+    assert len(read_titles(tmp_path).lessons) == MAX_LESSONS - 4

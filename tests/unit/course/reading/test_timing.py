@@ -18,15 +18,15 @@ def test_pause_follows_from_the_text(tmp_path):
     endless = step(tmp_path / "endless", f"{COMMAND}expect: {WORDS * 100}")
     corrected = step(tmp_path / "corrected", f"{COMMAND}expect: {WORDS}\ncorrection: {WORDS}\nerrata: [T1]")
     seconds = [timing.pause_time(one) for one in (bare, printed, endless, corrected)]
-    assert seconds == [timing.SHORTEST, 10, 20, 20]
+    assert seconds == [timing.MIN_PAUSE_SECONDS, 10, 20, 20]
 
 
 def test_question_needs_time_to_think(tmp_path):
     choices = f"[{{text: 'one two', explain: '{WORDS}', right: true}}, {{text: 'three four', explain: '{WORDS}'}}]"
     asked = step(tmp_path, f"id: a\nkind: question\nquestion: {{text: '{WORDS}', choices: {choices}}}")
     words_before = 1 + 30 + 4
-    assert timing.talk_time(asked) == round(words_before / timing.WORDS_A_SECOND) + timing.THINKING
-    assert timing.pause_time(asked) == round((1 + 30 + 30) / timing.WORDS_A_SECOND)
+    assert timing.talk_time(asked) == round(words_before / timing.WORDS_PER_SECOND) + timing.THINKING_SECONDS
+    assert timing.pause_time(asked) == round((1 + 30 + 30) / timing.WORDS_PER_SECOND)
 
 
 def test_planned_times_sum_up_to_the_lesson(tmp_path):

@@ -251,7 +251,7 @@ async def test_starting_leader_is_waited_for(tmp_path, stopped, sources, monkeyp
     monkeypatch.setattr(sources, "keys", keys)
     end = await ended(made, "start-pgha1")
     assert end.outcome == "done" and looks >= 3
-    monkeypatch.setattr("pghalab.course.running.start_order_guard.LEADER_TIMEOUT", 0.0)
+    monkeypatch.setattr("pghalab.course.running.start_order_guard.LEADER_TIMEOUT_SECONDS", 0.0)
     sources.dcs.pop("leader")
     end = await ended(made, "start-pgha3")
     assert (end.code, end.first) == ("order", "") and "is not the leader yet" in end.reason

@@ -118,7 +118,7 @@ async def test_probe_waits_for_a_late_answer(runner, lab, monkeypatch):
         await until(lambda: lab.speed.was_slow)
         return await answer(command, **options)
 
-    monkeypatch.setattr(probe, "FIRST_TIMEOUT", 0.01)
+    monkeypatch.setattr(probe, "FIRST_TIMEOUT_SECONDS", 0.01)
     monkeypatch.setattr(node, "run", answer_late)
     async with aclosing(runner.evaluator.new_probe()) as opened:
         assert await opened.processes(node)

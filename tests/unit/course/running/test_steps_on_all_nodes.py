@@ -7,7 +7,7 @@ import pytest
 from pghalab.course.events import CommandStarted, Printed, StepEnded
 from pghalab.course.journal import Journal
 from pghalab.course.reading.lint import lint
-from pghalab.lab.parallel import BUFFERED_CHUNKS, run_on_all
+from pghalab.lab.parallel import MAX_BUFFERED_CHUNKS, run_on_all
 from pghalab.lab.types import CommandResult, LabError, Output
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.course import write_course
@@ -129,7 +129,7 @@ async def test_cancelling_stops_the_command_on_all_nodes(tmp_path):
 
 
 async def test_long_output_of_a_later_node_is_complete():
-    lines = 4 * BUFFERED_CHUNKS
+    lines = 4 * MAX_BUFFERED_CHUNKS
     nodes = [FakeNode("pgha1", ""), FakeNode("pgha2", "")]
     for node in nodes:
         node.script = lambda node, command: [*[Output("stdout", "x\n")] * lines, CommandResult("exited", 0, 0.1)]

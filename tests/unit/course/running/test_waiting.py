@@ -107,7 +107,7 @@ async def test_missing_replicas_are_named_first(runner, lab):
 
 
 async def test_silence_is_ended_without_a_terminal(monkeypatch):
-    monkeypatch.setattr(activity, "LONGEST_SILENCE", 0.01)
+    monkeypatch.setattr(activity, "MAX_SILENCE_SECONDS", 0.01)
     out = io.StringIO()
     with TextReporter(0, out) as reporter:
         async with reporter.show_activity():

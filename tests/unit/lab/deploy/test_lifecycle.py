@@ -295,7 +295,7 @@ async def test_missing_objects_count_as_removed(docker, output):
 
 
 async def test_removing_a_container_is_retried(docker, output, monkeypatch):
-    monkeypatch.setattr("pghalab.lab.docker.client.REMOVE_DELAY", 0.0)
+    monkeypatch.setattr("pghalab.lab.docker.client.REMOVE_DELAY_SECONDS", 0.0)
     remove = docker.remove_container
     asked = list[str]()
 

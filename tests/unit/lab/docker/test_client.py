@@ -63,7 +63,7 @@ def test_missing_engine(host, monkeypatch):
 
 @pytest.fixture
 def silent(tmp_path, monkeypatch):
-    monkeypatch.setattr("pghalab.lab.docker.client.CONNECT_TIMEOUT", 0.2)
+    monkeypatch.setattr("pghalab.lab.docker.client.CONNECT_TIMEOUT_SECONDS", 0.2)
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/s")
     with socket.socket(socket.AF_UNIX) as listening:
         listening.bind(f"{tmp_path}/s")

@@ -47,7 +47,7 @@ async def test_client_reconnects_to_the_next_console(tmp_path):
 
 
 @pytest.mark.parametrize(
-    "line", [b"hello\n", b"[" * 100_000 + b"\n", b"x" * (2 * ipc.LONGEST_LINE)], ids=["no JSON", "deep", "endless"]
+    "line", [b"hello\n", b"[" * 100_000 + b"\n", b"x" * (2 * ipc.MAX_LINE_BYTES)], ids=["no JSON", "deep", "endless"]
 )
 async def test_invalid_line_ends_the_connection(tmp_path, line):
     connections = asyncio.Queue()

@@ -12,7 +12,7 @@ import pytest
 
 from pghalab import cli
 from pghalab.lab.deploy import planning
-from pghalab.lab.docker.client import PAUSE_ATTEMPTS, Engine
+from pghalab.lab.docker.client import MAX_PAUSE_ATTEMPTS, Engine
 from pghalab.lab.docker.resources import FoundVolume
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.node_pool import NodePool
@@ -359,13 +359,13 @@ async def test_failed_snapshot_is_removed(lab, docker, disk, failing):
 
 
 async def test_slow_copy_cancels_the_snapshot(lab, docker, disk):
-    disk.fails["COPY"] = (scripts.SLOW, "")
+    disk.fails["COPY"] = (scripts.TIMED_OUT_STATUS, "")
     with pytest.raises(LabError, match="paused for at most 8 s"):
         await lab.snapshot("a")
     assert (volumes(docker), states(docker)) == (set(), RUNNING)
 
 
-@pytest.mark.parametrize("times", [PAUSE_ATTEMPTS - 1, PAUSE_ATTEMPTS])
+@pytest.mark.parametrize("times", [MAX_PAUSE_ATTEMPTS - 1, MAX_PAUSE_ATTEMPTS])
 async def test_failed_pause_is_retried(lab, docker, disk, monkeypatch, times):
     left = [times]
     pause = docker.pause
@@ -377,7 +377,7 @@ async def test_failed_pause_is_retried(lab, docker, disk, monkeypatch, times):
         pause(container)
 
     monkeypatch.setattr(docker, "pause", sometimes)
-    if times < PAUSE_ATTEMPTS:
+    if times < MAX_PAUSE_ATTEMPTS:
         await lab.snapshot("s")
         assert disk.still and left == [0]
     else:
@@ -482,8 +482,8 @@ async def test_cancelled_restore_is_completed_by_the_next_command(lab, docker, d
 
 @pytest.mark.parametrize("roomy", [True, False])
 async def test_lesson_snapshots_are_kept_while_space_is_free(lab, disk, roomy):
-    disk.free = store.ROOMY + 42_000_000 - (not roomy)
-    lessons = [f"lesson-{number}" for number in range(store.AUTOMATIC + 3)]
+    disk.free = store.MIN_FREE_BYTES_TO_KEEP_ALL + 42_000_000 - (not roomy)
+    lessons = [f"lesson-{number}" for number in range(store.MAX_AUTOMATIC_SNAPSHOTS + 3)]
     await lab.snapshot()
     for lesson in ("lesson-0", *lessons):
         await lab.snapshot(place=CoursePosition(lesson))
@@ -491,19 +491,19 @@ async def test_lesson_snapshots_are_kept_while_space_is_free(lab, disk, roomy):
     if roomy:
         assert kept[0][:1].isdigit() and kept[1:] == ["before-lesson-0-2", *(f"before-{one}" for one in lessons[1:])]
     else:
-        assert kept == [f"before-{one}" for one in lessons[-store.AUTOMATIC :]]
+        assert kept == [f"before-{one}" for one in lessons[-store.MAX_AUTOMATIC_SNAPSHOTS :]]
 
 
 async def test_newest_automatic_snapshots_are_kept(lab, docker, monkeypatch):
     monkeypatch.setattr(create, "automatic_name", lambda now, have, before: f"n{len(have)}-{len(docker.ran)}")
     await lab.snapshot("mine")
     names = []
-    for _ in range(store.AUTOMATIC + 2):
+    for _ in range(store.MAX_AUTOMATIC_SNAPSHOTS + 2):
         await lab.snapshot()
         names.append((await lab.snapshots())[-1].name)
-    assert [about.name for about in await lab.snapshots()] == ["mine", *names[-store.AUTOMATIC :]]
+    assert [about.name for about in await lab.snapshots()] == ["mine", *names[-store.MAX_AUTOMATIC_SNAPSHOTS :]]
     await lab.snapshot("mine", remove=True)
-    assert [about.name for about in await lab.snapshots()] == names[-store.AUTOMATIC :]
+    assert [about.name for about in await lab.snapshots()] == names[-store.MAX_AUTOMATIC_SNAPSHOTS :]
     with pytest.raises(LabError, match="has no snapshot mine"):
         await lab.snapshot("mine", remove=True)
     with pytest.raises(LabError, match="name is missing"):

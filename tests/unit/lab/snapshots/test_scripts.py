@@ -155,4 +155,4 @@ def test_incomplete_copy_is_detected(disk):
 def test_slow_copy_times_out(disk):
     disk.must(scripts.COPY_FIRST)
     slow = substitute(scripts.COPY, {"set -euo pipefail": "set -euo pipefail; read -r < <(sleep 60)"})
-    assert disk.run(slow, "0.2").returncode == scripts.SLOW
+    assert disk.run(slow, "0.2").returncode == scripts.TIMED_OUT_STATUS

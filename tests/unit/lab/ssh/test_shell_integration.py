@@ -6,9 +6,9 @@ import random
 import pytest
 
 from pghalab.lab.ssh.shell_integration import (
-    DEEPEST,
-    LONGEST,
-    LONGEST_TEXT,
+    MAX_COMMAND_BYTES,
+    MAX_MARK_BYTES,
+    MAX_NESTED_SHELLS,
     EndMark,
     OutputMark,
     PromptMark,
@@ -24,7 +24,7 @@ THERE = (TWO, "postgres", "pgha2")
 
 
 def began(who, text):
-    return mark("C", *who, len(text.encode()), base64.b64encode(text.encode()[:LONGEST_TEXT]).decode())
+    return mark("C", *who, len(text.encode()), base64.b64encode(text.encode()[:MAX_COMMAND_BYTES]).decode())
 
 
 def prompt(who):
@@ -114,7 +114,7 @@ def test_long_command_is_truncated():
         prompt(HERE) + began(HERE, "x" * 5000) + mark("D", ONE, 0) + mark("C", *HERE, 0, "")
     )
     commands = [one for one in found if isinstance(one, StartMark)]
-    assert commands == [StartMark(*HERE, "x" * LONGEST_TEXT), StartMark(*HERE, "")]
+    assert commands == [StartMark(*HERE, "x" * MAX_COMMAND_BYTES), StartMark(*HERE, "")]
 
 
 def test_next_command_ends_the_previous_one():
@@ -184,11 +184,11 @@ def test_unterminated_marks_are_not_buffered():
         for one in marks.feed(b"\x1b]7717;C;" + b"A" * 30_000):
             assert isinstance(one, OutputMark)
             printed += len(one.text)
-        assert len(marks._incomplete) <= LONGEST
+        assert len(marks._incomplete) <= MAX_MARK_BYTES
     assert printed > 200 * 29_000
     for _ in range(1000):
         marks.feed(b"\x1b]7717;\x1b")
-    assert len(marks._incomplete) <= LONGEST
+    assert len(marks._incomplete) <= MAX_MARK_BYTES
     assert marks.feed(mark("D", ONE, 0))[-1] == EndMark(ONE, 0, True)
 
 
@@ -197,8 +197,8 @@ def test_nesting_of_shells_is_limited():
     found = []
     for number in range(1000):
         found += marks.feed(began((f"{number:016x}", "root", "pgha1"), "bash"))
-    assert len(marks._shells) == DEEPEST
-    assert sum(isinstance(one, EndMark) for one in found) == 1000 - DEEPEST
+    assert len(marks._shells) == MAX_NESTED_SHELLS
+    assert sum(isinstance(one, EndMark) for one in found) == 1000 - MAX_NESTED_SHELLS
 
 
 @pytest.mark.parametrize("seed", range(5))

@@ -9,7 +9,7 @@ import pytest
 
 from pghalab.presenter.audience import address, page_state, server
 from pghalab.presenter.audience.address import MAX_OLD_CODES, Address, load_address, new_code, open_socket, save_address
-from pghalab.presenter.audience.code_server import MAX_WRONG, WINDOW_SECONDS, GuessLimit
+from pghalab.presenter.audience.code_server import MAX_WRONG_CODES, WINDOW_SECONDS, GuessLimit
 from pghalab.presenter.audience.entries import PageEntry, PageEstimate, PageQuestion
 from pghalab.presenter.audience.feed import Estimates, PageStatus, Votes
 from pghalab.presenter.audience.page_state import CLOSED, Ballot, PageState
@@ -82,7 +82,7 @@ async def test_page_and_its_files_are_served_under_the_code(served, client):
 
 async def test_wrong_guesses_block_new_viewers_for_a_minute(served, client):
     async with aiohttp.ClientSession() as guesser:
-        for _ in range(MAX_WRONG):
+        for _ in range(MAX_WRONG_CODES):
             assert await status(guesser, f"{served.base}/{new_code()}/") == 403
         assert await status(guesser, served.url) == 429
         served.now += WINDOW_SECONDS
@@ -92,14 +92,14 @@ async def test_wrong_guesses_block_new_viewers_for_a_minute(served, client):
 async def test_viewers_stay_in_while_someone_guesses(served, client):
     assert await status(client, served.url) == 200
     async with aiohttp.ClientSession() as guesser:
-        for _ in range(MAX_WRONG + 1):
+        for _ in range(MAX_WRONG_CODES + 1):
             await status(guesser, f"{served.base}/{OTHER}/")
         assert await status(guesser, served.url, cookies={"viewer": "a" * 64}) == 429
     assert await status(client, served.url) == 200
 
 
 async def test_tabs_with_an_old_address_do_not_block_new_viewers(served, client):
-    for _ in range(MAX_WRONG + 1):
+    for _ in range(MAX_WRONG_CODES + 1):
         assert await status(client, f"{served.base}/{OLD}/stream") == 410
     async with client.get(f"{served.base}/{OLD.upper()}/") as answer:
         assert "The address has changed" in await answer.text()
@@ -125,7 +125,7 @@ def test_address_of_an_older_release_is_read(tmp_path):
 
 def test_addresses_of_one_ipv6_network_count_together():
     limit = GuessLimit(lambda: 0.0)
-    for number in range(MAX_WRONG):
+    for number in range(MAX_WRONG_CODES):
         limit.add(f"2001:db8::{number:x}")
     assert limit.blocks("2001:db8::ffff") and not limit.blocks("2001:db8:1::1")
 
@@ -152,10 +152,10 @@ async def test_each_viewer_has_one_vote_and_can_change_it(served, client, monkey
     async with stream(client, served):
         # The time between two answers is limited.
         for option, seconds, expected in ((0, 0.0, 200), (1, 0.0, 200), (0, 3600.0, 429)):
-            monkeypatch.setattr(server, "BETWEEN_ANSWERS", seconds)
+            monkeypatch.setattr(server, "MIN_ANSWER_INTERVAL_SECONDS", seconds)
             async with client.post(url, json={"step": "quorum", "answer": option}) as response:
                 assert response.status == expected
-        monkeypatch.setattr(server, "BETWEEN_ANSWERS", 0.0)
+        monkeypatch.setattr(server, "MIN_ANSWER_INTERVAL_SECONDS", 0.0)
         assert served.ballot.result == Votes("quorum", (0, 1))
         async with stream(client, served) as other_tab:
             assert await other_tab("answered") == {"step": "quorum", "answer": 1}
@@ -165,7 +165,7 @@ async def test_each_viewer_has_one_vote_and_can_change_it(served, client, monkey
 
 
 async def test_estimate_is_a_number_in_the_unit_of_the_question(served, client, monkeypatch):
-    monkeypatch.setattr(server, "BETWEEN_ANSWERS", 0.0)
+    monkeypatch.setattr(server, "MIN_ANSWER_INTERVAL_SECONDS", 0.0)
     served.ballot.set_question("outage", PageEstimate("How long?", "seconds", open=True, asked_at=1.0))
     assert await status(client, served.url) == 200
     async with stream(client, served):

@@ -107,7 +107,7 @@ async def test_socket_closes_when_another_console_has_control(bench, monkeypatch
 
 @pytest.mark.parametrize(
     "message",
-    [b"hello\n", b'{"iam": "nobody"}\n', b'{"enter": "?"}\n', b"[" * 100_000 + b"\n", b"x" * (ipc.LONGEST_LINE + 10)],
+    [b"hello\n", b'{"iam": "nobody"}\n', b'{"enter": "?"}\n', b"[" * 100_000 + b"\n", b"x" * (ipc.MAX_LINE_BYTES + 10)],
 )
 async def test_invalid_message_disconnects_only_its_sender(bench, message):
     async with shell_tester(bench, PRINTS) as tester:

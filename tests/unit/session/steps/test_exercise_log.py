@@ -8,7 +8,7 @@ import pytest
 from pghalab.course.progress.exercises import Effort, describe_effort, get_solved
 from pghalab.course.progress.progress import Progress
 from pghalab.lab.types import CommandResult
-from pghalab.session.steps.exercise_log import LONGEST_COMMAND, MOST_COMMANDS, list_own_commands
+from pghalab.session.steps.exercise_log import MAX_COMMAND_CHARACTERS, MAX_COMMANDS, list_own_commands
 from tests.fake_lab.backend import Bench
 from tests.unit.course.running.test_repair_step import BREAK, REPAIR
 from tests.unit.session.shells.test_open_shells import shell_tester
@@ -150,14 +150,14 @@ async def test_progress_of_an_earlier_release_claims_nothing(bench):
 
 async def test_last_commands_are_saved_without_secrets(bench):
     async with at_exercise(bench) as learner:
-        await learner.type(*(f"echo {number}" for number in range(MOST_COMMANDS)))
+        await learner.type(*(f"echo {number}" for number in range(MAX_COMMANDS)))
         await learner.type("ps fx", "ps fx", "psql 'password=hunter2-x'", "echo " + "x" * 5000)
         assert learner.commands == [], "they are shown once the exercise is done"
         await learner.see_repair()
         await learner.type("echo later")
         *earlier, repeated, secret, long = learner.commands
-        assert earlier == [f"echo {number}" for number in range(3, MOST_COMMANDS)] and repeated == "ps fx"
-        assert secret.startswith("psql 'password=") and len(long) < LONGEST_COMMAND + 30
+        assert earlier == [f"echo {number}" for number in range(3, MAX_COMMANDS)] and repeated == "ps fx"
+        assert secret.startswith("psql 'password=") and len(long) < MAX_COMMAND_CHARACTERS + 30
     assert "hunter2" not in (bench.folder / "progress.json").read_text()
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from pghalab.lab.types import LabError
 from pghalab.session.session import Session
-from pghalab.session.steps.stage_work import ENTER_PAUSE, StageWork
+from pghalab.session.steps.stage_work import ENTER_PAUSE_SECONDS, StageWork
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.shop_lesson import SHOP, write_shop
 from tests.fake_lab.staged_lesson import play_on
@@ -151,9 +151,9 @@ async def test_enter_counts_again_only_after_a_pause(bench):
         assert stage_work.hold_enter(step("kill"))
         await stage_work.wait()
         for _ in range(5):
-            now += ENTER_PAUSE / 2
+            now += ENTER_PAUSE_SECONDS / 2
             assert stage_work.hold_enter(step("kill"))
-        now += ENTER_PAUSE
+        now += ENTER_PAUSE_SECONDS
         assert not stage_work.hold_enter(step("kill"))
 
 

@@ -18,8 +18,8 @@ checks:
 
 @pytest.mark.parametrize(("late_answers", "slowdown"), [(100_000, 1), (0, 10)])
 async def test_late_result_completes_a_step_that_the_user_has_left(tmp_path, monkeypatch, late_answers, slowdown):
-    monkeypatch.setattr(evaluator, "CONNECT_TIMEOUT", 0.0)
-    monkeypatch.setattr(step_execution, "CONNECT_TIMEOUT", 0.0)
+    monkeypatch.setattr(evaluator, "CONNECT_TIMEOUT_SECONDS", 0.0)
+    monkeypatch.setattr(step_execution, "CONNECT_TIMEOUT_SECONDS", 0.0)
     bench = Bench(tmp_path / "state")
     bench.lab.slowdown = slowdown
     node = bench.lab.nodes["pgha1"]

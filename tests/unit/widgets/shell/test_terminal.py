@@ -9,7 +9,7 @@ from contextlib import closing
 import pytest
 
 from pghalab.terminal import Terminal
-from pghalab.widgets.shell.terminal import FRAME, LONG_FRAME, SMALL_OUTPUT, OutputThrottle
+from pghalab.widgets.shell.terminal import LONG_FRAME_SECONDS, MIN_FRAME_SECONDS, SMALL_OUTPUT_BYTES, OutputThrottle
 from tests.waiting import until
 
 
@@ -29,13 +29,13 @@ async def throttle(frames):
 
 async def test_key_after_a_pause_is_drawn_at_once(throttle, frames):
     for _ in range(5):
-        await until(lambda: time.monotonic() > frames[-1] + FRAME)
+        await until(lambda: time.monotonic() > frames[-1] + MIN_FRAME_SECONDS)
         before = len(frames)
         throttle.feed(b"x")
         assert len(frames) == before + 1
 
 
-@pytest.mark.parametrize(("size", "interval"), [(1, FRAME), (SMALL_OUTPUT + 1, LONG_FRAME)])
+@pytest.mark.parametrize(("size", "interval"), [(1, MIN_FRAME_SECONDS), (SMALL_OUTPUT_BYTES + 1, LONG_FRAME_SECONDS)])
 async def test_steady_output_is_drawn_at_intervals(throttle, frames, size, interval):
     began = time.monotonic()
     frames.clear()
