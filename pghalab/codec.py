@@ -32,30 +32,30 @@ def to_json(value: object) -> Any:
     raise TypeError(f"{type(value).__name__} has no JSON form")
 
 
-def from_json(kind: Any, data: Any, longest: int | None = None) -> Any:
+def from_json(kind: Any, data: Any, max_length: int | None = None) -> Any:
     """Convert the output of `to_json` back to a value of type `kind`; raises ValueError if the data does not match.
 
-    Unknown keys are ignored, so that an older pghalab can read the files of a newer one. `longest` limits the
+    Unknown keys are ignored, so that an older pghalab can read the files of a newer one. `max_length` limits the
     characters of a text and the entries of a list.
     """
     if kind is Any or kind is object:
         return data
     if is_dataclass(kind) and isinstance(kind, type):
-        return _dataclass(kind, data, longest)
+        return _dataclass(kind, data, max_length)
     origin = get_origin(kind)
     arguments = get_args(kind)
     if origin in (Union, types.UnionType):
-        return _one_of(arguments, data, longest)
+        return _one_of(arguments, data, max_length)
     if origin is Literal:
         if data in arguments:
             return data
     elif origin in (tuple, list, frozenset, set) or kind in (tuple, list):
-        if isinstance(data, list) and (longest is None or len(data) <= longest):
-            return _sequence(origin or kind, arguments, data, longest)
+        if isinstance(data, list) and (max_length is None or len(data) <= max_length):
+            return _sequence(origin or kind, arguments, data, max_length)
     elif isinstance(origin or kind, type) and issubclass(origin or kind, Mapping):
         if isinstance(data, dict):
             key, value = arguments or (Any, Any)
-            return {from_json(key, name, longest): from_json(value, item, longest) for name, item in data.items()}
+            return {from_json(key, name, max_length): from_json(value, item, max_length) for name, item in data.items()}
     elif kind is Path:
         if isinstance(data, str):
             return Path(data)
@@ -66,7 +66,7 @@ def from_json(kind: Any, data: Any, longest: int | None = None) -> Any:
         if data is None:
             return None
     elif kind is str:
-        if isinstance(data, str) and (longest is None or len(data) <= longest):
+        if isinstance(data, str) and (max_length is None or len(data) <= max_length):
             return data
     elif isinstance(kind, type) and type(data) is kind:
         return data
@@ -96,12 +96,12 @@ def _hints(kind: type) -> dict[str, Any]:
     return get_type_hints(kind)
 
 
-def _dataclass(kind: type, data: Any, longest: int | None) -> Any:
+def _dataclass(kind: type, data: Any, max_length: int | None) -> Any:
     if not isinstance(data, Mapping):
         raise ValueError(f"{data!r:.80} is not a mapping")
     hints = _hints(kind)
     values = {
-        field.name: from_json(hints[field.name], data[field.name], longest)
+        field.name: from_json(hints[field.name], data[field.name], max_length)
         for field in fields(kind)
         if field.name in data
     }
@@ -111,19 +111,19 @@ def _dataclass(kind: type, data: Any, longest: int | None) -> Any:
         raise ValueError(f"{kind.__name__}: {error}") from error
 
 
-def _one_of(kinds: tuple[Any, ...], data: Any, longest: int | None) -> Any:
+def _one_of(kinds: tuple[Any, ...], data: Any, max_length: int | None) -> Any:
     for kind in kinds:
         try:
-            return from_json(kind, data, longest)
+            return from_json(kind, data, max_length)
         except ValueError:
             continue
     raise ValueError(f"{data!r:.80} is none of {kinds}")
 
 
-def _sequence(kind: Any, arguments: tuple[Any, ...], data: list[Any], longest: int | None) -> Any:
+def _sequence(kind: Any, arguments: tuple[Any, ...], data: list[Any], max_length: int | None) -> Any:
     if kind is tuple and arguments and arguments[-1] is not Ellipsis:
         if len(arguments) != len(data):
             raise ValueError(f"{len(data)} values are not {len(arguments)}")
-        return tuple(from_json(item_kind, value, longest) for item_kind, value in zip(arguments, data, strict=True))
+        return tuple(from_json(item_kind, value, max_length) for item_kind, value in zip(arguments, data, strict=True))
     item_kind = arguments[0] if arguments else Any
-    return kind(from_json(item_kind, value, longest) for value in data)
+    return kind(from_json(item_kind, value, max_length) for value in data)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.results import measure_result, save_results
-from pghalab.classroom.store import class_folder, keep_result, load_answers, load_results
+from pghalab.classroom.store import class_folder, load_answers, load_results, save_result
 from pghalab.course.audience_answers import AudienceAnswers
 from pghalab.course.journal import Journal
 from pghalab.course.journal.export import JournalExport, select_entries
@@ -74,7 +74,7 @@ def save_handouts(classroom: Classroom, folder: Path, on_error: Callable[[str], 
     for participant in classroom.participants:
         try:
             with use_course(classroom.course or None):
-                keep_handout(folder, participant)
+                save_participant_work(folder, participant)
         except LabError as error:
             missing += 1
             on_error(f"The handout of {participant.name or participant.lab} was not saved. {error}")
@@ -88,7 +88,7 @@ def save_handouts(classroom: Classroom, folder: Path, on_error: Callable[[str], 
     return missing
 
 
-def keep_handout(folder: Path, participant: Participant) -> str:
+def save_participant_work(folder: Path, participant: Participant) -> str:
     """Save the handout and the result of a participant, before the lab is deleted; raises LabError.
 
     Return the handout; empty if the lab was not used.
@@ -102,7 +102,7 @@ def keep_handout(folder: Path, participant: Participant) -> str:
     text = "".join(to_class_handout(work, participant.name))
     save_handout(folder, participant, text)
     progress = Progress.load(lab_folder(participant.lab) / "progress.json", read_only=True)
-    keep_result(measure_result(participant, work, progress))
+    save_result(measure_result(participant, work, progress))
     return text
 
 

@@ -172,7 +172,7 @@ def _results_file() -> Path:
     return class_folder() / "results.json"
 
 
-def keep_result(result: ParticipantResult) -> None:
+def save_result(result: ParticipantResult) -> None:
     """Save what a participant has done, until the class ends; raises LabError."""
     with _saving_result:
         others = (other for other in load_results() if other.key != result.key)

@@ -148,12 +148,12 @@ class Run:
         return None if self.how is None else CommandResult(self.how, self.status, self.seconds)
 
     @property
-    def only_looks(self) -> bool:
+    def is_navigation(self) -> bool:
         """Whether the command is one such as `ls` or `cd`, which cannot have changed the lab."""
         return _NAVIGATION.fullmatch(self.command) is not None
 
     @property
-    def well(self) -> bool:
+    def succeeded(self) -> bool:
         """Whether it succeeded, as far as is known. A typed command can succeed without completing its step."""
         if self.outcome:
             return self.outcome in SUCCESSFUL

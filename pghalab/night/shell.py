@@ -20,7 +20,7 @@ class NightShell(LastingShell):
     def __init__(self, node: Node, commands: list[Run]) -> None:
         super().__init__(node, self.create_parser())
         self._commands = commands
-        self.hint_wanted: Callable[[], object] = lambda: None
+        self.on_hint: Callable[[], object] = lambda: None
         """Called when the player has typed `hint`."""
 
     def create_parser(self) -> ShellCommandParser:
@@ -40,4 +40,4 @@ class NightShell(LastingShell):
 
     def _command_ended(self, command: ShellCommand) -> None:
         if command.command == HINT_COMMAND:
-            self.hint_wanted()
+            self.on_hint()

@@ -244,13 +244,13 @@ class HistoryScreen(ConsoleScreen):
         """Return the command with its time, node and result."""
         clock = time.strftime("%H:%M:%S", time.localtime(command.at))
         if isinstance(command, LabCommandRun):
-            return plain(f"{clock}  the lab: {one_line(command.title)}", OK if command.well else BAD)
+            return plain(f"{clock}  the lab: {one_line(command.title)}", OK if command.succeeded else BAD)
         node = "every node" if command.node == EVERY_NODE else command.node
         who = one_line(f"{command.user}@{node}" if node else "the lab")
         if short:
             return plain(shorten(f"{clock}  {who}  {one_line(_split_command(command)[0])}", 100), QUIET)
         typed = ", typed" if command.typed else ""
-        return plain(f"{clock}  {who}{typed}  {command.seconds:.1f} s", OK if command.well else BAD)
+        return plain(f"{clock}  {who}{typed}  {command.seconds:.1f} s", OK if command.succeeded else BAD)
 
     def _title(self, step: str) -> str:
         """Return the title of a step with the lab's names; empty for a step that is not in the course."""

@@ -92,7 +92,7 @@ async def test_card_can_be_emptied_while_its_output_is_laid_out():
 
 async def test_long_command_counts_the_rows_that_it_leaves_out():
     app = App()
-    view = CommandView(most_rows=3)
+    view = CommandView(max_rows=3)
     async with app.run_test() as pilot:
         await app.mount(view)
         view.show(StepCommand("postgres@pgha1", "ls\n" * 5))

@@ -52,7 +52,7 @@ class Alone(App[None]):
     def on_terminal_view_moved(self, event: TerminalView.Moved) -> None:
         self.said.append(("below", event.below))
 
-    def on_terminal_view_full_screen_wanted(self) -> None:
+    def on_terminal_view_full_screen_requested(self) -> None:
         self.said.append("full screen")
 
     def took(self) -> bytes:

@@ -122,7 +122,7 @@ class AttemptFinder:
         open_runs = self._runs[step.id][self._first_open.get(step.id, 0) :]
         own = [lines for lines in commands if self._is_own(step, lines)]
         printing = (lines for lines in (*own, *commands) if self._has_expected_output(step, lines))
-        working = (lines for lines in own if lines[-1].well or step.kind.fails or lines[-1] is open_runs[-1])
+        working = (lines for lines in own if lines[-1].succeeded or step.kind.fails or lines[-1] is open_runs[-1])
         runs = next(printing, ()) or next(working, ())
         if not runs and step.id in self._first_open:
             return

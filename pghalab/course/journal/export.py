@@ -381,7 +381,7 @@ def _entry_to_json(export: JournalExport, entry: JournalEntry) -> dict[str, Any]
                 "how": entry.how or "",
                 "outcome": entry.outcome or "",
                 "output": export.output(entry),
-                "well": entry.well,
+                "well": entry.succeeded,
             }
         case GivenAnswer():
             return {"what": "answer", **export.plain(to_json(entry))}

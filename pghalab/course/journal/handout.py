@@ -182,7 +182,7 @@ class _Handout:
                 return
         elif not attempt.done:
             yield _mark("Not done")
-        elif typed_runs := [run for run in attempt.typed if run.well and not run.only_looks]:
+        elif typed_runs := [run for run in attempt.typed if run.succeeded and not run.is_navigation]:
             yield "<p><strong>Done by hand.</strong> While this step was open, you typed:</p>\n"
             for run in typed_runs[-MAX_TYPED_COMMANDS:]:
                 yield from self._render_command([run])

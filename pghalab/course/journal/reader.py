@@ -74,7 +74,7 @@ class LabCommandRun:
 
     at: float
     title: str
-    well: bool
+    succeeded: bool
     seconds: float
 
 

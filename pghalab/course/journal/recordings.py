@@ -117,7 +117,7 @@ def _is_usable(export: JournalExport, run: Run) -> bool:
 
     Lab actions may be older than the nodes.
     """
-    is_complete = run.outcome in get_args(Outcome) and run.well and bool(run.ended)
+    is_complete = run.outcome in get_args(Outcome) and run.succeeded and bool(run.ended)
     is_foreign = get_course_id(run.step) != BUILTIN and export.step(run.step) is None
     return is_complete and not is_foreign and (run.at >= export.created or not run.node)
 

@@ -36,7 +36,7 @@ def to_markdown(export: JournalExport) -> Iterator[str]:
             yield f"{format_time(entry.at, '%H:%M:%S')} {mark}{escape_markdown(export.text(entry.text))}\n\n"
             continue
         if isinstance(entry, LabCommandRun):
-            description = _describe_lab_command(export.text(entry.title), entry.well)
+            description = _describe_lab_command(export.text(entry.title), entry.succeeded)
             yield f"{format_time(entry.at, '%H:%M:%S')} {description}\n\n"
             continue
         if isinstance(entry, Run) and (entry.outcome == "already" or export.is_stage_work(entry)):

@@ -15,7 +15,7 @@ from pghalab.course.running.service_start import ServiceError, remove_incomplete
 from pghalab.course.running.slow_machine import watch_speed
 from pghalab.course.running.waiting import (
     REBUILT,
-    Lack,
+    UnmetCondition,
     describe_causes,
     explains_stop,
     select_obstacle,
@@ -104,7 +104,7 @@ async def is_effect_gone(runner: Runner, step: Step) -> bool:
     return any(result.verdict == "fails" for result in await _check_effect(runner, step))
 
 
-def _needs_user(lack: Lack) -> bool:
+def _needs_user(lack: UnmetCondition) -> bool:
     """Return whether a cause is known that no building step removes."""
     return any(cause.name not in REBUILT for cause in lack.causes)
 
@@ -272,10 +272,10 @@ class Preparation:
         self._report_problem(lack.describe())
         return False
 
-    async def _wait(self, condition: ClusterCondition, patience: float) -> Lack | None:
+    async def _wait(self, condition: ClusterCondition, patience: float) -> UnmetCondition | None:
         return await wait_for_condition(self._runner, condition, patience, self._report)
 
-    async def _wait_for_cluster(self, started: bool) -> tuple[bool, Lack | None]:
+    async def _wait_for_cluster(self, started: bool) -> tuple[bool, UnmetCondition | None]:
         """Wait for a starting cluster. Return whether the lesson can begin, and what a wait left missing."""
         runner = self._runner
         condition = self._condition

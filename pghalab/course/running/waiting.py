@@ -56,7 +56,7 @@ STOPS_CLUSTER: Final = STOPS_LEADER | {"member", "replica", "etcd-member"}
 
 
 @dataclass(frozen=True, slots=True)
-class Lack:
+class UnmetCondition:
     """What a cluster lacks for a condition."""
 
     text: str
@@ -120,7 +120,7 @@ def select_lasting(lab: LabDiagnosis, condition: ClusterCondition, servers: Sequ
 
 async def wait_for_condition(
     runner: Runner, condition: ClusterCondition, patience: float, report: Callable[[str], object]
-) -> Lack | None:
+) -> UnmetCondition | None:
     """Return what the cluster lacks after at most `patience` seconds, or as soon as its cause is known.
 
     The limit is longer on a slow machine.
@@ -137,7 +137,7 @@ async def wait_for_condition(
             stages.add(summary)
             deadline.note_progress()
         if await deadline.is_over():
-            return Lack(missing, slow_limit=describe_time_limit(deadline) if deadline.is_slow else "")
+            return UnmetCondition(missing, slow_limit=describe_time_limit(deadline) if deadline.is_slow else "")
         if time.monotonic() - diagnosed >= DIAGNOSE_EVERY:
             if summary != reported:
                 report(f"Waiting for the cluster: {summary}")
@@ -146,7 +146,7 @@ async def wait_for_condition(
             # A process that was just started may not be listed yet, so only a second sight counts.
             seen = {(cause.name, cause.nodes) for cause in earlier}
             if confirmed := tuple(cause for cause in causes if (cause.name, cause.nodes) in seen):
-                return Lack(missing, confirmed)
+                return UnmetCondition(missing, confirmed)
             earlier = causes
             diagnosed = time.monotonic()
         await asyncio.sleep(RETRY_EVERY)

@@ -114,7 +114,7 @@ class ExplainedOutput(Widget):
         super().__init__()
         self._lines = lines
         self._mentions = words.find(lines)
-        self._most_rows = 0
+        self._max_rows = 0
         self.styles.max_width = max(TEXT_WIDTH, *(cell_len(line) + 2 for line in lines))
 
     @property
@@ -124,15 +124,15 @@ class ExplainedOutput(Widget):
 
     def fit(self, rows: int) -> None:
         """Use no more than this many rows, as far as the named lines allow it."""
-        if (rows := max(MIN_OUTPUT_ROWS, rows)) != self._most_rows:
-            self._most_rows = rows
+        if (rows := max(MIN_OUTPUT_ROWS, rows)) != self._max_rows:
+            self._max_rows = rows
             self.refresh(layout=True)
 
     def _list_rows(self, width: int) -> list[Content]:
-        rows = lay_out(self._lines, width, height=self._most_rows, mentions=self._mentions)
-        if len(rows) > self._most_rows > MIN_OUTPUT_ROWS:
+        rows = lay_out(self._lines, width, height=self._max_rows, mentions=self._mentions)
+        if len(rows) > self._max_rows > MIN_OUTPUT_ROWS:
             # Small gaps are not folded, which here would cost the text another page.
-            rows = lay_out(self._lines, width, height=self._most_rows - 1, mentions=self._mentions)
+            rows = lay_out(self._lines, width, height=self._max_rows - 1, mentions=self._mentions)
         return [_format_row(row) for row in rows]
 
     def render(self) -> Content:

@@ -127,7 +127,7 @@ class LessonScreen(PaneScreen):
             yield Outline(id="outline")
             yield StepView(id="lesson")
             yield PaneColumn(id="live")
-        yield CommandView(most_rows=TASK_ROWS, id="task")
+        yield CommandView(max_rows=TASK_ROWS, id="task")
         yield ShellArea(self.console.session, id="shell")
         yield KeyLine({"shell.leave": "Leave shell"})
 

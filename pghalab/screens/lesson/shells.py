@@ -233,8 +233,8 @@ class ShellArea(ShellPane):
         event.stop()
         self._lesson.console.copy(event.text, "the selection")
 
-    @on(TerminalView.FullScreenWanted)
-    def _on_full_screen(self, event: TerminalView.FullScreenWanted) -> None:
+    @on(TerminalView.FullScreenRequested)
+    def _on_full_screen(self, event: TerminalView.FullScreenRequested) -> None:
         # Without a terminal engine, a shell works only on the whole screen.
         event.stop()
         if (shell := self.shell) is not None:

@@ -92,7 +92,7 @@ class DeskScreen(NightScreen):
 
     def _connect(self) -> None:
         self._shell.resize(*self._view.available_size)
-        self._shell.hint_wanted = self.action_phone
+        self._shell.on_hint = self.action_phone
         self._shell.connect(ShellDisplay(self._view.receive, self._ask_after_exit))
 
     def show(self) -> None:
@@ -217,7 +217,7 @@ class DeskScreen(NightScreen):
     def _copied(self, event: TerminalView.Copied) -> None:
         self.app.copy_to_clipboard(event.text)
 
-    @on(TerminalView.FullScreenWanted)
+    @on(TerminalView.FullScreenRequested)
     async def _fill_with_shell(self) -> None:
         """Without a terminal engine, run a shell in the whole terminal until it ends or the time is over."""
         begin = self.attempt.night.begin

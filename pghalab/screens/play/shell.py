@@ -62,7 +62,7 @@ class NodeShell(Vertical):
     def _copied(self, event: TerminalView.Copied) -> None:
         self.app.copy_to_clipboard(event.text)
 
-    @on(TerminalView.FullScreenWanted)
+    @on(TerminalView.FullScreenRequested)
     async def _fill_with_shell(self) -> None:
         """Without a terminal engine, run a shell in the whole terminal."""
         try:

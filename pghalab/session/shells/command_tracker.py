@@ -156,7 +156,7 @@ class CommandTracker:
             target = state.get_target(open_step)
             complete_target = None if find_placeholders(target.node, target.command) else target
             command.step_target = self._expected.get(step, complete_target)
-            if not (command.only_looks or _is_own(open_step, command) or _is_part(command, target.command)):
+            if not (command.is_navigation or _is_own(open_step, command) or _is_part(command, target.command)):
                 state.backend.runner.evaluator.hand_work.command_typed(step)
         if step and command.is_dialogue:
             self._background.spawn(self._follow_dialogue(step, command), "following a dialogue")
@@ -220,7 +220,7 @@ class CommandTracker:
         step = state.course.step(step_id)
         if is_misplaced(step, target, command) and not may_count_anywhere(step, command):
             self.misplaced_commands[step_id] = command
-        elif command.who == target.who and not command.only_looks:
+        elif command.who == target.who and not command.is_navigation:
             self.misplaced_commands.pop(step_id, None)
 
     async def _evaluate(self, step_id: str, command: ShellCommand) -> None:
@@ -407,7 +407,7 @@ class CommandTracker:
             command
             for command in self._candidates.pop(step_id, [])
             if now - command.until <= patience
-            and (command is matching or _is_own(step, command) or not command.only_looks)
+            and (command is matching or _is_own(step, command) or not command.is_navigation)
         ]
         if not candidates:
             _save_typed_command(backend.runner.progress, step_id, None)

@@ -45,7 +45,7 @@ class ExerciseLog:
             return
         runner = state.backend.runner
         step = runner.course.step(state.current_step)
-        if not step.kind.exercise or command.only_looks or command.command in ("", AS_POSTGRES):
+        if not step.kind.exercise or command.is_navigation or command.command in ("", AS_POSTGRES):
             return
         if not self._task_runner.busy and _has_fault(runner, step):
             self._attempted.add(step.id)

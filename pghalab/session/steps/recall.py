@@ -14,7 +14,7 @@ from pghalab.session.steps.step_command import StepCommand
 
 def save_typed(state: SessionState, step: Step, run: Run) -> None:
     """Save which listed commands the user has typed at a step. One that has failed was not typed correctly."""
-    if state.backend is None or state.read_only or not run.well:
+    if state.backend is None or state.read_only or not run.succeeded:
         return
     progress = state.backend.runner.progress
     record = progress.record(step.id)

@@ -76,10 +76,10 @@ class CommandView(Static):
 
     DEFAULT_CSS = "CommandView { height: auto; width: 1fr; background: $boost; padding: 0 1; }"
 
-    def __init__(self, *, most_rows: int | None = None, id: str | None = None, classes: str | None = None) -> None:  # noqa: A002
-        """With `most_rows`, the last row of a longer command counts the rows that are left out."""
+    def __init__(self, *, max_rows: int | None = None, id: str | None = None, classes: str | None = None) -> None:  # noqa: A002
+        """With `max_rows`, the last row of a longer command counts the rows that are left out."""
         super().__init__("", id=id, classes=classes)
-        self._most_rows = most_rows
+        self._max_rows = max_rows
         self._lines: list[Content] = []
         self._remarks: list[Content] = []
         self._shown = Content("")
@@ -118,8 +118,8 @@ class CommandView(Static):
         for line in self._lines:
             ends = list(accumulate(map(len, wrap_command(line.plain, width))))
             rows += [(WRAP_MARK if at else "", row) for at, row in enumerate(line.divide(ends[:-1]))]
-        if self._most_rows is not None and len(rows) > self._most_rows:
-            more = len(rows) - self._most_rows + 1
+        if self._max_rows is not None and len(rows) > self._max_rows:
+            more = len(rows) - self._max_rows + 1
             rows[-more:] = [("", Content.styled(f"⋯ {more} more lines in the lesson", QUIET))]
         return [*rows, *(("", line) for remark in self._remarks for line in remark.split("\n"))]
 

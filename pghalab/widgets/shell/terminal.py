@@ -207,7 +207,7 @@ class TerminalView(Widget, can_focus=True):
         below: int
 
     @dataclass
-    class FullScreenWanted(Message):
+    class FullScreenRequested(Message):
         """There is no terminal engine, and the user pressed Enter for a shell on the whole screen."""
 
         view: TerminalView
@@ -374,7 +374,7 @@ class TerminalView(Widget, can_focus=True):
             self.post_message(self.Left(self, to))
         elif self.missing:
             if event.key == "enter":
-                self.post_message(self.FullScreenWanted(self))
+                self.post_message(self.FullScreenRequested(self))
         elif self.terminal is None:
             self._waiting_input.append(event)
         else:

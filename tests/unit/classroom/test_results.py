@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from pghalab.classroom import store
-from pghalab.classroom.handouts import keep_handout
+from pghalab.classroom.handouts import save_participant_work
 from pghalab.classroom.models import Classroom, Participant, ParticipantResult
 from pghalab.classroom.results import measure_result, save_results
 from pghalab.course.audience_answers import AudienceAnswers
@@ -72,7 +72,7 @@ def test_exercises_are_counted_by_how_they_were_solved(tmp_path):
         record.done = number < 7
         record.solved = solved
     progress.save()
-    keep_handout(tmp_path, ADA)
+    save_participant_work(tmp_path, ADA)
     (result,) = store.load_results()
     assert (result.alone, result.with_hints, result.with_solution) == (3, 1, 1)
 
@@ -86,7 +86,7 @@ def test_page_and_table_have_everyone_without_markup_and_formulas(tmp_path):
         ParticipantResult(1, "Ada <b>", (8, 9), 42, (), 3, 2, 1),
         ParticipantResult(2, "Ben", (8,), 9, (14,)),
     ):
-        store.keep_result(result)
+        store.save_result(result)
     questions = [step for step in COURSE.steps if isinstance(step.kind, QuestionStep)][:3]
     votes = []
     for question, right, wrong in zip(questions, (5, 1, 9), (3, 3, 0), strict=True):

@@ -483,4 +483,4 @@ def test_lines_without_a_status_count_as_done(journal):
     journal.append(CommandStarted("", "pgha1", "root", "ls", journal.folder, typed=True))
     journal.append(CommandEnded("", CommandResult("exited", None, 0.1)))
     [act] = select(journal).commands
-    assert act.well
+    assert act.succeeded
