@@ -8,10 +8,9 @@ from typing import Literal
 
 from pghalab.codec import wire_name
 from pghalab.course.figures import Figures
+from pghalab.course.models import StepState
 from pghalab.lab.types import CommandResult, Output
 
-StepState = Literal["todo", "done"]
-"""The state of a step. It is done once its checks have passed, and stays so until the user resets it."""
 Outcome = Literal["done", "already", "past", "failed", "stopped", "refused"]
 """How a run ended. `already`: nothing was run, because the step is done. `past`: nothing was run, because later steps
 have superseded it."""

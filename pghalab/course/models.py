@@ -14,6 +14,8 @@ from pghalab.course.definition import CourseDefinition, get_course_id
 from pghalab.course.output_diff.rules import NONE, Rules
 from pghalab.course.steps import StepType, is_page
 
+StepState = Literal["todo", "done"]
+"""The state of a step. It is done once its checks have passed, and stays so until the user resets it."""
 WidgetName = Literal["quorum-table", "failover"]
 PaneName = Literal["map", "nodes", "writes", "etcd", "patroni", "events"]
 ClusterCondition = Literal[

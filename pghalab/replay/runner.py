@@ -22,12 +22,11 @@ from pghalab.course.events import (
     RunEvent,
     StepEnded,
     StepStarted,
-    StepState,
 )
 from pghalab.course.journal import Journal
 from pghalab.course.journal.reader import History
 from pghalab.course.kept_values import collect_values, find_values
-from pghalab.course.models import ClusterCondition, Course, Step
+from pghalab.course.models import ClusterCondition, Course, Step, StepState
 from pghalab.course.progress.progress import Progress
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.recording import CourseRecording, find_outdated_steps, is_current, use_current_ids

@@ -95,13 +95,13 @@ class ConsoleScreen(Screen[None]):
 
     def on_mount(self) -> None:
         """Subscribe to the session's events, and mark the screen if it shows a recording."""
-        self.console.session.bus.listen(self._post_event)
+        self.console.state.bus.listen(self._post_event)
         if (recorded := self.console.recorded) is not None:
             self.mount(RecordedMark(lambda: recorded.title))
 
     def on_unmount(self) -> None:
         """Unsubscribe from the session's events."""
-        self.console.session.bus.unlisten(self._post_event)
+        self.console.state.bus.unlisten(self._post_event)
 
     def on_screen_resume(self) -> None:
         """Show the running command, which was not updated while another screen covered this one."""
@@ -144,7 +144,7 @@ class ConsoleScreen(Screen[None]):
 
     def build_headline(self) -> Line:
         """Return the lab's condition in one line."""
-        state = self.console.session.state
+        state = self.console.state
         trouble = str(state.lab_error) if state.lab_error is not None else ""
         # A participant has only one lab. The page shows their name and the course.
         return state.headline(trouble, has_name=not self.console.policy.has_instructor)
@@ -173,7 +173,7 @@ class ConsoleScreen(Screen[None]):
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Enable Stop only while a command is running."""
-        return self.console.session.task_runner.busy if action == "stop" else True
+        return self.console.is_busy if action == "stop" else True
 
 
 def describe_activity(screen: ConsoleScreen, task_runner: TaskRunner) -> str:
@@ -203,18 +203,20 @@ class ActivityLine(Static):
     def update_activity(self) -> None:
         """Update the line now, and every second while a command runs, unless another screen covers it."""
         screen = cast("ConsoleScreen", self.screen)
-        session = screen.console.session
-        if session.task_runner.busy and not screen.is_covered:
+        is_busy = screen.console.is_busy
+        if is_busy and not screen.is_covered:
             self._timer.resume()
         else:
             self._timer.pause()
         if screen.is_covered:
             return
-        text = "" if screen.shows_running_command else describe_activity(screen, session.task_runner)
+        text = ""
+        if is_busy and not screen.shows_running_command:
+            text = describe_activity(screen, screen.console.session.task_runner)
         self.display = bool(text)
         line = plain(text, WARN)
         if not isinstance(self.content, Content) or not line.is_same(self.content):
             self.update(line, layout=False)
-        if self._busy != session.task_runner.busy:
-            self._busy = session.task_runner.busy
+        if self._busy != is_busy:
+            self._busy = is_busy
             screen.refresh_bindings()

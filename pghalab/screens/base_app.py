@@ -7,7 +7,7 @@ import time
 from collections import deque
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, Literal, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
 from textual import constants, work
 from textual.command import CommandPalette
@@ -29,8 +29,11 @@ from pghalab.screens.root_app import RootApp
 from pghalab.session.backend import Connect, RecordingInfo
 from pghalab.session.events import SessionEvent
 from pghalab.session.layout import Layout
-from pghalab.session.session import Session
+from pghalab.session.state import SessionState
 from pghalab.text import clean
+
+if TYPE_CHECKING:
+    from pghalab.session.session import Session
 
 KEY_SECONDS = 0.25
 """Seconds after which the next key is dispatched even if the widget that had the last one was removed."""
@@ -78,7 +81,11 @@ class BaseApp(RootApp):
         """What to open after this console is closed."""
         self.next_step = ""
         """The step at which `next_console` opens; empty for its home screen."""
-        self.session = Session(lab_name, connect=connect, lessons=lessons)
+        self.state = SessionState(lab_name)
+        self.lessons_folder = lessons
+        """None for the course that the user has chosen."""
+        self._connect = connect
+        self._session: Session | None = None
         self.next_course = ""
         """The course to open after this console is closed; empty for none."""
         self.next_night = ""
@@ -97,14 +104,28 @@ class BaseApp(RootApp):
         self._layout_explained = float("-inf")
         """When a key of another keyboard layout was last explained (`time.monotonic`)."""
 
+    @property
+    def session(self) -> Session:
+        """The session. The first screen needs only `state`, and so does not wait for the session's many imports."""
+        if self._session is None:
+            from pghalab.session.session import Session
+
+            self._session = Session(self.state, connect=self._connect, lessons=self.lessons_folder)
+        return self._session
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether a step or a command of the lab is running."""
+        return self._session is not None and self._session.task_runner.busy
+
     def on_load(self) -> None:
         """Load the user's keys and settings before the first screen is created."""
         if not self.policy.own_machine:
-            self.pane_layout = Layout.load(lab_folder(self.session.state.lab_name) / layout_file().name)
+            self.pane_layout = Layout.load(lab_folder(self.state.lab_name) / layout_file().name)
             return
-        self.session.state.own_notices = self.load_settings()
+        self.state.own_notices = self.load_settings()
         self.pane_layout = Layout.load(layout_file())
-        self.session.state.route = self.pane_layout.route
+        self.state.route = self.pane_layout.route
         self.set_keymap({name: ",".join(keys) for name, keys in self.user_keymap.items()})
 
     def load_settings(self) -> list[str]:
@@ -114,7 +135,7 @@ class BaseApp(RootApp):
 
     def on_mount(self) -> None:
         """Subscribe to the session's events."""
-        self.session.bus.listen(self._post_event)
+        self.state.bus.listen(self._post_event)
 
     def _post_event(self, event: SessionEvent) -> None:
         self.post_message(to_message(event))
@@ -240,13 +261,13 @@ class BaseApp(RootApp):
     @property
     def offers_play(self) -> bool:
         """Whether the user can open "What if?", which needs a terminal and a further lab on the user's machine."""
-        is_own_lab = self.recorded is None and self.session.state.lab_name not in (NIGHT_LAB, PLAY_LAB)
+        is_own_lab = self.recorded is None and self.state.lab_name not in (NIGHT_LAB, PLAY_LAB)
         return is_own_lab and self.policy.own_machine and not self.is_web
 
     @property
     def offers_recording(self) -> bool:
         """Whether the lessons cannot run for lack of an engine, and the user can open their recording instead."""
-        state = self.session.state
+        state = self.state
         is_recorded = state.course.definition.id == BUILTIN
         return state.without_engine and is_recorded and self.policy.allows("home.recorded")
 
@@ -293,7 +314,7 @@ class BaseApp(RootApp):
     async def _copy(self, text: str, what: str) -> None:
         from pghalab.lab.host import desktop
 
-        file = lab_folder(self.session.state.lab_name) / "copied.txt"
+        file = lab_folder(self.state.lab_name) / "copied.txt"
         self._copied = clean(text)
         if self.is_web:
             super().copy_to_clipboard(self._copied)

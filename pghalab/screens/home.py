@@ -18,6 +18,7 @@ from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Course, Step
 from pghalab.course.progress.course_progress import has_begun, next_step
 from pghalab.course.reading.selection import list_other_courses
+from pghalab.course.reading.titles import read_titles
 from pghalab.lab.host.paths import lab_folder
 from pghalab.screens.base import FREQUENT, ActivityLine, ConsoleScreen, SessionMessage, on_session_event
 from pghalab.screens.own_cluster import offer_own_cluster
@@ -102,10 +103,9 @@ class HomeScreen(ConsoleScreen):
         yield KeyLine()
 
     def on_mount(self) -> None:
-        """List the lessons by title until they are loaded."""
-        self._titles = self.console.session.read_titles()
+        """Read the titles, which are listed until the lessons are loaded."""
+        self._titles = read_titles(self.console.lessons_folder)
         self.query_one(HomeList).focus()
-        self._show()
 
     @on_session_event(LabOpened)
     def _lab_opened(self, _: SessionMessage[SessionEvent]) -> None:
@@ -136,22 +136,22 @@ class HomeScreen(ConsoleScreen):
     @on_session_event(ClusterSeen)
     def _seen(self, _: SessionMessage[ClusterSeen]) -> None:
         self._show_condition()
-        state = self.console.session.state
+        state = self.console.state
         if (self._repair, self._without_engine) != (find_repair(state), state.without_engine):
             self._show()
 
     def on_screen_resume(self) -> None:
-        """Update everything that changed meanwhile."""
+        """Show the current state, at the start and after another screen."""
         self._postponed = None
         self._show()
 
     @property
     def _listed_course(self) -> Course:
-        state = self.console.session.state
+        state = self.console.state
         return state.course if state.is_course_loaded else self._titles
 
     def _show(self) -> None:
-        state = self.console.session.state
+        state = self.console.state
         course = self._listed_course
         self._repair = find_repair(state)
         self._without_engine = state.without_engine
@@ -180,16 +180,16 @@ class HomeScreen(ConsoleScreen):
         self.query_one(Preview).show(self.query_one(HomeList).selected)
 
     def _show_notices(self) -> None:
-        session = self.console.session
-        problem = describe_problem(self, session.state)
+        state = self.console.state
+        problem = describe_problem(self, state)
         lines = [problem] if problem else []
-        lines += [plain(f"! {line}", WARN) for line in session.state.notices]
+        lines += [plain(f"! {line}", WARN) for line in state.notices]
         if self._without_engine and self.console.policy.allows("home.recorded"):
             lines.insert(
                 0, link_keys(self, "No container engine. Press {home.recorded} for the recorded course.", WARN)
             )
-        if session.state.read_only:
-            lines.insert(0, plain(f"‖ Read-only. {session.state.read_only_reason}", WARN))
+        if state.read_only:
+            lines.insert(0, plain(f"‖ Read-only. {state.read_only_reason}", WARN))
         if len(lines) > MAX_NOTICES:
             more = len(lines) - MAX_NOTICES + 1
             lines = [*lines[: MAX_NOTICES - 1], link_keys(self, f"… {more} more; {{home.doctor}} lists all", WARN)]
@@ -209,7 +209,7 @@ class HomeScreen(ConsoleScreen):
         """List the nights, once the lessons are shown."""
         from pghalab.night.listing import list_playable_nights
 
-        self._nights = list_playable_nights(self.console.session.state.course)
+        self._nights = list_playable_nights(self.console.state.course)
         self.app.call_from_thread(self._show)
 
     def _show_condition(self) -> None:
@@ -217,18 +217,18 @@ class HomeScreen(ConsoleScreen):
 
     def action_go_on(self) -> None:
         """Open the next step."""
-        session = self.console.session
-        if session.state.is_course_loaded and not session.state.course.lessons:
+        state = self.console.state
+        if state.is_course_loaded and not state.course.lessons:
             self.call_later(self.run_action, "app.doctor")
             return
-        if session.state.opening:
+        if state.opening:
             self._postponed = self.action_go_on
             return
-        place = session.state.next_step()
-        if place is None and session.state.route in session.state.course.definition.routes:
+        place = state.next_step()
+        if place is None and state.route in state.course.definition.routes:
             self.action_route()
         else:
-            self._start_at(place[1] if place else session.state.course.lessons[0].steps[0])
+            self._start_at(place[1] if place else state.course.lessons[0].steps[0])
 
     def _open_step(self, step: Step) -> None:
         # Back on this screen, Enter continues.
@@ -237,7 +237,7 @@ class HomeScreen(ConsoleScreen):
 
     def _start_at(self, step: Step) -> None:
         """Open the step at which the user starts or continues. The first failure builds its cluster meanwhile."""
-        state = self.console.session.state
+        state = self.console.state
         self.console.session.progress_actions.set_place(step.id)
         self._open_step(step)
         first = state.course.first_failure
@@ -249,7 +249,7 @@ class HomeScreen(ConsoleScreen):
     @property
     def _is_new(self) -> bool:
         """Whether the user has not chosen a way into the course yet."""
-        state = self.console.session.state
+        state = self.console.state
         if self._has_chosen or state.route in self._listed_course.definition.routes:
             return False
         if state.opening:
@@ -259,7 +259,7 @@ class HomeScreen(ConsoleScreen):
 
     def _start(self) -> None:
         """Do what the first line offers, once the progress is known."""
-        state = self.console.session.state
+        state = self.console.state
         if not state.is_course_loaded or (state.opening and state.course.lessons):
             self._postponed = self._start
         elif self._is_new and self.console.policy.allows("home.route") and begins_with_failure(state.course):
@@ -269,9 +269,9 @@ class HomeScreen(ConsoleScreen):
 
     def action_first_failure(self) -> None:
         """Open the lesson in which the user kills a leader, and build its cluster meanwhile."""
-        session = self.console.session
-        course = session.state.course
-        if session.state.opening:
+        state = self.console.state
+        course = state.course
+        if state.opening:
             self._postponed = self.action_first_failure
             return
         if (lesson := course.first_failure) is None:
@@ -286,7 +286,7 @@ class HomeScreen(ConsoleScreen):
         """Ask which lessons Continue should follow."""
         from pghalab.screens.dialogs import Choose
 
-        state = self.console.session.state
+        state = self.console.state
         if not state.is_course_loaded:
             self._postponed = self.action_route
             return
@@ -311,7 +311,7 @@ class HomeScreen(ConsoleScreen):
 
     def _take_route(self, name: str) -> None:
         """Follow a route, and open its first step that is not done."""
-        state = self.console.session.state
+        state = self.console.state
         if state.opening:
             self._postponed = partial(self._take_route, name)
             return
@@ -321,7 +321,7 @@ class HomeScreen(ConsoleScreen):
 
     def action_find(self) -> None:
         """Search the answers and the lessons."""
-        if not self.console.session.state.is_course_loaded:
+        if not self.console.state.is_course_loaded:
             self._postponed = self.action_find
             return
         self.console.open_search()
@@ -391,7 +391,7 @@ class HomeScreen(ConsoleScreen):
         self.console.confirm(f"{question}\n\n{session.describe_ending(lesson)}".rstrip(), "Take it again", retake)
 
     def _open_lesson(self, key: str) -> None:
-        state = self.console.session.state
+        state = self.console.state
         if not state.is_course_loaded:
             self._postponed = partial(self._open_lesson, key)
             return

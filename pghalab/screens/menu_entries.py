@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 from pghalab.lab.settings import LabSettings, save_settings
 from pghalab.lab.types import Report
 from pghalab.session.backend import Backend, SessionLab
-from pghalab.session.session import Session
+
+if TYPE_CHECKING:
+    from pghalab.session.session import Session
 
 
 @dataclass(frozen=True)

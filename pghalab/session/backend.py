@@ -10,13 +10,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
 
 from pghalab.cluster.models import ClusterState, Publish
-from pghalab.cluster.polling import ServiceName
 from pghalab.course.models import Course
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.settings import LabSettings, load_settings
 from pghalab.lab.types import Lab, LabError, Report
 
 if TYPE_CHECKING:
+    from pghalab.cluster.polling import ServiceName
     from pghalab.course.running.runner import Runner
     from pghalab.lab.snapshots.manager import OnStart
     from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo

@@ -5,11 +5,13 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Literal
+from typing import TYPE_CHECKING, Literal
 
 from pghalab.cluster.models import Change, ClusterState
-from pghalab.course.events import Outcome
-from pghalab.course.run import Run
+
+if TYPE_CHECKING:
+    from pghalab.course.events import Outcome
+    from pghalab.course.run import Run
 
 Severity = Literal["information", "warning", "error"]
 _log = logging.getLogger(__name__)

@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING, Any
 
 from pghalab.cluster.alerts import find_alerts
 from pghalab.course.definition import BUILTIN
-from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import has_ended
 from pghalab.course.progress.step_status import StepStatuses
-from pghalab.course.reading.loader import load_course, read_titles
+from pghalab.course.reading.loader import load_course
 from pghalab.course.steps import CommandTarget
 from pghalab.lab.host.files import disk_full_error
 from pghalab.lab.settings import load_settings
@@ -56,8 +56,8 @@ The other console was just being closed in that case. Later the user may prefer 
 class Session:
     """Everything a console knows (`state`) and does; runs in one event loop and never touches a widget."""
 
-    def __init__(self, lab_name: str, *, connect: Connect | None = None, lessons: Path | None = None) -> None:
-        self.state = SessionState(lab_name)
+    def __init__(self, state: SessionState, *, connect: Connect | None = None, lessons: Path | None = None) -> None:
+        self.state = state
         self.bus = self.state.bus
         self._background = Background(self.bus)
         self.cluster_watcher = ClusterWatcher(self.state)
@@ -97,10 +97,6 @@ class Session:
                     raise
                 self._set_lab_error(problem)
                 await asyncio.sleep(RETRY_SECONDS)
-
-    def read_titles(self) -> Course:
-        """Return the lessons without their steps, which is fast enough for the first screen."""
-        return read_titles(self._lessons)
 
     async def read_course(self) -> None:
         """Read the lessons; raises LabError."""

@@ -10,11 +10,10 @@ from pghalab.cluster.models import ClusterState
 from pghalab.cluster.render import build_headline
 from pghalab.cluster.tables import Cell, Line
 from pghalab.course.estimates import Prediction, find_repeated_estimate, list_predictions
-from pghalab.course.events import StepState
 from pghalab.course.failures import MeasuredFailure, list_failures
 from pghalab.course.figures import Figures
 from pghalab.course.kept_values import describe_unknown_value, name_unknown_values
-from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.models import Course, Lesson, Step, StepState
 from pghalab.course.progress.course_progress import find_own_states, next_step
 from pghalab.course.progress.exercises import describe_effort, find_effort
 from pghalab.course.progress.lesson_progress import find_cause, find_exercise

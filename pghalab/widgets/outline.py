@@ -11,8 +11,7 @@ from textual.geometry import Region
 from textual.widgets import OptionList
 from textual.widgets.option_list import Option
 
-from pghalab.course.events import StepState
-from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.models import Course, Lesson, Step, StepState
 from pghalab.course.progress.course_progress import States, lesson_state, list_lessons
 from pghalab.theme import QUIET, state_symbol
 from pghalab.widgets.keys import bindings

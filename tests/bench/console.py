@@ -45,7 +45,7 @@ Bare().run()
 """
 
 
-def measure_start(rounds=15):
+def measure_start(rounds=30):
     """Seconds until the list of lessons is shown in a new lab, in one with a finished course, and until a bare Textual
     app is shown.
 

@@ -12,8 +12,7 @@ from typing import Any
 
 from pghalab.cluster.models import EtcdEndpoint, EtcdMember
 from pghalab.course.checks.probe import parse_processes
-from pghalab.course.events import StepState
-from pghalab.course.models import Course
+from pghalab.course.models import Course, StepState
 from pghalab.lab.types import CommandOutput
 
 RECORDINGS = Path(__file__).parents[1] / "recordings"

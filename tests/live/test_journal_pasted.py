@@ -15,6 +15,7 @@ from pghalab.course.templating import names_member
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import save_settings
 from pghalab.session.session import Session
+from pghalab.session.state import SessionState
 from tests.live.course_lab import CourseLab
 from tests.live.test_shells import ShellTester
 from tests.unit.course.journal.test_export import require_asciicast
@@ -119,7 +120,7 @@ async def test_pasted_journal_builds_the_same_cluster(make_settings, engine, pla
 
     driven.pghalab("down", "-f")
     driven.pghalab("up")
-    session = Session(settings.name)
+    session = Session(SessionState(settings.name))
     tester = ShellTester(session, settings, engine)
     await session.open()
     try:

@@ -10,6 +10,7 @@ import pytest
 from pghalab.lab.settings import save_settings
 from pghalab.session.events import CommandTyped, SessionEvent, ShellLost, ShellMarked, ShellOpened
 from pghalab.session.session import Session
+from pghalab.session.state import SessionState
 from tests.fake_lab.course import write_course
 from tests.live.conftest import ids
 from tests.waiting import until
@@ -100,7 +101,7 @@ async def tester(make_settings, engine, tmp_path):
     settings = await make_settings(2)
     save_settings(settings)
     write_course(tmp_path / "lessons", SAYS, BOTH)
-    session = Session(settings.name, lessons=tmp_path / "lessons")
+    session = Session(SessionState(settings.name), lessons=tmp_path / "lessons")
     made = ShellTester(session, settings, engine)
     await session.open()
     try:

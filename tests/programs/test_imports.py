@@ -82,6 +82,11 @@ def test_first_screen_imports_neither_the_panes_nor_the_map():
     assert not {"pghalab.widgets.live_pane", "pghalab.cluster.map.drawing"} & loaded("import pghalab.app")
 
 
+def test_first_screen_imports_neither_the_session_nor_the_loader():
+    late = {"pghalab.session.session", "pghalab.course.reading.loader", "pghalab.course.events"}
+    assert not late & loaded("import pghalab.app; pghalab.app.PghalabApp()")
+
+
 def test_presenter_notes_import_no_lab_access():
     modules = loaded("import pghalab.commands.notes")
     assert HEAVY & modules == {"textual", "rich", "platformdirs"}

@@ -22,6 +22,7 @@ from pghalab.lab.snapshots.store import SnapshotInfo
 from pghalab.presenter.settings import load as load_demo_settings
 from pghalab.session.layout import Layout
 from pghalab.session.session import Session
+from pghalab.session.state import SessionState
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.recording import RECORDINGS
 from tests.unit.moments import parse_readings
@@ -76,7 +77,7 @@ async def test_finished_course_is_still_the_users_work(tmp_path, lab, sources, r
     """
     saved = gzip.decompress((RECORDINGS / "released-progress" / f"{release}.json.gz").read_bytes())
     (tmp_path / "progress.json").write_bytes(saved)
-    session = Session("pgha", connect=Bench(tmp_path, lab, sources).connect)
+    session = Session(SessionState("pgha"), connect=Bench(tmp_path, lab, sources).connect)
     await session.open()
     try:
         state = session.state

@@ -7,8 +7,7 @@ from dataclasses import dataclass
 from itertools import dropwhile
 
 from pghalab.cluster.models import ClusterEvent
-from pghalab.course.events import StepState
-from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.models import Course, Lesson, Step, StepState
 from pghalab.course.steps import ActionStep
 from pghalab.text import format_ordinal
 

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
-from pghalab.course.events import CheckResult, StepState
-from pghalab.course.models import Course
+from pghalab.course.models import Course, StepState
+
+if TYPE_CHECKING:
+    from pghalab.course.events import CheckResult
 
 
 @dataclass(frozen=True, slots=True)

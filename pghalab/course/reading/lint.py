@@ -24,8 +24,9 @@ from pghalab.course.reading.answer_lint import check_answers
 from pghalab.course.reading.asked_commands import check_by_heart
 from pghalab.course.reading.file_changes import check_file_change
 from pghalab.course.reading.lesson_file import find_key_line, is_lesson_file
-from pghalab.course.reading.loader import LESSONS_FOLDER, load_nights, read_titles
+from pghalab.course.reading.loader import LESSONS_FOLDER, load_nights
 from pghalab.course.reading.plain_commands import find_script_parts
+from pghalab.course.reading.titles import read_titles
 from pghalab.course.steps import EVERY_NODE, CommandStep, EstimateStep, QuestionStep, is_page
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, PLACEHOLDERS, LabNames, find_placeholders, list_lesson_nodes
 from pghalab.lab.host.litter import is_litter

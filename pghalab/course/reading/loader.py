@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Collection, Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from itertools import takewhile
 from pathlib import Path
-from typing import Final
 
 from pghalab.course.definition import (
     BUILTIN,
@@ -31,81 +28,13 @@ from pghalab.course.reading.lesson_file import (
     list_lesson_files,
     load_lesson,
     read_lines,
-    read_number,
 )
 from pghalab.course.reading.selection import LESSONS_FOLDER as LESSONS_FOLDER
 from pghalab.course.reading.selection import NIGHTS_FOLDER, find_chosen_course
+from pghalab.course.reading.titles import MAX_LESSONS
 from pghalab.course.steps import EstimateStep
 from pghalab.course.yaml_lines import LessonError
 from pghalab.lab.host.files import UnusableFile
-from pghalab.lab.types import LabError
-
-MAX_LESSONS: Final = 200
-# A plain value, or one in double quotes without escapes: neither needs a YAML parser.
-_PLAIN = re.compile(r"""(id|title|minutes|optional|part): +(?:([A-Za-z0-9][^#"{}\[\]&*:]*)|"([^"\\]*)")""")
-_PLAIN_PARTS = re.compile(r"^parts:\n((?: +[a-z0-9-]+: +[A-Za-z0-9][^#\"{}\[\]&*:\n]*\n?)+)", re.MULTILINE)
-
-
-def read_titles(folder: Path | None = None) -> Course:
-    """Return the lessons without their steps, which is fast. Lessons that need a YAML parser are left out.
-
-    A course that is not the built-in one has none, because its definition needs a YAML parser.
-    """
-    try:
-        folder = folder or find_chosen_course() or LESSONS_FOLDER
-        if folder != LESSONS_FOLDER and find_definition(folder) is not None:
-            return Course((), ())
-        paths = list_lesson_files(folder)[:MAX_LESSONS]
-        parts = _read_plain_parts(LESSONS_FOLDER / FILE_NAME)
-    except (OSError, UnusableFile, LabError):
-        return Course((), ())
-    lessons = []
-    for path in paths:
-        try:
-            lines = read_lines(path)
-        except (OSError, UnusableFile):
-            continue
-        if not lines or lines[0].strip() != "---":
-            continue
-        lesson = _read_lesson_title(path, lines[1:], parts)
-        if lesson is not None:
-            lessons.append(lesson)
-    return Course(tuple(lessons), (), CourseDefinition(parts=parts))
-
-
-def _read_plain_parts(path: Path) -> dict[str, str]:
-    """Return the headings of the parts in a definition."""
-    match = _PLAIN_PARTS.search("\n".join(read_lines(path)))
-    rows = match[1].splitlines() if match else []
-    return {part.strip(): title.strip() for part, _, title in (row.partition(":") for row in rows)}
-
-
-def _read_lesson_title(path: Path, lines: Iterable[str], parts: Collection[str]) -> Lesson | None:
-    front = takewhile(lambda line: line.strip() != "---", lines)
-    values = {}
-    for line in front:
-        if match := _PLAIN.fullmatch(line.rstrip()):
-            key, plain, quoted = match.groups()
-            values[key] = (plain or quoted).strip()
-    if not {"id", "title"} <= values.keys() or not values.get("minutes", "5").isdecimal():
-        return None
-    first_part = next(iter(parts), "")
-    part = values.get("part", first_part)
-    if part not in parts:
-        return None
-    return Lesson(
-        id=values["id"],
-        number=read_number(path),
-        title=values["title"],
-        minutes=int(values.get("minutes", "5")),
-        credit="",
-        optional=values.get("optional") == "true",
-        needs=(),
-        intro="",
-        steps=(),
-        path=path,
-        part=part,
-    )
 
 
 def load_course(folder: Path | None = None, *, strict: bool = True) -> Course:

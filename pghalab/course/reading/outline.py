@@ -13,8 +13,8 @@ from typing import Final
 from pghalab.course.definition import FILE_NAME, read_definition
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.reading.answer_file import list_answer_files, load_answer
-from pghalab.course.reading.loader import read_titles
 from pghalab.course.reading.selection import LESSONS_FOLDER
+from pghalab.course.reading.titles import read_titles
 from pghalab.course.steps import ReadStep
 from pghalab.course.yaml_lines import LessonError
 from pghalab.lab.host.files import UnusableFile

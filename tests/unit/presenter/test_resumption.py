@@ -11,6 +11,7 @@ from pghalab.presenter.presentation import CONTINUED
 from pghalab.presenter.saved_places import NAME, SavedPlace, SavedPlaces
 from pghalab.presenter.status import PresentationChanged
 from pghalab.session.session import Session
+from pghalab.session.state import SessionState
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.board import BashTerminal
 from tests.fake_lab.staged_lesson import LESSON, play_on
@@ -45,7 +46,7 @@ class Stage:
         folder = self.bench.folder.parent / "lessons"
         folder.mkdir(exist_ok=True)
         (folder / "01-staged.md").write_text(lesson.replace("credit:", "begins_with: nodes\ncredit:"))
-        session = Session("pgha", connect=self.bench.connect, lessons=folder)
+        session = Session(SessionState("pgha"), connect=self.bench.connect, lessons=folder)
         published = PublishedEvents(session)
         await session.open()
         await published.until(lambda: self.bench.opened)

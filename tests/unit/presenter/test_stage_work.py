@@ -11,6 +11,7 @@ from pghalab.presenter.playlist import only_reports
 from pghalab.presenter.status import describe_stage_work
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.session.session import Session
+from pghalab.session.state import SessionState
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.board import BashTerminal
 from tests.fake_lab.shop_lesson import SHOP, write_shop
@@ -40,7 +41,7 @@ def bench(tmp_path, lab, sources, monkeypatch):
 
 @asynccontextmanager
 async def presentation(bench, **options):
-    session = Session("pgha", connect=bench.connect, lessons=bench.folder.parent / "lessons")
+    session = Session(SessionState("pgha"), connect=bench.connect, lessons=bench.folder.parent / "lessons")
     published = PublishedEvents(session)
     await session.open()
     await published.until(lambda: bench.opened)

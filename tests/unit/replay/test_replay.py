@@ -21,6 +21,7 @@ from pghalab.replay.runner import RecordedRunner, recorded_backend
 from pghalab.screens.menu_entries import MENU_ENTRIES, start_entry
 from pghalab.session.events import CommandTyped, RunFinished
 from pghalab.session.session import Session
+from pghalab.session.state import SessionState
 from tests.fake_lab.board import FakeBoard
 from tests.fake_lab.recording import RECORDINGS
 from tests.unit.session.test_session import PublishedEvents
@@ -51,7 +52,7 @@ class Seat:
 @asynccontextmanager
 async def seated(recorded):
     position = PlaybackPosition(recorded)
-    session = Session("replay", connect=recorded_backend(position))
+    session = Session(SessionState("replay"), connect=recorded_backend(position))
     seat = Seat(session, position)
     await session.open()
     try:

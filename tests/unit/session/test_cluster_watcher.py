@@ -10,6 +10,7 @@ from pghalab.course.journal.reader import read_recent_events
 from pghalab.session.events import ClusterSeen, CourseRead
 from pghalab.session.repair import has_stopped
 from pghalab.session.session import Session
+from pghalab.session.state import SessionState
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.course import write_course
 from tests.fake_lab.sources import cluster_of_three
@@ -48,7 +49,7 @@ async def watched(tmp_path, lab, sources, monkeypatch):
     wired = Wired(lab, sources, monkeypatch)
     bench = Bench(tmp_path / "state", lab, sources, watches=True)
     write_course(tmp_path / "lessons", LEADS, SHOWN)
-    session = Session("pgha", connect=bench.connect, lessons=tmp_path / "lessons")
+    session = Session(SessionState("pgha"), connect=bench.connect, lessons=tmp_path / "lessons")
     published = PublishedEvents(session)
     await session.open()
     state = session.state

@@ -10,6 +10,7 @@ from pghalab.lab.types import CommandResult, Output
 from pghalab.session.events import StatesChanged
 from pghalab.session.repair import find_repair
 from pghalab.session.session import Session
+from pghalab.session.state import SessionState
 from tests.fake_lab.backend import Bench
 from tests.ui import views
 from tests.unit.session.shells.test_open_shells import ShellTester
@@ -157,7 +158,7 @@ async def learning(bench):
     lessons.mkdir()
     for number, name in enumerate(("one", "two"), 1):
         (lessons / f"0{number}-{name}.md").write_text(LESSON.replace("ID", name))
-    session = Session("pgha", connect=bench.connect, lessons=lessons)
+    session = Session(SessionState("pgha"), connect=bench.connect, lessons=lessons)
     await session.open()
     try:
         await until(lambda: bench.opened)

@@ -23,6 +23,7 @@ from pghalab.session.events import (
 )
 from pghalab.session.repair import has_stopped
 from pghalab.session.session import Session
+from pghalab.session.state import SessionState
 from pghalab.session.steps import step_watcher
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.course import write_course
@@ -55,7 +56,7 @@ class PublishedEvents:
 async def opened(bench, *steps, connect=None):
     lessons = bench.folder.parent / "lessons"
     write_course(lessons, *steps)
-    session = Session("pgha", connect=connect or bench.connect, lessons=lessons)
+    session = Session(SessionState("pgha"), connect=connect or bench.connect, lessons=lessons)
     published = PublishedEvents(session)
     await session.open()
     try:
@@ -313,7 +314,7 @@ async def test_trouble_is_published_until_it_ends(bench, monkeypatch):
     monkeypatch.setattr(session_module, "RETRY_SECONDS", 0.01)
     bench.lab.trouble = LabError("The state folder cannot be used.", todo="Mend it.", kind="state-folder")
     write_course(bench.folder.parent / "lessons", START)
-    session = Session("pgha", connect=bench.connect, lessons=bench.folder.parent / "lessons")
+    session = Session(SessionState("pgha"), connect=bench.connect, lessons=bench.folder.parent / "lessons")
     published = PublishedEvents(session)
     await session.open()
     await published.until(lambda: session.state.lab_error is not None)

@@ -15,6 +15,7 @@ from pghalab.course.journal.reader import read_recent_events
 from pghalab.lab.types import CommandResult, LabError, Output
 from pghalab.session.events import Bus, LabCommandFinished, Noticed, RunFinished, RunProgressed, SessionEvent
 from pghalab.session.session import Session
+from pghalab.session.state import SessionState
 from pghalab.session.steps import step_watcher
 from pghalab.session.steps.step_watcher import StepWatcher
 from pghalab.session.task_runner import Background
@@ -190,7 +191,7 @@ async def test_open_step_is_not_checked_while_a_step_runs(bench, monkeypatch):
 
 async def test_text_read_before_the_lab_is_open_counts(bench, tmp_path):
     write_course(tmp_path / "lessons", READ, START)
-    session = Session("pgha", connect=bench.connect, lessons=tmp_path / "lessons")
+    session = Session(SessionState("pgha"), connect=bench.connect, lessons=tmp_path / "lessons")
     await session.read_course()
     session.progress_actions.mark_read("read")
     session.progress_actions.open_step("start")

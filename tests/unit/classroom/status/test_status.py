@@ -15,6 +15,7 @@ from pghalab.lab.host import json_lines
 from pghalab.lab.types import CommandResult, LabError
 from pghalab.session.events import Noticed
 from pghalab.session.session import Session
+from pghalab.session.state import SessionState
 from tests.fake_lab.backend import Bench
 from tests.ui import views
 from tests.unit.session.test_session import READ, START, finished, opened
@@ -101,7 +102,7 @@ async def test_skipped_and_failed_steps_are_reported_until_they_are_done(bench):
 
 
 async def test_only_lessons_of_the_class_have_skipped_steps(bench):
-    session = Session("pgha", connect=bench.connect)
+    session = Session(SessionState("pgha"), connect=bench.connect)
     await session.open()
     try:
         await until(lambda: bench.opened)

@@ -8,6 +8,7 @@ from pghalab.course.models import hash_course
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.lab.types import CommandResult, LabError, Output
 from pghalab.session.session import Session
+from pghalab.session.state import SessionState
 from tests.fake_lab.backend import Bench, runner_on
 from tests.fake_lab.course import write_course
 from tests.unit.session.test_session import PublishedEvents, opened
@@ -81,7 +82,7 @@ async def test_versions_are_noted_before_the_first_step_and_once_they_are_known(
 async def test_new_step_state_and_lab_command_are_recorded(lab, sources, tmp_path):
     bench = Bench(tmp_path / "state", lab, sources)
     write_course(tmp_path / "lessons", SEEN)
-    session = Session("pgha", connect=bench.connect, lessons=tmp_path / "lessons")
+    session = Session(SessionState("pgha"), connect=bench.connect, lessons=tmp_path / "lessons")
     published = PublishedEvents(session)
     await session.open()
     lab.nodes["pgha1"].processes["etcd"] = "postgres"

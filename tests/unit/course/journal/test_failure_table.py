@@ -8,6 +8,7 @@ from pghalab.course.journal.handout import to_handout
 from pghalab.course.recording import SHIPPED, read_recording
 from pghalab.lab.types import CommandResult
 from pghalab.session.session import Session
+from pghalab.session.state import SessionState
 from tests.fake_lab.backend import Bench
 from tests.unit.journal_entries import COURSE, ran, select
 from tests.waiting import until
@@ -72,7 +73,7 @@ def test_recorded_course_measures_every_failure():
 
 async def test_console_counts_only_steps_that_are_done(tmp_path, lab, sources):
     bench = Bench(tmp_path / "state", lab, sources)
-    session = Session("pgha", connect=bench.connect)
+    session = Session(SessionState("pgha"), connect=bench.connect)
     await session.open()
     try:
         await until(lambda: session.state.backend is not None and not session.state.opening)

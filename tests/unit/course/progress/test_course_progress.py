@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pghalab.cluster.models import ClusterEvent
-from pghalab.course.events import StepState
+from pghalab.course.models import StepState
 from pghalab.course.progress.course_progress import describe_place, lesson_state, next_step, summary
 from pghalab.course.reading.loader import load_course
 from tests.shipped import shipped_course

@@ -1,8 +1,10 @@
 import os
+from dataclasses import replace
 
 import pytest
 
-from pghalab.course.reading.loader import MAX_LESSONS, load_course, read_titles
+from pghalab.course.reading.loader import load_course
+from pghalab.course.reading.titles import MAX_LESSONS, read_titles
 from pghalab.course.steps import QuestionStep, ReadStep
 from tests.shipped import shipped_course
 
@@ -320,6 +322,13 @@ def test_titles_match_the_course():
     listed = [(one.id, one.number, one.title, one.minutes, one.optional) for one in read_titles().lessons]
     read = [(one.id, one.number, one.title, one.minutes, one.optional) for one in shipped_course().lessons]
     assert listed == read and len(listed) >= 17
+
+
+def test_first_screen_has_the_routes_of_the_course():
+    routes = shipped_course().definition.routes
+    assert routes
+    expected = [(name, replace(route, night="")) for name, route in routes.items()]
+    assert list(read_titles().definition.routes.items()) == expected
 
 
 def test_titles_come_from_the_front_matter(tmp_path):

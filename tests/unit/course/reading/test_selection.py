@@ -15,7 +15,7 @@ from pghalab.course.places import find_place
 from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.file_watch import FileWatch
 from pghalab.course.reading.lint import lint
-from pghalab.course.reading.loader import LESSONS_FOLDER, load_course, load_nights, read_titles
+from pghalab.course.reading.loader import LESSONS_FOLDER, load_course, load_nights
 from pghalab.course.reading.selection import (
     VARIABLE,
     find_chosen_course,
@@ -25,6 +25,7 @@ from pghalab.course.reading.selection import (
     use_course,
     use_recorded_course,
 )
+from pghalab.course.reading.titles import read_titles
 from pghalab.lab.types import LabError
 
 DEFINITION = """id: acme

@@ -18,6 +18,7 @@ from pghalab.session.events import (
     ShellOpened,
 )
 from pghalab.session.session import Session
+from pghalab.session.state import SessionState
 from pghalab.terminal import Terminal
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.sources import cluster_of_three
@@ -162,7 +163,7 @@ async def test_shell_that_cannot_open_has_a_reason(bench):
         shell = tester.session.shells.open("pgha1", "root", (80, 24), tester.draw)
         await tester.published.until(lambda: shell.state == "closed")
         assert tester.shell_events() == [ShellClosed(1, "pgha1", "root", None, "pgha1: it does not answer.")]
-    closed = Session("pgha", connect=bench.connect)
+    closed = Session(SessionState("pgha"), connect=bench.connect)
     with pytest.raises(LabError, match="not open yet"):
         closed.shells.open("pgha1", "root", (80, 24), tester.draw)
 

@@ -8,6 +8,7 @@ import pytest
 from pghalab.course.progress.exercises import get_solved
 from pghalab.lab.types import CommandResult
 from pghalab.session.session import Session
+from pghalab.session.state import SessionState
 from pghalab.session.steps.retake import offer_retakes
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.course import write_course
@@ -50,7 +51,9 @@ def bench(tmp_path, lab, sources):
 @asynccontextmanager
 async def finished_lesson(bench, *, end=True):
     """Open a session in which pghalab has run the lesson, apart from its first exercise."""
-    session = Session("pgha", connect=bench.connect, lessons=write_lesson(bench.folder.parent / "lessons", end=end))
+    session = Session(
+        SessionState("pgha"), connect=bench.connect, lessons=write_lesson(bench.folder.parent / "lessons", end=end)
+    )
     published = PublishedEvents(session)
     await session.open()
     try:

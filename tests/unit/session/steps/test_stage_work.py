@@ -7,6 +7,7 @@ import pytest
 
 from pghalab.lab.types import LabError
 from pghalab.session.session import Session
+from pghalab.session.state import SessionState
 from pghalab.session.steps.stage_work import ENTER_PAUSE_SECONDS, StageWork
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.shop_lesson import SHOP, write_shop
@@ -50,7 +51,7 @@ def bench(tmp_path, lab, sources):
 async def opened(bench, lesson=SHOP):
     lessons = write_shop(bench.folder.parent / "lessons", lesson)
     (lessons / "02-next.md").write_text(NEXT)
-    session = Session("pgha", connect=bench.connect, lessons=lessons)
+    session = Session(SessionState("pgha"), connect=bench.connect, lessons=lessons)
     await session.open()
     try:
         await until(lambda: bench.opened)
