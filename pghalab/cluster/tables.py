@@ -139,14 +139,22 @@ def state_cell(name: str) -> Cell:
     return Cell(name, tone, mark)
 
 
+_SEPARATOR = Cell(" · ")
+
+
 def join_cells(parts: Sequence[Cell]) -> Line:
     """Join cells with a dot between them."""
     line: list[Cell] = []
     for part in parts:
         if line:
-            line.append(Cell(" · "))
+            line.append(_SEPARATOR)
         line.append(part)
     return tuple(line)
+
+
+def list_statements(line: Line) -> list[Cell]:
+    """Return the cells that `join_cells` has joined."""
+    return [cell for cell in line if cell != _SEPARATOR]
 
 
 def measure_line(line: Line) -> int:
@@ -159,8 +167,7 @@ def fit_line(line: Line, width: int) -> Line:
 
     Good news is left out first, then warnings, then problems. Bold statements are the last to go, from the end.
     """
-    # Every second cell is a dot.
-    parts = list(line[::2])
+    parts = list_statements(line)
     for cell in sorted(reversed(parts), key=_rank_importance):
         if len(parts) > 1 and measure_line(join_cells(parts)) > width:
             parts.remove(cell)

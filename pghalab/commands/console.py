@@ -66,7 +66,7 @@ def console(
         state = app.session.state
         demo = ""
         # A night is always presented from its alert.
-        if app.unfinished_lessons and state.course is not None and lab != advice.NIGHT_LAB:
+        if app.unfinished_lessons and lab != advice.NIGHT_LAB:
             demo = format_demo_command(state.course, app.unfinished_lessons, demo_options)
         out.say(describe_leaving(state.cluster, demo))
     return status

@@ -45,7 +45,6 @@ def demo(arguments: argparse.Namespace) -> int:
 
     def present(app: PresentingApp) -> None:
         course = app.session.state.course
-        assert course is not None
         playlist = create_playlist(course, arguments.lessons)
         app.present(
             playlist,

@@ -129,7 +129,6 @@ def _present(course: Course, night: Night) -> int:
 
     def present(app: PresentingApp) -> None:
         course = app.session.state.course
-        assert course is not None
         app.present(Playlist(course, (night.lesson,)), start=night.begin, alone=True)
 
     require_terminal()

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.render import build_headline
-from pghalab.cluster.tables import Cell, Line
+from pghalab.cluster.tables import Line
 from pghalab.course.estimates import Prediction, find_repeated_estimate, list_predictions
 from pghalab.course.failures import MeasuredFailure, list_failures
 from pghalab.course.figures import Figures
@@ -368,11 +368,6 @@ class SessionState:
     def values(self) -> Mapping[str, str]:
         """The values that steps have kept, by name."""
         return {} if self.backend is None else self.backend.runner.values
-
-
-def list_statements(headline: Line) -> list[Cell]:
-    """Return the statements of a headline, without the separators between them."""
-    return [cell for cell in headline if cell != Cell(" · ")]
 
 
 def describe_typed_completion(who: str, at: float) -> str:

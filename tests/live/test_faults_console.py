@@ -137,7 +137,7 @@ async def test_engine_and_commands_that_fail_leave_the_console_alive(gate, setti
     app = PghalabApp(settings.name, lessons=lessons)
     async with app.run_test(size=(120, 40)):
         await until(lambda: app.session.state.backend is not None and app.session.state.lab_error is None, 60)
-        assert app.session.state.course is not None and app.session.state.course.problems == ()
+        assert app.session.state.is_course_loaded and app.session.state.course.problems == ()
         await _engine_dies_while_building(app, gate, engine, tmp_path, monkeypatch)
         await _engine_dies_while_deploying(app, gate, engine, settings)
         await _engine_is_gone_while_a_command_runs(app, gate)

@@ -43,7 +43,7 @@ async def test_console_opens_and_reports_damaged_files(folder: Path, tmp_path: P
         said = "\n".join(app.session.state.notices)
         assert "05-names.md" in said and "settings.json" in said and "progress" in said
         await until(pilot, lambda: "05-names.md" in str(app.screen.query_one("#notices", Static).content))
-        assert app.session.state.course is not None
+        assert app.session.state.is_course_loaded
         assert len(app.session.state.course.lessons) == len(shipped_course().lessons) - 1
         first = app.session.state.course.lessons[0].steps[0].id
         app.session.progress_actions.mark_read(first)

@@ -124,7 +124,7 @@ def _check_places(course: Course) -> Iterator[Problem]:
     steps = find_measuring_steps(course)
     for failure in definition.failures:
         if failure not in steps or not re.search("longest gap|lost rows", steps[failure].expect):
-            message = f"`failures`: `{failure.measured_by}` is no step that prints the lines of `writer report`"
+            message = f"`failures`: `{failure.measured_by}` is not a step that prints the lines of `writer report`"
             yield Problem(definition.path, definition.lines.get("failures", 1), message)
     step_ids = {step.id for lesson in course.lessons for step in lesson.steps}
     for recipe, recipe_steps in definition.recipes.items():

@@ -13,7 +13,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 from pghalab.cluster.models import ClusterState
-from pghalab.cluster.tables import format_cell, join_cells
+from pghalab.cluster.tables import format_cell, join_cells, list_statements
 from pghalab.codec import from_json, to_json
 from pghalab.course.models import Step
 from pghalab.course.steps import is_page
@@ -39,7 +39,6 @@ from pghalab.session.events import (
     VotesCounted,
 )
 from pghalab.session.live_run import hides_solution
-from pghalab.session.state import list_statements
 from pghalab.session.steps.step_command import StepCommand
 
 if TYPE_CHECKING:

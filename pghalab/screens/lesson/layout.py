@@ -9,9 +9,9 @@ from textual.screen import Screen
 from textual.widget import Widget
 from textual.widgets import OptionList, Static
 
-from pghalab.cluster.tables import Cell, Line, join_cells
+from pghalab.cluster.tables import Cell, Line, join_cells, list_statements
 from pghalab.session.repair import find_repair
-from pghalab.session.state import SessionState, list_statements
+from pghalab.session.state import SessionState
 from pghalab.theme import WARN
 from pghalab.widgets.banner import describe_problem, describe_way_back, offer_build
 from pghalab.widgets.cluster_map import MapStrip

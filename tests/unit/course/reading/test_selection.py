@@ -159,7 +159,7 @@ def test_route_ends_with_a_night_of_its_own_course(tmp_path, night):
 def test_failure_needs_a_step_that_measures_it(tmp_path, step):
     failures = f"failures:\n  Crash: {{measured_by: {step}, setting: ttl}}\n"
     (problem,) = lint(load_course(write_folder(tmp_path, DEFINITION + failures)))
-    assert problem.message == f"`failures`: `{step}` is no step that prints the lines of `writer report`"
+    assert problem.message == f"`failures`: `{step}` is not a step that prints the lines of `writer report`"
 
 
 @pytest.mark.parametrize("name", ["nowhere", "rules"])
