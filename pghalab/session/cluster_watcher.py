@@ -30,7 +30,7 @@ class ClusterWatcher:
 
     async def run(self, backend: Backend) -> None:
         """Watch until cancelled; earlier events come from the journal."""
-        # Imported here because the first screen does not need it.
+        # Imported here, so that the lessons open sooner.
         from pghalab.course.journal.reader import read_recent_events
 
         state = self._state

@@ -79,7 +79,7 @@ def compare_output(runner: Runner, run: LiveRun, cluster: ClusterState) -> Compa
 
     None if the command did not finish, or the step expects no output.
     """
-    # Imported here because the first screen does not need it.
+    # Imported here, so that the lessons open sooner.
     from pghalab.course.output_diff.compare import compare_step
 
     if run.how != "exited":
@@ -354,7 +354,7 @@ class TaskRunner:
         return f"{self.lab_command}: {outcome} after {result.seconds:.1f} s", True
 
     async def _run_lab_command(self, backend: Backend, command: LabCommand) -> None:
-        # Imported here because the first screen does not need it.
+        # Imported here, so that the lessons open sooner.
         from pghalab.course.journal.journal import VerbRan
 
         updates = _Throttle(lambda: self._state.bus.publish(LabCommandProgressed()))

@@ -148,7 +148,7 @@ class Journal:
 
     def record_comparison(self, step_id: str, comparison: Comparison) -> None:
         """Add the comparison of a step's output with the expected one."""
-        # Imported here because the first screen does not need it.
+        # Imported here, so that the lessons open sooner.
         from pghalab.course.output_diff.compare import describe_differences
 
         misfits = tuple(describe_differences(comparison))[:MAX_MISFITS]

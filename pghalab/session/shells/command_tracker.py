@@ -358,7 +358,7 @@ class CommandTracker:
         command = self.misplaced_commands.get(step_id)
         if command is None or state.is_done(step_id):
             return ()
-        # Imported here because the first screen does not need it.
+        # Imported here, so that the lessons open sooner.
         from pghalab.course.diagnostics import Diagnosis
 
         target = command.step_target or state.get_target(state.course.step(step_id))
@@ -371,7 +371,7 @@ class CommandTracker:
         return () if last is None else self._find_mistakes(step_id, last)
 
     def _find_mistakes(self, step_id: str, command: ShellCommand) -> tuple[Diagnosis, ...]:
-        # Imported here because the first screen does not need it.
+        # Imported here, so that the lessons open sooner.
         from pghalab.course.diagnostics.typed_commands import find_in_output
 
         if self.misplaced_commands.get(step_id) is command:

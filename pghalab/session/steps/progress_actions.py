@@ -172,7 +172,7 @@ class ProgressActions:
         right = isinstance(question, QuestionStep) and question.right == choice and not hidden
 
         def save(runner: Runner) -> None:
-            # Imported here because the first screen does not need it.
+            # Imported here, so that the lessons open sooner.
             from pghalab.course.journal.journal import Answered
 
             record = runner.progress.record(step_id)

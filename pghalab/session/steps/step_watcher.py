@@ -130,7 +130,7 @@ class StepWatcher:
         return step_id == self._state.shown and _can_recheck(self._state.course.step(step_id))
 
     def _is_undecided(self, backend: Backend, step_id: str) -> bool:
-        # Imported here because the first screen does not need it.
+        # Imported here, so that the lessons open sooner.
         from pghalab.course.running.evaluator import is_node_slow
 
         state = self._state
@@ -203,7 +203,7 @@ class StepWatcher:
 
     async def _find_obstacle(self, backend: Backend, lesson: Lesson) -> str:
         """Return why a lesson cannot begin yet; empty if it can, or if it has begun."""
-        # Imported here because the first screen does not need it.
+        # Imported here, so that the lessons open sooner.
         from pghalab.course.running.preparation import find_condition
 
         await backend.runner.identity.check_removed()

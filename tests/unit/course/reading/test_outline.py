@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from pghalab.course.answers.pages import format_page
-from pghalab.course.reading import loader, outline
+from pghalab.course.reading import outline, titles
 from tests.shipped import shipped_course
 
 
@@ -20,8 +20,8 @@ def test_answers_and_their_pages_are_those_of_the_course():
 
 @pytest.mark.parametrize("pattern", ["course.yaml", "answers/reinit.md", "09-*.md"])
 def test_damaged_course_has_no_outline(tmp_path, monkeypatch, pattern):
-    folder = shutil.copytree(loader.LESSONS_FOLDER, tmp_path / "lessons")
-    monkeypatch.setattr(loader, "LESSONS_FOLDER", folder)
+    folder = shutil.copytree(titles.LESSONS_FOLDER, tmp_path / "lessons")
+    monkeypatch.setattr(titles, "LESSONS_FOLDER", folder)
     monkeypatch.setattr(outline, "LESSONS_FOLDER", folder)
     assert outline.load_outline() is not None
     (path,) = folder.glob(pattern)
