@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final, Generic, Literal, TypeVar, get_args
 
+from pghalab.lab.settings import DATA_NODES
 from pghalab.lab.types import ContainerState, LinkState
 
 T = TypeVar("T")
@@ -24,8 +25,6 @@ EventKind = Literal["leader", "member", "etcd", "quorum", "timeline", "node", "c
 Severity = Literal["critical", "warning", "notice"]
 Answer = Literal["yes", "no", "unknown"]
 
-DATA_NODES: Final = 3
-"""The number of nodes, counted from the first, that run PostgreSQL and Patroni, unless a course has another."""
 ALARMS: Final = ("NOSPACE", "CORRUPT")
 """The alarms of etcd (`etcdctl alarm list`)."""
 NOT_SYNCHRONOUS: Final = "is not a synchronous standby"

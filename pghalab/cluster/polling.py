@@ -10,7 +10,8 @@ from collections.abc import Container as ContainerOf
 from typing import Final, Literal, get_args
 
 from pghalab.cluster.http import NoAnswer, NodeUnreachable, ServiceNotRunning
-from pghalab.cluster.models import DATA_NODES, Service
+from pghalab.cluster.models import Service
+from pghalab.lab.settings import DATA_NODES
 from pghalab.lab.types import LabError, Node
 
 log = logging.getLogger(__name__)

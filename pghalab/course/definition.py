@@ -8,12 +8,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Final
 
-from pghalab.cluster.models import DATA_NODES
 from pghalab.course.known_names import suggest
 from pghalab.course.templating import LabNames, replace_node_names
 from pghalab.course.yaml_lines import LessonError, LocatedMapping, YamlError, normalize_spaces, parse_yaml
 from pghalab.lab.host.files import read_text
-from pghalab.lab.settings import DEFAULT_NODES, MAX_NODES, NODE_PREFIX
+from pghalab.lab.settings import DATA_NODES, DEFAULT_NODES, MAX_NODES, NODE_PREFIX
 
 FILE_NAME: Final = "course.yaml"
 _FILE_NAMES: Final = (FILE_NAME, "course.yml")

@@ -11,9 +11,9 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from datetime import UTC, datetime
 from typing import Any
 
-from pghalab.cluster.models import DATA_NODES
 from pghalab.failures import DRILL_FAILURES, build_undo_script
 from pghalab.image.node_programs.paths import PGDATA
+from pghalab.lab.settings import DATA_NODES
 from pghalab.lab.types import Lab, LabError, Node, User
 from pghalab.text import clean, one_line
 

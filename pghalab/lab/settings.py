@@ -17,6 +17,8 @@ from pghalab.lab.types import LabError
 
 DEFAULT_IMAGE = "pghalab-pg17:latest"
 DEFAULT_SUBNET = "192.168.50"
+DATA_NODES = 3
+"""The number of nodes, counted from the first, that run PostgreSQL and Patroni, unless a course has another."""
 DEFAULT_NODES = 5
 MAX_NODES = 50
 MAX_FILE_BYTES = 100_000

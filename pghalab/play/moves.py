@@ -6,9 +6,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final, Literal
 
-from pghalab.cluster.models import DATA_NODES, ClusterState, NodeHealth
+from pghalab.cluster.models import ClusterState, NodeHealth
 from pghalab.cluster.story.reasons import is_patroni_down
 from pghalab.failures import FAILURES, Failure, build_undo_script, list_undo_commands
+from pghalab.lab.settings import DATA_NODES
 from pghalab.lab.types import Lab
 from pghalab.play.nodes import get_client, list_servers, run_command
 from pghalab.play.observation import find_leader, list_replicas

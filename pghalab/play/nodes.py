@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pghalab.cluster.models import DATA_NODES
+from pghalab.lab.settings import DATA_NODES
 from pghalab.lab.types import Lab, LabError, Node, User
 from pghalab.text import one_line
 

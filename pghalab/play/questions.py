@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import Final, Literal
 
-from pghalab.cluster.models import DATA_NODES, ClusterState
+from pghalab.cluster.models import ClusterState
+from pghalab.lab.settings import DATA_NODES
 from pghalab.lab.types import LabError
 from pghalab.play.moves import BRING_BACK, Move
 from pghalab.play.observation import find_leader, list_replicas

@@ -6,7 +6,6 @@ import time
 from typing import Literal
 
 from pghalab.cluster.models import (
-    DATA_NODES,
     Access,
     ClusterEvent,
     Etcd,
@@ -22,6 +21,7 @@ from pghalab.cluster.models import (
     Writes,
 )
 from pghalab.cluster.writers import parse_statuses
+from pghalab.lab.settings import DATA_NODES
 from tests.fake_lab.recording import RECORDINGS
 from tests.fake_lab.updates import Update
 

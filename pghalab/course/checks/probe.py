@@ -13,16 +13,10 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any, TypeVar, cast
 
-from pghalab.cluster.models import (
-    DATA_NODES,
-    EtcdEndpoint,
-    EtcdMember,
-    EtcdView,
-    build_etcd_view,
-    select_own_cluster,
-)
+from pghalab.cluster.models import EtcdEndpoint, EtcdMember, EtcdView, build_etcd_view, select_own_cluster
 from pghalab.cluster.patroni import PREFIX
 from pghalab.course.checks.sources import ProbeSources
+from pghalab.lab.settings import DATA_NODES
 from pghalab.lab.speed import MAX_LIMIT_FACTOR, Deadline, SpeedMeter
 from pghalab.lab.types import Container, ErrorKind, Lab, LabError, Node, User
 
