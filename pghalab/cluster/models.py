@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
@@ -29,8 +28,6 @@ ALARMS: Final = ("NOSPACE", "CORRUPT")
 """The alarms of etcd (`etcdctl alarm list`)."""
 NOT_SYNCHRONOUS: Final = "is not a synchronous standby"
 """A value of `PatroniMember.failover_obstacle`."""
-TOKEN: Final = "pgha-token"
-"""The token of the course's etcd cluster, as written by etcdSetup.sh."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -477,15 +474,6 @@ Change = Source | ClusterEvent | None
 """The source that was polled, or the event that was detected; None if only another moment or a pause is shown."""
 Publish = Callable[[ClusterState, Change], None]
 """Receives the state of the cluster after each change."""
-
-
-def compute_member_id(peer_url: str, token: str) -> str:
-    """Return the id of a founding member, hexadecimal, which etcd derives from the peer URL and the cluster's token.
-
-    Source: `computeMemberId` in etcd's server/etcdserver/api/membership/member.go.
-    """
-    digest = hashlib.sha1(f"{peer_url}{token}".encode(), usedforsecurity=False).digest()
-    return f"{int.from_bytes(digest[:8]):x}"
 
 
 def find_largest_cluster(endpoints: Iterable[EtcdEndpoint]) -> str | None:

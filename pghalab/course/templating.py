@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any, Literal
 
 from pghalab.advice import add_lab_option
-from pghalab.cluster.models import TOKEN, compute_member_id
+from pghalab.cluster.etcd_ids import TOKEN, compute_member_id
 from pghalab.lab.types import LabError
 from pghalab.text import map_texts
 

@@ -15,7 +15,8 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
-from pghalab.cluster.models import TOKEN, EtcdEndpoint, EtcdMember, compute_member_id
+from pghalab.cluster.etcd_ids import TOKEN, compute_member_id
+from pghalab.cluster.models import EtcdEndpoint, EtcdMember
 from pghalab.course.checks.sources import ProbeSources
 from pghalab.course.journal import Journal
 from pghalab.course.progress.progress import Progress

@@ -55,6 +55,10 @@ def test_console_imports_nothing_before_it_stops_the_garbage_collection():
     assert not {"asyncio", "pghalab.course", "pghalab.session"} & loaded("import pghalab.commands.console")
 
 
+def test_ask_imports_no_models_of_the_cluster():
+    assert "pghalab.cluster.models" not in loaded("import pghalab.commands.ask")
+
+
 def test_lint_imports_neither_the_journal_nor_lab_access():
     assert not {"pghalab.course.journal", "pghalab.lab.docker", "pghalab.lab.ssh"} & loaded(
         "import pghalab.commands.lint"

@@ -9,7 +9,8 @@ from typing import Any, Literal
 from urllib.parse import urlsplit
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR
-from pghalab.cluster.models import TOKEN, EtcdEndpoint, compute_member_id, find_largest_cluster
+from pghalab.cluster.etcd_ids import TOKEN, compute_member_id
+from pghalab.cluster.models import EtcdEndpoint, find_largest_cluster
 from pghalab.cluster.tables import format_size
 from pghalab.course.checks.base import (
     COUNT,

@@ -1,7 +1,7 @@
 import pytest
 
 from pghalab import cli
-from pghalab.cluster.models import compute_member_id
+from pghalab.cluster.etcd_ids import compute_member_id
 from pghalab.course.authoring import output_recorder
 from pghalab.course.events import CommandStarted, StepEnded
 from pghalab.course.journal import Journal
