@@ -10,7 +10,7 @@ from pghalab.lab.types import CommandResult, CommandStream, HowEnded, LabError, 
 
 MAX_BUFFERED_CHUNKS = 256
 """Chunks of output that are buffered for each node until its turn; after that, its command has to wait."""
-_HOW: tuple[HowEnded, ...] = ("lost", "timeout", "stopped")
+_ABNORMAL_ENDS: tuple[HowEnded, ...] = ("lost", "timeout", "stopped")
 """Results other than an exit, the most severe first."""
 
 _Piece = Output | CommandResult | Exception
@@ -80,7 +80,7 @@ def _describe_failure(result: CommandResult) -> str:
 
 def _combine_results(results: Sequence[CommandResult]) -> CommandResult:
     seconds = max((result.seconds for result in results), default=0.0)
-    for how in _HOW:
+    for how in _ABNORMAL_ENDS:
         if any(result.how == how for result in results):
             return CommandResult(how, None, seconds)
     exit_status = next((result.exit_status for result in results if result.exit_status), 0)

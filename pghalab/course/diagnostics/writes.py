@@ -58,9 +58,10 @@ async def read_only_default(context: DiagnosisContext) -> Sequence[Symptom]:
     if not sources:
         command = f"{EDIT_CONFIG} --force --pg default_transaction_read_only=null"
         return [Symptom((leader.name,), "the configuration", command)]
-    reset = f"-c 'set default_transaction_read_only = off' -c '{sources[0][0]} RESET default_transaction_read_only'"
+    (statement,) = sources[0]
+    reset = f"-c 'set default_transaction_read_only = off' -c '{statement} RESET default_transaction_read_only'"
     command = f"Run this as postgres on {leader.name}: psql {reset} -c 'select pg_reload_conf()'"
-    return [Symptom((leader.name,), sources[0][0], command)]
+    return [Symptom((leader.name,), statement, command)]
 
 
 async def standby_missing(context: DiagnosisContext) -> Sequence[Symptom]:

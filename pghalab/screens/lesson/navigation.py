@@ -42,8 +42,9 @@ class Navigator(LessonController):
         if (place := self._session.state.find_way_back(self._step.id)) is None:
             self._screen.show_notice("You are already in your current lesson.")
             return
-        self._session.progress_actions.set_place(place[1].id)
-        self._screen.go_to(place[1].id)
+        _, step = place
+        self._session.progress_actions.set_place(step.id)
+        self._screen.go_to(step.id)
         self._screen.focus_manager.minimize_and_show("lesson")
 
     def go_on(self) -> None:

@@ -108,10 +108,12 @@ class ProgressActions:
         state.route = route
         if not route or (place := state.next_step()) is None:
             return
-        if place[0] not in state.course.find_route(route):
+        lesson, _ = place
+        if lesson not in state.course.find_route(route):
             todo = next_step(state.course, state.steps, "", state.skipped, route)
             if todo is not None:
-                self.set_place(todo[1].id)
+                _, step = todo
+                self.set_place(step.id)
 
     def mark_read(self, step_id: str) -> None:
         """Mark a step as read."""
