@@ -437,6 +437,8 @@ class Monitor:
         writes = {name: self._roles.answers.writes(name) for name in self._names}
         if writes != self._writes:
             self._writes = writes
+            # A server can fail before any poll has seen a new writer's connection.
+            self._writers.check_now()
             # The disk of a new primary was not checked yet.
             if primaries := list(filter(self._is_primary, self._names)):
                 self._data_poller.refresh(*primaries)

@@ -173,6 +173,20 @@ async def test_monitor_follows_a_writer_that_connects_to_postgresql(monkeypatch)
         )
 
 
+async def test_monitor_follows_a_writer_whose_server_dies_between_two_polls(monkeypatch):
+    monkeypatch.setattr(writers, "CHECK_AGAIN_AFTER_SECONDS", 0.0)
+    monitored = MonitoredLab(monkeypatch, count=5)
+    monitored.postgres["pgha1"] = postgres.ServerRole(True, "7")
+    statuses = []
+    monitored.lab.nodes["pgha4"].script = lambda *_: [*statuses, CommandResult("exited", 0, 0.0)]
+    async with monitored.watched():
+        await monitored.until(lambda: monitored.logins > 5)
+        assert monitored.last("writes") is None
+        statuses.append(Output("stdout", CHECKS[0] + "\n\n"))
+        del monitored.postgres["pgha1"]
+        await monitored.until(lambda: monitored.last("writes") is not None)
+
+
 async def test_status_shows_the_writers():
     lab = FakeLab(5)
     assert (await fetch_writers(lab.nodes, 3)).value == ()
