@@ -24,6 +24,8 @@ from tests.recorders.labs import Labs, RecordingFailed, run_pghalab
 LABS = 3
 """Labs at the same time. More would lengthen the outages that the lessons measure on two cores."""
 ATTEMPTS = 3
+READING_SECONDS = 16
+"""A learner reads the next page once the shop is open, so the map shows orders before each failure."""
 IMAGE = "pghalab-pg17:recorded"
 """A tag of its own, so that a build without the cache does not replace the user's image."""
 
@@ -119,10 +121,8 @@ class LessonRecorder:
         # The recording shows the quiet cluster before and after the lesson, too.
         await asyncio.sleep(SETTLE_SECONDS)
         started = time.monotonic()
-        reports = []
-        await reporting.run_steps(runner, lesson.steps, reporting.SilentReporter(), reports)
-        if failure := describe_failure(reports):
-            raise RecordingFailed(failure)
+        for step in lesson.steps:
+            await run_step(runner, step)
         seconds = time.monotonic() - started
         await asyncio.sleep(SETTLE_SECONDS)
         path = get_path(self._folder, lesson)
@@ -144,6 +144,15 @@ async def prepare(runner, lesson):
         if await reporting.prepare(runner, lesson.id, reporting.SilentReporter(), reports, lines.append):
             return
     raise RecordingFailed(f"cannot prepare the lab {runner.lab.name}: {describe_failure(reports) or lines[-1]}")
+
+
+async def run_step(runner, step):
+    """Run a step of a prepared lesson; raises RecordingFailed."""
+    report = await reporting.run_step(runner, step, reporting.SilentReporter())
+    if not report.ok:
+        raise RecordingFailed(describe_failure([report]))
+    if step.kind.stage_work and "writer start" in step.kind.target.command:
+        await asyncio.sleep(READING_SECONDS)
 
 
 def describe_failure(reports):

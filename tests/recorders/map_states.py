@@ -27,10 +27,8 @@ def shop(cluster):
 
 def is_writing_without_loss(cluster):
     """When a step begins, the writer of an earlier failure may still be running, with that failure's lost rows."""
-    writers = cluster.writes.value or ()
-    if any(writer.lost or is_down(writer) for writer in writers):
-        return False
-    return is_streaming(cluster) and any(writer.runs and any(writer.per_second) for writer in writers)
+    has_loss = any(writer.lost for writer in cluster.writes.value or ())
+    return shop(cluster) == "writes" and is_streaming(cluster) and not has_loss
 
 
 def is_frozen_leader(cluster, row):

@@ -61,6 +61,13 @@ def test_shipped_recording_matches_the_lessons(shipped):
     assert faults == {}, f'Record these lessons again: make record ARGS="course {" ".join(faults)}"'
 
 
+def test_first_failure_is_recorded_with_its_shop_and_its_story(shipped):
+    kill = shipped.steps["first-kill"]
+    (shop,) = shipped.timeline.at((kill.at + kill.ended) / 2).writes.value
+    assert shop.per_second[0] > 0 and shop.per_second[-1] == 0
+    assert any(event.kind == "decision" and kill.at < event.at < kill.ended for event in shipped.timeline.events)
+
+
 def test_shipped_recording_has_the_whole_cluster_history(shipped):
     timeline = shipped.timeline
     begin = timeline.at(timeline.moments[0])
