@@ -62,8 +62,8 @@ def measure_participants(folder):
     with bench_lab(folder) as instructor_lab:
         seconds, consoles = classroom.measure_class(instructor_lab)
     yield "lab of a class, for each", seconds, "s", 45, ""
-    slowest = max(consoles.opening_seconds) * 1000
-    yield "opening a shell in a browser", slowest, "ms", None, f"the slowest of {classroom.PLACES} at once"
+    slowest = max(consoles.opening_seconds)
+    yield "opening a shell in a browser", slowest, "s", None, f"the slowest of {classroom.PLACES} at once"
     percentile, details = summarize_keys(consoles.key_seconds)
     details += f", {classroom.PLACES} participants in Chromium"
     yield "key to display in a browser, 99th pct.", percentile, "ms", 150, details
