@@ -25,9 +25,9 @@ from tests.terminal import Terminal
 from tests.waiting import until
 
 IDLE_SECONDS = 60
-KEYS_PER_ROUND = 250
+KEYS_PER_ROUND = 125
 """They fit into the time limit of the step whose command prints."""
-KEY_ROUNDS = 4
+KEY_ROUNDS = 8
 """Of 1,000 keys, ten are slower than the 99th percentile, so a single one does not decide it."""
 APP = Path(sys.modules[PghalabApp.__module__].__file__).parent
 BARE_APP = """

@@ -12,7 +12,8 @@ from tests.bench.lab import bench_lab
 from tests.play_lab import SHOP_IS_RUNNING, build_command
 from tests.terminal import Terminal
 
-ROUNDS = 3
+ROUNDS = 5
+"""The engine needs three to six seconds to recreate the nodes, so two slow rounds must not decide the median."""
 MAX_START_SECONDS = 600
 MAX_RATIO = 1.5
 
