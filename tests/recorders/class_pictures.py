@@ -103,7 +103,8 @@ async def take_participant(lab):
             await page.get_by_label("Your name").fill("Team Oslo")
             await page.get_by_role("button", name="Join").click()
             await shown.until_shown(shipped_course().step(KILL).title, MAX_WAIT_SECONDS)
-            await shown.until(lambda: "rows/s" in shown.text and shown.text.count("streaming") >= 2, MAX_WAIT_SECONDS)
+            # The map draws an arrow only once both of its ends have answered.
+            await shown.until(lambda: "rows/s" in shown.text and shown.text.count("▲") == 2, MAX_WAIT_SECONDS)
             picture = await page.screenshot()
     finally:
         await service.stop()
