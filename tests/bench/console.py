@@ -206,7 +206,7 @@ async def measure_story(lab, switchovers=3):
     return list(latencies_by_event.values())
 
 
-async def measure_leader(lab, changes=5):
+async def measure_leader(lab, changes=30):
     """Seconds from each change of the leader key until the map shows it. Patroni does not run afterwards."""
     latencies = []
     async with open_console(lab.name, (200, 50)) as (app, _):
