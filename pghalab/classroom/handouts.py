@@ -48,7 +48,7 @@ def _read_work(lab: str) -> JournalExport:
     settings = load_settings(lab, read_only=True)
     export = select_entries(
         lab,
-        LabNames(settings.prefix, settings.subnet, settings.auth_method, settings.network),
+        LabNames.from_lab(settings),
         load_course(),
         Journal(lab_folder(lab) / "journal", read_only=True),
         settings.password,

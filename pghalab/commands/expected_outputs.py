@@ -43,7 +43,7 @@ def _read_last_outputs(lab: str, course: Course, *, to_write: bool = False) -> l
     Outputs `to_write` into lessons need a lab whose names are as long as theirs.
     """
     settings = load_settings(lab, read_only=True)
-    names = LabNames(settings.prefix, settings.subnet, settings.auth_method)
+    names = LabNames.from_lab(settings)
     if to_write:
         require_width(names, course.definition.node_prefix)
     journal = Journal(lab_folder(lab) / "journal", read_only=True)

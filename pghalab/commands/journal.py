@@ -73,7 +73,7 @@ def _export(arguments: argparse.Namespace) -> int:
     settings = load_settings(arguments.lab, read_only=True)
     selected = select_entries(
         settings.name,
-        LabNames(settings.prefix, settings.subnet, settings.auth_method, settings.network),
+        LabNames.from_lab(settings),
         load_course(),
         Journal(lab_folder(settings.name) / "journal", read_only=True),
         settings.password,

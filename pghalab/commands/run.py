@@ -192,7 +192,7 @@ def _restart_lesson(arguments: argparse.Namespace, course: Course, lesson: Lesso
     """Restore the lab from the start of a lesson if there is a snapshot; otherwise reset the lesson's progress."""
     progress = Progress.load(lab_folder(arguments.lab) / "progress.json", read_only=True)
     settings = load_settings(arguments.lab, read_only=True)
-    names = LabNames(settings.prefix, settings.subnet, settings.auth_method)
+    names = LabNames.from_lab(settings)
     # The lock fails before the question if another console controls the lab.
     with LabLock(arguments.lab):
         plan = plan_restart(course, lesson, progress.done(), asyncio.run(read_snapshots(arguments.lab)))

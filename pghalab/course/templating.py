@@ -5,12 +5,15 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 from pghalab.advice import add_lab_option
 from pghalab.cluster.etcd_ids import TOKEN, compute_member_id
-from pghalab.lab.types import LabError
+from pghalab.lab.types import Lab, LabError
 from pghalab.text import map_texts
+
+if TYPE_CHECKING:
+    from pghalab.lab.settings import LabSettings
 
 MEMBER_PLACEHOLDERS = ("leader", "replica")
 """Placeholders for the current leader and a streaming replica."""
@@ -50,6 +53,11 @@ class LabNames:
     subnet: str = "192.168.50"
     auth_method: Literal["scram-sha-256", "md5"] = "scram-sha-256"
     network: str = "pghanet"
+
+    @classmethod
+    def from_lab(cls, lab: Lab | LabSettings) -> LabNames:
+        """Return the names of a lab."""
+        return cls(lab.prefix, lab.subnet, lab.auth_method, lab.network)
 
     def adapt_text(self, text: str) -> str:
         """Adapt the lesson's node names, addresses, network and pghalab commands to this lab."""

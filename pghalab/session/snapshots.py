@@ -118,7 +118,7 @@ def adopt_progress(lab: SessionLab, source: SnapshotInfo) -> CoursePosition:
 
     course = load_course()
     progress = _progress(lab)
-    names = LabNames(lab.prefix, lab.subnet, lab.auth_method, lab.network)
+    names = LabNames.from_lab(lab)
     others = replace(names, subnet=source.settings.get(SUBNET, names.subnet), network=source.network)
     done = [step for step in course.to_current_ids(source.place.done or ()) if course.step(step).checks]
     other = Progress.load(_progress_file(source.lab), read_only=True)

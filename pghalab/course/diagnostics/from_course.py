@@ -31,7 +31,7 @@ def _detector(spec: DiagnosisSpec) -> Detector:
 
     async def detect(context: DiagnosisContext) -> Sequence[Symptom]:
         lab = context.probe.lab
-        names = LabNames(lab.prefix, lab.subnet, lab.auth_method, lab.network)
+        names = LabNames.from_lab(lab)
         checks = CheckContext(context.probe, names, may_write=False)
         groups = await asyncio.gather(*(evaluate(check, checks) for check in to_checks(spec)))
         passing = [{result.node for result in group if result.ok} for group in groups]

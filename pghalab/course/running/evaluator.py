@@ -70,7 +70,7 @@ class StepEvaluator:
     @property
     def names(self) -> LabNames:
         """The lab's current names. They can change while the lab is not deployed."""
-        return LabNames(self.lab.prefix, self.lab.subnet, self.lab.auth_method, self.lab.network)
+        return LabNames.from_lab(self.lab)
 
     @property
     def values(self) -> dict[str, str]:

@@ -71,4 +71,4 @@ async def diagnose_lab_once(lab: Lab) -> LabDiagnosis:
     with suppress(LabError):  # A mistake in the course must not prevent the diagnosis.
         return await Runner.open(lab, lab_folder(lab.name), read_only=True).diagnose_lab()
     async with aclosing(ClusterProbe(lab)) as probe:
-        return await diagnose_lab(probe, LabNames(lab.prefix, lab.subnet, lab.auth_method, lab.network))
+        return await diagnose_lab(probe, LabNames.from_lab(lab))

@@ -151,6 +151,15 @@ def test_lint_command_compares_and_records(course, tmp_path, monkeypatch, capsys
     assert "0 of 1 outputs updated" in capsys.readouterr().out
 
 
+def test_lint_command_records_the_network_of_the_lessons(course, own_state):
+    path = course.lessons[0].path
+    settings = default_settings("rcrd")
+    save_settings(settings)
+    ran(Journal(state_dir("rcrd") / "journal"), "look", "cat rcrd1 on rcrd1", f"rcrd1 is in {settings.network}\n")
+    assert cli.main(["--lab", "rcrd", "lint", "--record", str(path.parent)]) == 0
+    assert "pgha1 is in pghanet" in path.read_text()
+
+
 @pytest.mark.parametrize("by_option", [True, False])
 def test_lint_command_records_the_chosen_course(course, monkeypatch, capsys, own_state, by_option):
     folder = course.lessons[0].path.parent
