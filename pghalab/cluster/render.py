@@ -525,7 +525,7 @@ def build_patroni_table(cluster: ClusterState, width: int = 0) -> TableView:
         empty_text = Cell(explain_no_cluster(cluster.nodes, taught=cluster.taught), "quiet")
         return TableView(_lines_above(reading, (empty_text,)), PATRONI_COLUMNS, ())
     is_current = reading.error is None
-    parts = [Cell(f"{view.scope} ({view.system_id or 'initialising'})")]
+    parts = [Cell(f"{view.scope} ({view.system_id or 'initializing'})")]
     if is_current and view.leader is None and view.system_id:
         parts.append(Cell("NO LEADER", "bad", "bad", bold=True))
     elif is_current and view.leader is not None and view.holder is None:
@@ -576,7 +576,7 @@ def _role_cell(member: PatroniMember, holds_key: bool, is_current: bool) -> Cell
     if member.writes and not holds_key:
         return Cell("Primary", "bad", "bad", bold=True) if is_current else Cell("Primary", "", "ask")
     if not holds_key:
-        is_sync = "sync" in member.role.lower()
+        is_sync = member.role in ("Sync Standby", "Quorum Standby")
         return Cell(member.role, "accent", "sync") if is_sync else Cell(member.role, "", "off")
     if _is_demoted(member):
         return Cell("Replica", "", "off")

@@ -331,6 +331,11 @@ def test_columns_are_aligned_and_empty_ones_hidden():
     assert "Note" not in _patroni(LEADER, REPLICA)
 
 
+@pytest.mark.parametrize("role", ["Sync Standby", "Quorum Standby"])
+def test_synchronous_standby_is_marked(role):
+    assert f"◆ {role}" in _patroni(LEADER, replace(REPLICA, role=role))
+
+
 def test_initializing_cluster_is_no_failure():
     begins = replace(LEADER, state="initializing new cluster", writes=None)
     view = _reading(PatroniView("s", "", None, (begins,)))
@@ -338,7 +343,7 @@ def test_initializing_cluster_is_no_failure():
     line = "".join(
         map(format_cell, build_headline("pgha", ClusterState(nodes=_reading((_node("pgha1"),)), patroni=view)))
     )
-    assert "s (initialising)" in shown and line.endswith("◐ cluster is initializing")
+    assert "s (initializing)" in shown and line.endswith("◐ cluster is initializing")
     assert "✗" not in shown + line and "leader key" not in shown
     assert find_alerts(ClusterState(patroni=view)) == ()
 
