@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import math
 import os
+import re
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
@@ -246,10 +247,12 @@ def _describe_lost_outputs(export: JournalExport) -> Iterable[str]:
 
 Place = int | float | None
 """A lesson by its number, a time, or none."""
+_CLOCK = re.compile(r"[Tt ]\d\d(?P<minute>:?\d\d)?(?P<second>:?\d\d)?")
+"""The time of day after a date."""
 
 
 def _parse_place(course: Course, text: str, *, end: bool = False) -> Place:
-    """Return the lesson's number or the time, with `end` the end of that day or minute; raises LabError."""
+    """Return the lesson's number or the time, with `end` the end of its last unit; raises LabError."""
     if not text:
         return None
     try:
@@ -264,9 +267,18 @@ def _parse_place(course: Course, text: str, *, end: bool = False) -> Place:
                 kind="bad-value",
             ) from None
     if end:
-        precision = timedelta(minutes=1) if ":" in text else timedelta(days=1)
-        moment += precision
+        moment += _find_last_unit(text)
     return moment.timestamp()
+
+
+def _find_last_unit(text: str) -> timedelta:
+    """Return the smallest unit that a date or time names, down to a second."""
+    clock = _CLOCK.search(text)
+    if clock is None:
+        return timedelta(minutes=1) if ":" in text else timedelta(days=1)
+    if clock["second"]:
+        return timedelta(seconds=1)
+    return timedelta(minutes=1) if clock["minute"] else timedelta(hours=1)
 
 
 def _parse_time(text: str) -> datetime:

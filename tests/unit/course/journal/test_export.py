@@ -7,6 +7,7 @@ import re
 import shutil
 import time
 from dataclasses import replace
+from datetime import datetime
 from pathlib import Path
 from typing import Any
 
@@ -189,6 +190,27 @@ def test_selection_by_lesson_or_time(journal, clock):
     assert between("17") == []
     with pytest.raises(LabError, match="not a lesson or a time"):
         between("nonsense")
+
+
+@pytest.mark.parametrize(
+    ("until", "commands"),
+    [
+        ("2026-03-01 15:05:09", 0),
+        ("2026-03-01 15:05:10", 1),
+        ("2026-03-01T15:05:10", 1),
+        ("20260301T150510", 1),
+        ("2026-03-01 15:05", 2),
+        ("20260301T1505", 2),
+        ("15:05", 2),
+        ("2026-03-01 15", 3),
+        ("2026-03-01", 4),
+    ],
+)
+def test_end_time_includes_its_last_unit(journal, clock, until, commands):
+    for time_of_day in ("15:05:10.5", "15:05:40", "15:30:00", "17:00:00"):
+        clock.now = datetime.fromisoformat(f"2026-03-01 {time_of_day}").timestamp()
+        ran(journal, START.id, "date")
+    assert len(select(journal, until=until).commands) == commands
 
 
 # Markdown
