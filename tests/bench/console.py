@@ -160,11 +160,14 @@ async def _scroll_during_output(app):
 async def _time_scroll(app, lesson, key):
     """Press a key, and return the seconds until the lesson is painted at another position."""
     painted_at = asyncio.get_running_loop().create_future()
-    position = lesson.scroll_y
+    corner = lesson.content_region.offset
+    # Not `scroll_y`: a frame with the command's output can come between its change and the new layout.
+    widget_and_region = app.screen.get_widget_at(*corner)
 
     def painted():
-        if lesson.scroll_y != position and not painted_at.done():
-            painted_at.set_result(time.perf_counter())
+        now = time.perf_counter()
+        if not painted_at.done() and app.screen.get_widget_at(*corner) != widget_and_region:
+            painted_at.set_result(now)
 
     app.painted = painted
     pressed_at = time.perf_counter()
