@@ -166,6 +166,7 @@ def main(argv: list[str] | None = None) -> int:
             if argv is None:
                 # Callers that pass arguments keep their environment.
                 environment.remove_interfering()
+                environment.prepare_textual()
             return _run(sys.argv[1:] if argv is None else argv)
         finally:
             out.flush()

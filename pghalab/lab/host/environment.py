@@ -1,4 +1,4 @@
-"""Remove environment variables that would change how pghalab connects to the lab."""
+"""The environment variables of the libraries: set the needed ones, and remove those that change connections."""
 
 from __future__ import annotations
 
@@ -71,6 +71,15 @@ def remove_prefixed(*prefixes: str) -> None:
     Call it before importing a library that reads them, because `remove_interfering` only runs in the program itself.
     """
     _remove([name for name in os.environ if name.startswith(prefixes) and not name.startswith("PGHALAB_")])
+
+
+def prepare_textual() -> None:
+    """Double Textual's frame rate, unless the user has set one. Call it before Textual is imported.
+
+    After a repaint, Textual can wait for two frames until the next one. At its default rate, a key that follows a
+    command's output would wait for up to 33 ms. A screen that does not change has no frames.
+    """
+    os.environ.setdefault("TEXTUAL_FPS", "120")
 
 
 def prepare_grpc() -> None:

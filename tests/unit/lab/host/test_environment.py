@@ -85,6 +85,13 @@ def test_gnu_screen_gets_256_colours():
     assert python(SETTLED + code, TERM="screen", STY="1.x", COLORTERM="truecolor") == "256\n"
 
 
+@pytest.mark.parametrize(("variables", "rate"), [({}, "120"), ({"TEXTUAL_FPS": "30"}, "30")])
+def test_program_raises_the_frame_rate_unless_it_is_set(monkeypatch, variables, rate):
+    monkeypatch.delenv("TEXTUAL_FPS", raising=False)
+    code = "from pghalab.cli import main; main(); from textual import constants; print(constants.MAX_FPS)"
+    assert python(code, "keys", **variables).splitlines()[-1] == rate
+
+
 class Refusing(socketserver.BaseRequestHandler):
     def handle(self):
         (length,) = struct.unpack("!i", self.request.recv(4))
