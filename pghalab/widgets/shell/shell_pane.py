@@ -13,7 +13,7 @@ from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
 from textual.content import Content
 from textual.message import Message
-from textual.widgets import Button, Static
+from textual.widgets import Button
 
 from pghalab.course.steps import AS_POSTGRES
 from pghalab.lab.types import LabError, Listener, User
@@ -21,6 +21,7 @@ from pghalab.session.events import SessionEvent, ShellClosed, ShellLost, ShellMa
 from pghalab.session.session import Session
 from pghalab.session.shells.open_shells import Shell
 from pghalab.theme import BAD, OK, QUIET, WARN
+from pghalab.widgets.common import StableStatic
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.shell.terminal import TerminalView
 from pghalab.widgets.text import plain
@@ -98,7 +99,7 @@ class ShellPane(Vertical):
         """Create the tabs, the terminals and the status line."""
         with Horizontal(id="shell-tabs"):
             yield Button("+", id="shell-new", compact=True, action="screen.another_shell")
-        yield Static("", id="shell-line")
+        yield StableStatic("", id="shell-line")
 
     def on_mount(self) -> None:
         """Subscribe to the session's events."""
@@ -257,27 +258,25 @@ class ShellPane(Vertical):
             view.set_class(number == self._selected, "-front")
         for number, tab in self._tabs.items():
             tab.show(front=number == self._selected)
+        self.query_one("#shell-line", StableStatic).set_text(self._describe_status())
+
+    def _describe_status(self) -> Content:
+        """Return the last line: a warning about the selected shell, or its keys."""
         shell = self.shell
-        line = self.query_one("#shell-line", Static)
         if shell is None:
-            line.update("")
-            return
-        below = self._below.get(shell.number, 0)
+            return Content("")
         if shell.state in ("lost", "closed"):
             another = "{shell.leave}, then {lesson.another-shell} opens a new one"
             back = "it reopens when the node is back" if shell.state == "lost" else another
-            line.update(plain(f"✗ {shell.reason} · ", BAD) + link_keys(self, back, BAD))
-        elif shell.untracked_reason:
-            line.update(
-                plain(f"! Commands are not tracked: {shell.untracked_reason}. {self._describe_tracking()} · ", WARN)
-                + link_keys(self, _KEYS, WARN)
-            )
-        elif warning := self._describe_wrong_shell(shell):
-            line.update(link_keys(self, warning, WARN))
-        elif below:
-            line.update(link_keys(self, f"↓ {below} lines below · {{shell.page-down}} scrolls · {_KEYS}", WARN))
-        else:
-            line.update(self._describe_keys())
+            return plain(f"✗ {shell.reason} · ", BAD) + link_keys(self, back, BAD)
+        if shell.untracked_reason:
+            warning = f"! Commands are not tracked: {shell.untracked_reason}. {self._describe_tracking()} · "
+            return plain(warning, WARN) + link_keys(self, _KEYS, WARN)
+        if warning := self._describe_wrong_shell(shell):
+            return link_keys(self, warning, WARN)
+        if below := self._below.get(shell.number, 0):
+            return link_keys(self, f"↓ {below} lines below · {{shell.page-down}} scrolls · {_KEYS}", WARN)
+        return self._describe_keys()
 
     def _describe_keys(self) -> Content:
         """Return the last line while there is nothing to warn about."""
