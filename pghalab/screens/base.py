@@ -16,7 +16,14 @@ from textual.worker import Worker
 
 from pghalab.cluster.tables import Line
 from pghalab.keymap import format_key
-from pghalab.session.events import ClusterSeen, LabCommandProgressed, RunProgressed, SessionEvent, TaskStarted
+from pghalab.session.events import (
+    ClusterSeen,
+    LabCommandProgressed,
+    OutputContinued,
+    RunProgressed,
+    SessionEvent,
+    TaskStarted,
+)
 from pghalab.theme import WARN
 from pghalab.widgets.banner import RecordedMark
 from pghalab.widgets.keys import format_keys, sort_bindings
@@ -26,7 +33,7 @@ if TYPE_CHECKING:
     from pghalab.screens.base_app import BaseApp
     from pghalab.session.task_runner import TaskRunner
 
-FREQUENT = (ClusterSeen, RunProgressed, LabCommandProgressed)
+FREQUENT = (ClusterSeen, RunProgressed, OutputContinued, LabCommandProgressed)
 """Events that arrive many times a minute."""
 
 E = TypeVar("E")

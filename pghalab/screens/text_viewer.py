@@ -16,7 +16,7 @@ from textual.widgets import Static
 
 from pghalab.cluster.tables import format_size
 from pghalab.screens.base import ConsoleScreen, on_session_event
-from pghalab.session.events import RunFinished, RunProgressed
+from pghalab.session.events import OutputContinued, RunFinished, RunProgressed
 from pghalab.session.output_buffer import OutputBuffer
 from pghalab.theme import QUIET
 from pghalab.widgets.keys import KeyLine, bindings
@@ -166,7 +166,7 @@ class WideScreen(ConsoleScreen):
         if self.is_mounted and self.app.size.width != self._width:
             self._show()
 
-    @on_session_event(RunProgressed, RunFinished)
+    @on_session_event(RunProgressed, OutputContinued, RunFinished)
     def _progressed(self) -> None:
         self._show()
 

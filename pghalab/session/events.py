@@ -87,7 +87,11 @@ class TaskStarted(SessionEvent):
 
 
 class RunProgressed(SessionEvent):
-    """The running step printed output or evaluated its checks."""
+    """The running step began to print, evaluated its checks, or changed in another way."""
+
+
+class OutputContinued(SessionEvent):
+    """The running step printed more output, and nothing else has changed."""
 
 
 @dataclass(frozen=True, slots=True)

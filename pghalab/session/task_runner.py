@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from typing import TYPE_CHECKING, Any
 
 from pghalab.cluster.models import ClusterState
-from pghalab.course.events import ChecksSeen, CommandEnded
+from pghalab.course.events import ChecksSeen, CommandEnded, Printed
 from pghalab.course.run import Run
 from pghalab.lab.host.files import disk_full_error
 from pghalab.lab.types import CommandResult, LabError, ProgressText, Report
@@ -21,6 +21,7 @@ from pghalab.session.events import (
     ConfirmationAsked,
     LabCommandFinished,
     LabCommandProgressed,
+    OutputContinued,
     RunFinished,
     RunProgressed,
     TaskStarted,
@@ -274,6 +275,8 @@ class TaskRunner:
     async def _run_step(self, backend: Backend, run: LiveRun, **options: Any) -> None:
         events = backend.runner.run(run.step, confirm=self._confirm, **options)
         updates = _Throttle(lambda: self._state.bus.publish(RunProgressed()))
+        output_updates = _Throttle(lambda: self._state.bus.publish(OutputContinued()))
+        was_printing = False
         try:
             await self._before_step(backend, run)
             async with contextlib.aclosing(events):
@@ -292,7 +295,10 @@ class TaskRunner:
                         # Refresh the panes, which must not contradict the checks.
                         self._cluster_watcher.refresh()
                         updates.now()
-                    if updates.soon() or not run.buffer.total % 64:
+                    is_printing = isinstance(event, Printed)
+                    throttle = output_updates if was_printing and is_printing else updates
+                    was_printing = is_printing
+                    if throttle.soon() or not run.buffer.total % 64:
                         # Let the event loop answer keys while output streams.
                         await asyncio.sleep(0)
         except asyncio.CancelledError:
@@ -300,6 +306,7 @@ class TaskRunner:
         except Exception as error:
             run.end("failed", _describe_error(error, f"step {run.step}"))
         updates.close()
+        output_updates.close()
         if run.active:
             run.end("failed", "The step ended without a result.")
         self.active = None

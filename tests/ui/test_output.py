@@ -17,6 +17,7 @@ from pghalab.screens.text_viewer import LogScreen
 from pghalab.session.live_run import LiveRun
 from pghalab.session.output_buffer import MAX_SHOWN_LINES
 from pghalab.widgets.lesson.output import OutputView
+from pghalab.widgets.lesson.step import StepView
 from tests.ui import views
 from tests.ui.console import Console, at_step, opened, shown, until
 from tests.unit.widgets.lesson.test_output_layout import WIDTHS
@@ -59,6 +60,32 @@ async def test_output_is_shown_as_text_and_its_log_is_whole(folder):
         await until(pilot, lambda: log.text.startswith("host all [all]") and log.text.count("x" * 99) == 3000)
         await pilot.press("escape")
         await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
+
+
+async def test_further_output_is_shown_without_the_clock(folder, monkeypatch):
+    monkeypatch.setattr(StepView, "tick", lambda self: None)
+    console = Console(folder)
+    lines = asyncio.Queue()
+
+    async def prints(node, command):
+        while True:
+            yield Output("stdout", await lines.get() + "\n")
+
+    async def print_and_see(line):
+        lines.put_nowait(line)
+        await until(pilot, lambda: any(view.text.endswith(line) for view in console.app.screen.query(OutputView)))
+
+    async with console.app.run_test(size=(120, 40)) as pilot:
+        await at_step(console, pilot, "second-start")
+        console.lab.nodes["pgha1"].script = prints
+        await pilot.press("r")
+        await print_and_see("one")
+        await print_and_see("two")
+        await print_and_see("three")
+        await pilot.press("w")
+        await until(pilot, lambda: not isinstance(console.app.screen, LessonScreen))
+        await print_and_see("four")
+        await print_and_see("five")
 
 
 async def test_full_log_follows_the_file(folder, tmp_path, monkeypatch):

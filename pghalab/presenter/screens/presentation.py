@@ -45,6 +45,7 @@ from pghalab.screens.dialogs import Choose
 from pghalab.session.events import (
     ClusterSeen,
     LabCommandProgressed,
+    OutputContinued,
     RunProgressed,
     SessionEvent,
     StatesChanged,
@@ -464,7 +465,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         remark = format_keys(self, "Continued where the last presentation ended. {demo.restart} restarts it.")
         return f"{remark} {describe_repair(self.presentation)}".rstrip()
 
-    @on_session_event(PresentationChanged, StatesChanged, RunProgressed, LabCommandProgressed)
+    @on_session_event(PresentationChanged, StatesChanged, RunProgressed, OutputContinued, LabCommandProgressed)
     def _moved(self, _: SessionMessage[SessionEvent]) -> None:
         self.draw()
 

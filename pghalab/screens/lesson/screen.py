@@ -36,6 +36,7 @@ from pghalab.session.events import (
     LabErrorChanged,
     LabOpened,
     ObstacleChanged,
+    OutputContinued,
     RunFinished,
     RunProgressed,
     SessionEvent,
@@ -227,7 +228,7 @@ class LessonScreen(PaneScreen):
         self._show_head()
 
     def _show_run(self) -> None:
-        """Show only the run of the step. While it prints, this is called several times a second."""
+        """Show only the run of the step."""
         session = self.console.session
         task_runner = session.task_runner
         seeks_fault = self.step_view.concealed and session.state.repairs_hidden_fault(self.step)
@@ -330,6 +331,11 @@ class LessonScreen(PaneScreen):
     @on_session_event(RunProgressed)
     def _run_progressed(self) -> None:
         self._show_run()
+
+    @on_session_event(OutputContinued)
+    def _output_continued(self) -> None:
+        self.step_view.show_output()
+        self.show_stage_work()
 
     @on_session_event(StatesChanged, LabOpened, ControlChanged, LabErrorChanged, LabCommandFinished)
     def _states_changed(self, _: SessionMessage[SessionEvent]) -> None:

@@ -160,7 +160,8 @@ class StepView(KeyScroll, can_focus=True):
 
     def _list_parts(self, kind: type[Part]) -> list[Part]:
         """Return the children of this type; none while another step is being loaded."""
-        return list(self.query_children(kind)) if self.ready else []
+        # Each key and each scrolled row call this, and a query would match a CSS selector for every child.
+        return [child for child in self.children if isinstance(child, kind)] if self.ready else []
 
     def _create_parts(self, lesson: Lesson, step: Step) -> list[Widget]:
         first = step is lesson.steps[0]
@@ -313,6 +314,13 @@ class StepView(KeyScroll, can_focus=True):
             card.show(run, may_run=may_run, busy=busy, status=status, hides_checks=hides_checks or is_explained)
         self._show_checks()
         self._show_next_keys()
+        if self._follows_results:
+            self.call_after_refresh(self._scroll_to_results)
+
+    def show_output(self) -> None:
+        """Show the new output of the run. This is called several times a second, and keys wait for it."""
+        for card in self._list_parts(StepCard):
+            card.tick()
         if self._follows_results:
             self.call_after_refresh(self._scroll_to_results)
 
@@ -581,7 +589,7 @@ class StepView(KeyScroll, can_focus=True):
         if not self.has_focus:
             return
         is_open = self._status is not None and not self._status.done
-        cards = {"question": self.query_children(QuestionCard) if is_open else (), "quorum": self.query(QuorumTable)}
+        cards = {"question": self._list_parts(QuestionCard) if is_open else (), "quorum": self._list_parts(QuorumTable)}
         for place, widgets in cards.items():
             for widget in widgets:
                 for action in PLACES[place].actions:
@@ -619,7 +627,7 @@ class StepView(KeyScroll, can_focus=True):
         more = " · ↓ {scroll.page-down}: more" if self.max_scroll_y - self.scroll_y > 1 else ""
         running = self._run is not None and self._run.active
         question = self._run.question(self._status) if self._run is not None else ""
-        if any(card.has_focus_within for card in self.query_children(EstimateCard)):
+        if any(card.has_focus_within for card in self._list_parts(EstimateCard)):
             words = link_keys(self, "Enter: answer · {estimate.leave}: leave the field")
         else:
             if self.concealed:
@@ -627,7 +635,7 @@ class StepView(KeyScroll, can_focus=True):
             elif self._is_asking:
                 subject = "command" if self.is_command_visible else "task"
                 text = f"{{lesson.onward}}: show the {subject} · {{lesson.shell}}: type it · {{lesson.next}}: next"
-            elif any(card.earlier_guess is not None for card in self.query_children(QuestionCard)):
+            elif any(card.earlier_guess is not None for card in self._list_parts(QuestionCard)):
                 text = _CONTINUE
             else:
                 text = _next_keys(self.step, self._status, question, running=running, in_sight=self.is_command_visible)

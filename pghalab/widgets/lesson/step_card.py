@@ -232,14 +232,17 @@ class StepCard(Vertical):
         view.show(lines, whole=run.active)
         log = self.query_one(".log", StableStatic)
         log.display = run.log is not None and bool(lines)
-        self._show_log_keys(run, buffer.dropped)
-        # The width of a new view is known only after the layout.
-        self.call_after_refresh(self._show_log_keys, run, buffer.dropped)
+        self._show_log_keys(run)
+        if not view.size.width:
+            # The width of a new view is known only after the layout.
+            self.call_after_refresh(self._show_log_keys, run)
 
-    def _show_log_keys(self, run: LiveRun, dropped: int) -> None:
+    def _show_log_keys(self, run: LiveRun) -> None:
         """Name the keys that show the rest of the output."""
         too_wide = any(view.too_wide for view in self.query_children(OutputView))
         sideways = "{lesson.left} {lesson.right} sideways · " if too_wide else ""
+        # Until the end, the number would change with each update. Out of view, that makes Textual arrange the screen.
+        dropped = 0 if run.active else run.buffer.dropped
         lost = f"{dropped} lines in the middle not kept · " if dropped else ""
         name = run.log.name if run.log is not None else ""
         keys = link_keys(self, f"{lost}{sideways}{{lesson.wide}} shows all · {{lesson.log}} opens the log")

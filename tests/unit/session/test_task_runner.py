@@ -13,7 +13,15 @@ import pytest
 from pghalab.cluster.models import ClusterEvent
 from pghalab.course.journal.reader import read_recent_events
 from pghalab.lab.types import CommandResult, LabError, Output
-from pghalab.session.events import Bus, LabCommandFinished, Noticed, RunFinished, RunProgressed, SessionEvent
+from pghalab.session.events import (
+    Bus,
+    LabCommandFinished,
+    Noticed,
+    OutputContinued,
+    RunFinished,
+    RunProgressed,
+    SessionEvent,
+)
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from pghalab.session.steps import step_watcher
@@ -80,7 +88,7 @@ async def test_output_and_results_are_published_at_once(bench):
         bench.lab.nodes["pgha1"].script = prints
 
         def note(event):
-            if isinstance(event, RunProgressed):
+            if isinstance(event, (RunProgressed, OutputContinued)):
                 run = session.task_runner.runs["start"]
                 seen.append((list(run.buffer.lines), run.how is not None, bool(run.results)))
 
@@ -90,6 +98,32 @@ async def test_output_and_results_are_published_at_once(bench):
         gate.set()
         await session.task_runner.wait()
         assert list(dict.fromkeys(entry[1:] for entry in seen))[-2:] == [(True, False), (True, True)]
+
+
+async def test_further_output_is_published_as_output_only(bench):
+    gate = asyncio.Event()
+
+    async def prints(node, command):
+        yield Output("stdout", "a\n")
+        await gate.wait()
+        yield Output("stdout", "b\n")
+        await asyncio.Event().wait()
+
+    async with opened(bench, START) as (session, _):
+        bench.lab.nodes["pgha1"].script = prints
+        seen = []
+
+        def note(event):
+            if isinstance(event, (RunProgressed, OutputContinued)):
+                seen.append((event, list(session.task_runner.runs["start"].buffer.lines)))
+
+        session.bus.listen(note)
+        session.task_runner.run_step("start")
+        await until(lambda: (RunProgressed(), ["a"]) in seen, 10)
+        seen.clear()
+        gate.set()
+        await until(lambda: seen, 10)
+        assert seen == [(OutputContinued(), ["a", "b"])]
 
 
 async def test_activity_counts_the_seconds_of_a_running_command(bench):
