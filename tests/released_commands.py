@@ -19,7 +19,7 @@ from pathlib import Path
 
 from tests.paths import ROOT
 
-RELEASES = ("6865ad4", "0898047", "1a2d8377", "ca722ed4", "cb596354", "fead2b0d")
+RELEASES = ("6865ad4", "0898047", "1a2d8377", "ca722ed4", "cb596354", "fead2b0d", "ae54dfbb")
 LIST = ROOT / "tests/recordings/released-commands.txt"
 RUN_BY = "run by "
 COVERED_BY = "covered by "
@@ -43,6 +43,7 @@ def collect(commit: str) -> set[str]:
     found: set[str] = set()
     for path in git("ls-tree", "-r", "--name-only", commit, "README.md", "docs").split():
         page = git("show", f"{commit}:{path}") if path.endswith(".md") else ""
+        page = re.sub(r" \\\n +", " ", page)  # A command that continues in the next line.
         parts = re.split(r"(?m)^ *```+.*$", page)
         prose = "\n".join(parts[::2])
         code = [*"\n".join(parts[1::2]).splitlines(), *re.findall(r"(?m)^    +(\S.*)", prose)]
@@ -148,9 +149,13 @@ class User:
             finally:
                 program.kill()
 
+    def list_assigned_lines(self) -> list[str]:
+        """Return the lines that the list assigns to the test."""
+        return [line for line, heading in read_list() if heading == RUN_BY + self.test]
+
     def check_all_typed(self) -> None:
         """Check that the test has run each line that the list assigns to it."""
-        left = {line for line, heading in read_list() if heading == RUN_BY + self.test} - self.typed
+        left = set(self.list_assigned_lines()) - self.typed
         assert not left, f"{self.test} has not run {sorted(left)}"
 
 

@@ -182,6 +182,8 @@ def build_cluster(user):
         assert f"continue with {step}" in user.type(line, *values)
     assert "superseded" in user.type("pghalab run [options]", "--to replication-stat"), "goto has left out some steps"
     assert "replication-create" in user.done()
+    user.type("pghalab --lab NAME run --to replication-senders", "mine")
+    assert "replication-senders" in user.done()
     assert user.type("pghalab status", status=HEALTHY).count("streaming") >= 2
     assert json.loads(user.type("pghalab status [options]", "--json"))["status"] == HEALTHY
     for line in ("pghalab doctor --lab", "pghalab doctor --lab pgon"):
@@ -266,6 +268,8 @@ async def test_author_extends_the_course(make_user, tmp_path):
     assert "acme-rules/report" in user.done()
     user.type("pghalab --lab pgtr down")
     assert user.containers() == {} and user.volumes()
+    user.type("pghalab --lab pgtr down -f")
+    assert user.volumes() == []
     user.check_all_typed()
 
 
@@ -338,9 +342,10 @@ async def test_operator_keeps_and_removes_data(make_user, engine, tmp_path):
 
 
 def keep_data(user):
-    before = user.node().attrs["State"]["StartedAt"]
-    user.type("pghalab restart [options]")
-    assert user.node().attrs["State"]["StartedAt"] > before
+    for line in ("pghalab restart", "pghalab restart [options]"):
+        before = user.node().attrs["State"]["StartedAt"]
+        user.type(line)
+        assert user.node().attrs["State"]["StartedAt"] > before
     user.type("pghalab stop [options]", "--force")
     assert user.node().status == "exited"
     user.type("pghalab up --auto")

@@ -7,6 +7,7 @@ import pytest
 
 from tests.paths import ROOT
 from tests.released_commands import User
+from tests.shipped import shipped_course
 
 
 @pytest.fixture
@@ -53,14 +54,30 @@ def test_user_reads_and_exports_without_a_lab(user, tmp_path):
 
     question = "Why does pg_wal fill the disk"
     assert question in user.type('pghalab ask "pg_wal fills the disk"').splitlines()[0]
-    printed = user.type("pghalab ask [options] QUESTION...", "--json", "pg_wal fills the disk")
-    assert json.loads(printed)["answers"][0]["question"].startswith(question)
+    assert question in user.type("pghalab ask NAME", "wal-full").splitlines()[0]
+    for line in ("pghalab ask [options] QUESTION...", "pghalab ask [options] [QUESTION...]"):
+        printed = user.type(line, "--json", "pg_wal fills the disk")
+        assert json.loads(printed)["answers"][0]["question"].startswith(question)
 
     for options, lesson in (("", 36), (" --lesson 8", 8), (" --start 9:00 --lesson 8", 8)):
         assert re.match(rf"TIME +MIN +LESSON\n9:00 +\d+ +{lesson} ", user.type(f"pghalab class plan{options}"))
+    printed = user.type("pghalab class plan --start 9:00 --route teach")
+    planned = re.findall(r"(?m)^\d+:\d+ +\d+ +(\d+) ", printed)
+    assert planned == [str(lesson.number) for lesson in shipped_course().find_route("teach")]
 
     user.type("pghalab export --real cluster --hosts db1=10.0.0.11,db2=10.0.0.12,db3=10.0.0.13")
     assert (tmp_path / "cluster/README.md").exists()
     for number in (1, 2, 3):
         assert f"10.0.0.1{number}:5432" in (tmp_path / f"cluster/db{number}/patroni.yaml").read_text()
+    hosts = "db1=10.0.0.11,db2=10.0.0.12,db3=10.0.0.23"
+    user.type("pghalab export --real FOLDER --force --hosts …", "cluster", hosts)
+    assert "10.0.0.23:5432" in (tmp_path / "cluster/db3/patroni.yaml").read_text()
     user.check_all_typed()
+
+
+def test_user_opens_answers_by_name(user):
+    for line in user.list_assigned_lines():
+        answer = shipped_course().find_answer(line.removeprefix("pghalab ask "))
+        printed = user.type(line)
+        assert printed.startswith(f"**{answer.question}**") and "only the closest answer" not in printed
+    assert len(user.typed) > 40

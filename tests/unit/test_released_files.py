@@ -68,7 +68,7 @@ def test_progress(state):
         ("ca722ed4", 36, set()),
         ("cb596354", 41, set()),
         ("fead2b0d", 41, set()),
-        ("0.6.0", 41, set()),
+        ("ae54dfbb", 41, set()),
     ],
 )
 async def test_finished_course_is_still_the_users_work(tmp_path, lab, sources, release, lessons, grown):
