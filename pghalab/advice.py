@@ -8,6 +8,8 @@ import sys
 from contextlib import contextmanager
 from pathlib import Path
 
+from pghalab.command_table import COMMANDS
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -19,15 +21,8 @@ DRILL_LAB = "pgdr"
 """The lab of `pghalab drill`, unless the user names another."""
 PLAY_LAB = "pgif"
 """The lab of `pghalab play`."""
-LAB_COMMANDS = (
-    "build", "class", "demo", "doctor", "down", "export", "goto", "journal", "ls", "notes", "rehearse", "reset",
-    "restart", "restore", "rm", "rmvolumes", "run", "serve", "shell", "snapshot", "snapshots", "start", "status",
-    "stop", "up",
-)  # fmt: skip
-"""The commands that work on a lab."""
-COURSE_COMMANDS = ("class", "demo", "goto", "journal", "rehearse", "reset", "run")
-"""Those that need to know the course."""
-_COMMAND = re.compile(rf"(?<![\w/.-])pghalab (?P<lab>--lab \S+ )?(?=(?P<command>{'|'.join(LAB_COMMANDS)})\b)")
+_LAB_COMMANDS = [command.name for command in COMMANDS.values() if command.uses_lab]
+_COMMAND = re.compile(rf"(?<![\w/.-])pghalab (?P<lab>--lab \S+ )?(?=(?P<command>{'|'.join(_LAB_COMMANDS)})\b)")
 CONSOLE_PLACES = {
     "up": "Create nodes", "up --auto": "Create on free subnet", "start": "Start nodes", "stop": "Stop nodes",
     "restart": "Restart nodes", "snapshot": "Save snapshot…", "snapshots": "Manage snapshots…",
@@ -107,6 +102,7 @@ def _rewrite(text: str, program: str) -> str:
     course = f"--course {shlex.quote(_course)} " if _course else ""
 
     def complete(match: re.Match[str]) -> str:
-        return f"{program} {match['lab'] or option}{course if match['command'] in COURSE_COMMANDS else ''}"
+        command = COMMANDS[match["command"]]
+        return f"{program} {match['lab'] or option}{course if command.takes_course else ''}"
 
     return _COMMAND.sub(complete, text)

@@ -8,18 +8,21 @@ import io
 import shlex
 import sys
 
-from pghalab.cli import parser
+from pghalab.cli import parse_arguments
 
 COMMANDS_WITHOUT_ENGINE = ("ask", "export", "journal", "keys", "lint", "notes", "replay", "serve")
 
 
 def needs_engine(arguments: argparse.Namespace) -> bool:
     """Return whether the parsed command uses the engine."""
-    if arguments.command == "course":
+    if arguments.command is None:
+        return True
+    name = arguments.command.name
+    if name == "course":
         return arguments.action in ("try", "test")
-    if arguments.command == "night":
+    if name == "night":
         return arguments.name is not None
-    return arguments.command not in COMMANDS_WITHOUT_ENGINE
+    return name not in COMMANDS_WITHOUT_ENGINE
 
 
 def main(line: str) -> int:
@@ -27,7 +30,7 @@ def main(line: str) -> int:
     try:
         words = shlex.split(line)
         with contextlib.redirect_stdout(io.StringIO()), contextlib.redirect_stderr(io.StringIO()):
-            arguments = parser(words).parse_args(words)
+            arguments = parse_arguments(words)
     except SystemExit as end:
         # --help and --version end with 0. Words that pghalab rejects may be meant for the shell, as in `run >log`.
         return 0 if end.code == 0 else 1

@@ -6,7 +6,7 @@ import argparse
 from pathlib import Path
 
 from pghalab import cli
-from pghalab.commands import COMMAND_GROUPS
+from pghalab.command_table import COMMAND_GROUPS, COMMANDS
 
 PAGE = Path(__file__).parents[1] / "docs/commands.md"
 FORCE = "run even if a console controls this lab"
@@ -15,13 +15,9 @@ FORCE = "run even if a console controls this lab"
 
 def to_markdown():
     """Return the page."""
-    parser = cli.parser()
-    (subparsers,) = (action for action in parser._actions if isinstance(action, argparse._SubParsersAction))
+    parsers = {name: cli.create_command_parser(command) for name, command in COMMANDS.items()}
     forcing = [
-        f"`{command.name}`"
-        for commands in COMMAND_GROUPS.values()
-        for command in commands
-        if any(action.help == FORCE for action in subparsers.choices[command.name]._actions)
+        f"`{name}`" for name, parser in parsers.items() if any(action.help == FORCE for action in parser._actions)
     ]
     lines = [
         "# Commands",
@@ -40,14 +36,14 @@ def to_markdown():
         "",
         f"With `--force`, these commands {FORCE}: {', '.join(forcing)}.",
         "",
-        *_exit_statuses(parser),
+        *_exit_statuses(cli.create_main_parser()),
         "",
         "Some commands give a status a meaning of their own, listed below.",
     ]
     for group, commands in COMMAND_GROUPS.items():
         lines += ["", f"## {group}"]
         for command in commands:
-            lines += ["", f"### pghalab {command.name}", "", *_section(subparsers.choices[command.name])]
+            lines += ["", f"### pghalab {command.name}", "", *_section(parsers[command.name])]
     return "\n".join(lines) + "\n"
 
 
@@ -68,6 +64,9 @@ def _section(parser):
     if parser.details:
         lines += ["", parser.details]
     lines += ["", f"    {parser.usage or ' '.join(usage)}"]
+    if parser.actions:
+        lines += ["", "| Action | Description |", "|---|---|"]
+        lines += [f"| `{action}` | {purpose} |" for action, purpose in parser.actions.items()]
     if listed := [action for action in arguments if action.help != FORCE]:
         lines += ["", "| Option | Description |", "|---|---|"]
         lines += [f"| `{_name(action)}` | {action.help} |" for action in listed]

@@ -11,6 +11,7 @@ from contextlib import closing
 from typing import Final
 
 from pghalab.commands.course_access import open_course
+from pghalab.commands.parser import CommandParser
 from pghalab.course.answers.pages import Part, format_page, split_page
 from pghalab.course.definition import to_local_id
 from pghalab.course.models import Answer, Course
@@ -28,7 +29,21 @@ MAX_BYTES_PER_CHARACTER: Final = 4
 ALL_QUESTIONS: Final = "`pghalab ask` lists all questions."
 
 
-def ask(arguments: argparse.Namespace) -> int:
+def add_arguments(parser: CommandParser) -> None:
+    parser.describe(
+        "Opens an answer by its name, its title or a known message. For other words, it offers the five closest "
+        "questions. Without a question, it reads a log from a pipe, up to a million characters, or else lists all "
+        "questions. It does not need a lab.",
+        example='pghalab ask "pg_wal fills the disk"',
+        exit_statuses={0: "an answer matches", 1: "no answer matches, or the course cannot be used"},
+    )
+    parser.add_argument(
+        "question", nargs="*", metavar="QUESTION", help="a question or a message; - reads standard input"
+    )
+    parser.add_argument("--json", action="store_true", help="print JSON")
+
+
+def run(arguments: argparse.Namespace) -> int:
     """Print an answer, the closest questions, or all of them; raises LabError if the course cannot be used."""
     text = _read_question(arguments.question)
     outline = load_outline() if find_chosen_course() is None else None

@@ -40,6 +40,7 @@ from pghalab.codec import to_json
 from pghalab.commands.class_lessons import prepare_lessons, print_plan
 from pghalab.commands.console import console, forget_exported_size
 from pghalab.commands.course_access import open_course
+from pghalab.commands.parser import CommandParser
 from pghalab.course.definition import BUILTIN
 from pghalab.course.places import find_lesson
 from pghalab.course.reading.loader import load_course
@@ -68,7 +69,47 @@ _OPTIONS = ("lesson", "listen", "port", "cert", "key", "public_url", "swarm")
 """The options of `class start`."""
 
 
-def class_(arguments: argparse.Namespace) -> int:
+def add_arguments(parser: CommandParser) -> None:
+    parser.describe(
+        "Without an action, it shows the board: who needs help, who is stuck, and keys to move all labs to a lesson. "
+        "The server runs in the background. You can prepare lessons before the class or during it. Anyone on the "
+        "network who has the address can take a free place. Without `--cert` or a proxy, the connection is not "
+        "encrypted.",
+        example="pghalab class start 15 --lesson 8",
+    )
+    # Only `prepare` has lessons instead of a number, which argparse cannot check.
+    parser.set_defaults(refuse=parser.error)
+    parser.add_actions(
+        {
+            "plan": "print a day's timetable with breaks",
+            "prepare LESSON...": "prepare lessons, so that labs move there within seconds",
+            "start N": "create N labs, and print the address for participants",
+            "add N": "create N more labs",
+            "watch N": "open the console of participant N read-only",
+            "stop": "end the class and delete its labs",
+        },
+        default="show the board",
+        hidden=("serve", "serve-machine"),
+    )
+    parser.add_argument("number", nargs="?", metavar="N", help="number of labs, of the participant, or of a lesson")
+    parser.add_argument("lessons", nargs="*", metavar="LESSON", help="more lessons to prepare")
+    parser.add_argument("--lesson", metavar="LESSON", help="lesson to begin with (default: the first)")
+    parser.add_argument("--start", metavar="TIME", help="start time for `plan` (default: 9:00)")
+    parser.add_argument("--route", metavar="NAME", help="route whose lessons `plan` prints (default: all lessons)")
+    parser.add_argument(
+        "--listen", metavar="ADDRESS", help="address to listen on (default: all, or 127.0.0.1 behind a proxy)"
+    )
+    parser.add_argument("--port", type=int, metavar="NUMBER", help="port (default: any free port)")
+    parser.add_argument("--cert", metavar="FILE", help="certificate for HTTPS")
+    parser.add_argument("--key", metavar="FILE", help="private key of the certificate")
+    parser.add_argument("--public-url", metavar="URL", help="address of a proxy that participants use")
+    parser.add_argument("--swarm", action="store_true", help="use all machines of Docker's Swarm")
+    parser.add_argument("--json", action="store_true", help="print the board as JSON")
+    parser.add_argument("--yes", action="store_true", help="do not ask for confirmation")
+    parser.add_argument("--force", action="store_true", help="continue despite low disk space or missing handouts")
+
+
+def run(arguments: argparse.Namespace) -> int:
     """Start, show or stop the class."""
     _check_arguments(arguments)
     match arguments.action:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import argparse
 import gc
 import os
 import shlex
@@ -155,15 +154,6 @@ def forget_exported_size() -> None:
     """Remove COLUMNS and LINES, which would override the terminal's size, also after it is resized."""
     for name in ("COLUMNS", "LINES"):
         os.environ.pop(name, None)
-
-
-def replay(arguments: argparse.Namespace) -> int:
-    """Open the recording; raises LabError."""
-    files = [arguments.file] if arguments.file else []
-    status = open_recording(*map(Path, files))
-    if status == 0:
-        out.say(f"To open the recording again: {advice.get_console_command('replay', *files)}")
-    return status
 
 
 def open_recording(path: Path | None = None, *, step_id: str = "") -> int:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from pghalab.commands.console import console
 from pghalab.commands.course_access import open_course
+from pghalab.commands.parser import CommandParser
 from pghalab.lab.host.desktop import open_window
 from pghalab.lab.host.paths import STATE_DIR, state_root
 from pghalab.lab.types import LabError
@@ -21,7 +22,26 @@ if TYPE_CHECKING:
     from pghalab.presenter.screens.app import PresentingApp
 
 
-def demo(arguments: argparse.Namespace) -> int:
+def add_arguments(parser: CommandParser) -> None:
+    parser.describe(
+        "Shows each step, then types and runs its command. Press Right or PageDown to continue and ? for help. "
+        "Missing prerequisites run first. Errors appear only in the presenter's view, `pghalab notes`. If you present "
+        "the same lessons again, it continues where you stopped. Set the typing speed and the background under [demo] "
+        "in the settings file.",
+        example="pghalab demo etcd-config etcd-start",
+    )
+    parser.add_argument(
+        "lessons", nargs="*", metavar="LESSON", help="numbers or ids of lessons (default: the whole course)"
+    )
+    parser.add_argument("--restart", action="store_true", help="begin with the first step")
+    parser.add_argument("--auto", action="store_true", help="continue automatically after each step")
+    parser.add_argument("--loop", action="store_true", help="repeat automatically, restoring the lab each time")
+    parser.add_argument("--notes", action="store_true", help="open the presenter's notes in a new window")
+    parser.add_argument("--instant", action="store_true", help="show commands at once and skip all pauses")
+    parser.add_argument("--speed", type=float, metavar="N", help="speed factor (default: from the settings, or 1)")
+
+
+def run(arguments: argparse.Namespace) -> int:
     """Open the console and start the presentation once the lab is open; raises LabError for invalid arguments."""
     speed: float | None = arguments.speed
     if speed is not None and not MIN_SPEED_FACTOR <= speed <= MAX_SPEED_FACTOR:

@@ -6,8 +6,9 @@ import argparse
 import asyncio
 from dataclasses import asdict
 
-from pghalab.advice import NIGHT_LAB
+from pghalab.advice import NIGHT_LAB, find_program, use_lab
 from pghalab.cluster.alerts import find_alerts
+from pghalab.commands.parser import CommandParser
 from pghalab.commands.status import examine_lab
 from pghalab.course.diagnostics.lab_diagnosis import to_findings, to_unchecked_finding
 from pghalab.lab.doctor import all_ok, check_machine
@@ -18,10 +19,23 @@ from pghalab.lab.types import Finding, LabError
 from pghalab.out import say, say_error, say_json
 
 
-def doctor(arguments: argparse.Namespace) -> int:
+def add_arguments(parser: CommandParser) -> None:
+    parser.describe(example="pghalab doctor --lab", exit_statuses={0: "no problems", 1: "problems were found"})
+    parser.add_argument(
+        "--lab", nargs="?", const="", dest="lab_to_check", metavar="NAME", help="check the lab too (default: pgha)"
+    )
+    parser.add_argument("--json", action="store_true", help="print JSON")
+
+
+def run(arguments: argparse.Namespace) -> int:
     """Print the result of each check."""
     name = arguments.lab_to_check or arguments.lab
-    if arguments.lab_to_check is not None and name == NIGHT_LAB:
+    with use_lab(name, find_program(), arguments.course or ""):
+        return _check(name, with_lab=arguments.lab_to_check is not None, as_json=arguments.json)
+
+
+def _check(name: str, *, with_lab: bool, as_json: bool) -> int:
+    if with_lab and name == NIGHT_LAB:
         refuse_during_night(name)
     try:
         settings = load_settings(name, read_only=True)
@@ -31,8 +45,8 @@ def doctor(arguments: argparse.Namespace) -> int:
         say_error(error)
     for notice in settings.notices:
         say_error(notice)
-    findings = asyncio.run(check_machine(settings) if arguments.lab_to_check is None else _check_with_lab(settings))
-    if arguments.json:
+    findings = asyncio.run(_check_with_lab(settings) if with_lab else check_machine(settings))
+    if as_json:
         say_json({"ok": all_ok(findings), "facts": [asdict(finding) for finding in findings]}, indent=2)
     else:
         print_findings(findings)

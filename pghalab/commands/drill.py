@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from pghalab.advice import DEFAULT_LAB, DRILL_LAB, find_program, use_lab
 from pghalab.commands.lab_access import open_lab_for_course, run_until_signal, stop_afterwards
+from pghalab.commands.parser import CommandParser
 from pghalab.course.reading.loader import LESSONS_FOLDER
 from pghalab.course.reading.selection import use_course
 from pghalab.course.running.junit import write_report
@@ -36,7 +37,75 @@ OUTPUT_NAME = "drill-output.log"
 _PROGRAM_OPTIONS = ("probe", "probe-command", "env", "setup", "check", "restart")
 
 
-def drill(arguments: argparse.Namespace) -> int:
+def add_arguments(parser: CommandParser) -> None:
+    parser.usage = "pghalab drill [OPTION ...] [--image IMAGE] [-- COMMAND ...]"
+    parser.describe(
+        "Runs your program, unchanged, against a real Patroni cluster, and causes a switchover, a crash, a power cut, "
+        "a freeze and the loss of etcd. After each failure, the program has to resume its work. The report shows the "
+        "outage and the lost transactions, with cause and remedy. The program finds its database in PGHOST, PGPORT, "
+        "PGDATABASE, PGUSER and PGPASSWORD, or in DATABASE_URL. Commands and --env can contain {hosts}, {hostports}, "
+        "{host}, {port}, {database}, {user}, {password}, {url} and {jdbc_url}. Without a program, only the cluster is "
+        f"measured. Drills have a lab of their own, `{DRILL_LAB}`, unless --lab names another.",
+        example="pghalab drill --max-outage 45 -- python manage.py worker",
+        exit_statuses={0: "every failure test passed", 1: "a failure test did not pass, or did not run"},
+    )
+    failures = ("switchover", "crash", "power-cut", "freeze", "etcd-loss", "replica-lag")
+    add = parser.add_argument
+    add("program", nargs=argparse.REMAINDER, metavar="COMMAND", help="the program and its arguments, after `--`")
+    add("--image", default="", metavar="IMAGE", help="run a container of this local image")
+    add("--network", action="append", default=[], metavar="NAME", help="let that container reach this network, too")
+    add("--env", action="append", default=[], metavar="NAME=VALUE", help="set a variable for the program")
+    add("--via", choices=("direct", "haproxy", "pgbouncer"), default="direct", help="connect through a proxy")
+    add("--init", metavar="FILE", help="run this SQL file before the program starts")
+    add("--setup", default="", metavar="COMMAND", help="run this once before the first failure")
+    add("--restart", action="store_true", help="restart the program when it exits")
+    probes = parser.add_mutually_exclusive_group()
+    probes.add_argument("--probe", default="", metavar="URL", help="request this URL, and measure its responses")
+    probes.add_argument("--probe-command", default="", metavar="COMMAND", help="use this shell command as the probe")
+    add(
+        "--start-timeout",
+        type=_parse_limit,
+        default=90,
+        metavar="SECONDS",
+        help="wait this long for startup (default: 90)",
+    )
+    add(
+        "--answer-timeout",
+        type=_parse_timeout,
+        default=10,
+        metavar="SECONDS",
+        help="wait this long for each response (default: 10)",
+    )
+    add("--config", metavar="FILE", help="apply your Patroni settings; - reads standard input")
+    add(
+        "--only",
+        action="append",
+        choices=failures,
+        metavar="NAME",
+        help=f"test only this: {', '.join(failures)}",
+    )
+    add("--max-outage", type=_parse_limit, metavar="SECONDS", help="fail if an outage is longer")
+    add("--max-lost", type=_parse_limit, metavar="N", help="fail if more transactions are lost")
+    add("--check", metavar="FILE", help="fail if this SQL file returns a row")
+    add("--json", action="store_true", help="print JSON")
+    add("--junit", metavar="FILE", help="also write a JUnit report")
+    add("--lab", metavar="NAME", help=f"lab to use (default: {DRILL_LAB})")
+
+
+def _parse_timeout(text: str) -> int:
+    # A call of the container engine may take a minute.
+    if text not in map(str, range(1, 51)):
+        raise argparse.ArgumentTypeError("must be a whole number from 1 to 50")
+    return int(text)
+
+
+def _parse_limit(text: str) -> int:
+    if not text.isdecimal() or len(text) > 6:
+        raise argparse.ArgumentTypeError("must be a whole number from 0 to 999999")
+    return int(text)
+
+
+def run(arguments: argparse.Namespace) -> int:
     """Run a drill and print its report; raises LabError."""
     name = DRILL_LAB if arguments.lab == DEFAULT_LAB else arguments.lab
     # However early this drill fails, the files of an earlier one must not pass for its own.
@@ -47,7 +116,7 @@ def drill(arguments: argparse.Namespace) -> int:
     plan = _read_plan(arguments)
     settings = read_user_settings(arguments.config) if arguments.config else None
 
-    async def run() -> int:
+    async def run_and_report() -> int:
         results = [DrillResult.begin(plan, spec.name if spec else "")]
         try:
             await _run(name, plan, spec, settings, results.append)
@@ -59,7 +128,7 @@ def drill(arguments: argparse.Namespace) -> int:
 
     # A course of the user could ask for other nodes.
     with use_lab(name, find_program()), use_course(str(LESSONS_FOLDER)):
-        return run_until_signal(run())
+        return run_until_signal(run_and_report())
 
 
 def _clear_output(name: str) -> None:

@@ -7,6 +7,7 @@ import asyncio
 from pathlib import Path
 
 from pghalab.commands.lab_access import open_lab
+from pghalab.commands.parser import CommandParser
 from pghalab.lab.deploy.export import plan_export, to_compose_file, to_shell_script, write_file
 from pghalab.lab.deploy.own_machines.earlier import EarlierExport, read_earlier_export
 from pghalab.lab.deploy.own_machines.files import make_files
@@ -19,7 +20,27 @@ from pghalab.lab.types import LabError
 from pghalab.out import say, say_error
 
 
-def export(arguments: argparse.Namespace) -> int:
+def add_arguments(parser: CommandParser) -> None:
+    parser.describe(
+        "To print to standard output, use `-` as FILE. `--real` does not need a lab. It writes the course's "
+        "configuration for your own Debian 13 machines, with TLS, backups and alerts. Its README.md lists the steps "
+        "to install it. With --force, it updates such a folder and names the machines that change. It keeps the "
+        "passwords, the backup host and the networks. It also keeps files that you changed, and their new versions "
+        "are written beside them. The options are stored in the folder's pghalab-export.json. If they cannot be read, "
+        "the command changes nothing, and asks for --backup-host and --applications.",
+        example="pghalab export --real cluster --hosts db1=10.0.0.11,db2=10.0.0.12,db3=10.0.0.13",
+    )
+    parser.add_argument("--compose", metavar="FILE", help="write a Compose file")
+    parser.add_argument("--script", metavar="FILE", help="write a shell script of docker commands")
+    parser.add_argument("--real", metavar="FOLDER", help="write the configuration for your own machines")
+    parser.add_argument("--hosts", metavar="LIST", help="database servers for --real: NAME=ADDRESS,...")
+    parser.add_argument("--etcd-hosts", metavar="LIST", help="machines for etcd only: NAME=ADDRESS,...")
+    parser.add_argument("--backup-host", metavar="HOST", help="machine for backups: NAME=ADDRESS (default: the last)")
+    parser.add_argument("--applications", metavar="LIST", help="networks of your applications: 10.1.0.0/16,...")
+    parser.add_argument("--force", action="store_true", help="overwrite existing files; --real keeps your changes")
+
+
+def run(arguments: argparse.Namespace) -> int:
     """Write the lab as a Compose file, a shell script or both, or the configuration for other machines."""
     if arguments.real is not None:
         return _export_own_machines(arguments)

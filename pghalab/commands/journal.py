@@ -9,7 +9,7 @@ from pathlib import Path
 from pghalab.advice import complete_commands
 from pghalab.classroom.handouts import to_class_handout
 from pghalab.cluster.tables import format_size
-from pghalab.commands.arguments import JOURNAL_FORMATS
+from pghalab.commands.parser import CommandParser
 from pghalab.course.journal import Journal
 from pghalab.course.journal.export import JournalExport, format_time, select_entries, to_json_export
 from pghalab.course.journal.failure_table import to_failure_table
@@ -37,7 +37,27 @@ _WRITERS: dict[str, Callable[[JournalExport], Iterator[str | bytes]]] = {
 }
 
 
-def journal(arguments: argparse.Namespace) -> int:
+def add_arguments(parser: CommandParser) -> None:
+    parser.describe(
+        "Shows the journal's folder, size and age. `pghalab journal export` writes the commands, outputs and checks "
+        "of the current nodes, without passwords, tokens and keys. The format `md` is a runbook, `html` is a handout "
+        "with the lessons' texts, `cast` is for asciinema and `recording` is for `pghalab replay`. `failures` is a "
+        "table of the outage and the data loss that you have measured for each failure. `sheet` is one page to print, "
+        "with the commands of your lessons.",
+        example="pghalab journal export --from etcd-config --to replicas runbook.md",
+        exit_statuses={0: "success", 1: "failed, or the listed parts are missing"},
+    )
+    parser.add_argument("action", nargs="?", choices=("export",), metavar="export", help="export the history")
+    parser.add_argument("file", nargs="?", metavar="FILE", help="file to write (default: standard output)")
+    parser.add_argument("--format", choices=_WRITERS, help="format (default: md)")
+    parser.add_argument("--from", dest="since", metavar="LESSON|TIME", help="start at this lesson or time")
+    parser.add_argument("--to", dest="until", metavar="LESSON|TIME", help="end after this lesson or time")
+    parser.add_argument("--all", action="store_true", help="include earlier nodes of this lab")
+    parser.add_argument("--rehearsals", action="store_true", help="include the commands of rehearsals")
+    parser.add_argument("--force", action="store_true", help="overwrite an existing file")
+
+
+def run(arguments: argparse.Namespace) -> int:
     """Show where the journal is, or export it."""
     if arguments.action == "export":
         return _export(arguments)
@@ -65,7 +85,7 @@ def _show_info(lab: str) -> int:
             "and the oldest outputs above "
             f"{format_size(MAX_TOTAL_LOG_BYTES)}"
         )
-    say(complete_commands(f"To export it: pghalab journal export [--format {'|'.join(JOURNAL_FORMATS)}] [FILE]"))
+    say(complete_commands(f"To export it: pghalab journal export [--format {'|'.join(_WRITERS)}] [FILE]"))
     return 0
 
 

@@ -5,13 +5,21 @@ from __future__ import annotations
 import argparse
 
 from pghalab.actions import PLACES
+from pghalab.commands.parser import CommandParser
 from pghalab.keymap import format_key, keys_of, load
 from pghalab.lab.host.paths import user_settings_file
 from pghalab.lab.ssh.shell import LEAVE_NAME
 from pghalab.out import say, say_error
 
 
-def keys(arguments: argparse.Namespace) -> int:
+def add_arguments(parser: CommandParser) -> None:
+    parser.describe(
+        "To change a key, use the action's id under [keymap] in the settings file.",
+        exit_statuses={0: "the keymap is valid", 1: "the keymap has invalid entries"},
+    )
+
+
+def run(arguments: argparse.Namespace) -> int:
     """List the actions, those with a key of the user's marked, and the invalid entries of the keymap."""
     keymap, problems = load()
     for name, place in PLACES.items():

@@ -5,8 +5,9 @@ from __future__ import annotations
 import argparse
 import asyncio
 import signal
+import sys
 from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Iterator
-from contextlib import asynccontextmanager, closing, contextmanager, nullcontext, suppress
+from contextlib import AsyncExitStack, asynccontextmanager, closing, contextmanager, nullcontext, suppress
 from dataclasses import replace
 from typing import Any
 
@@ -20,7 +21,7 @@ from pghalab.lab.lab_lock import COURSE, LabLock
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings, checked, load_settings
 from pghalab.lab.types import CauseText, LabError, ProgressText, Report
-from pghalab.out import OutputPrinter, say_error
+from pghalab.out import OutputPrinter, confirm, is_terminal, say, say_error
 
 _SETTINGS = ("nodes", "prefix", "network", "subnet", "image", "password", "auth_method", "open_network")
 """The settings of a lab that options of `build` and `up` change."""
@@ -104,6 +105,16 @@ async def open_lab_for_course(name: str, doing: str = "") -> AsyncGenerator[Loca
 
 
 @asynccontextmanager
+async def open_lab_with_activity(name: str) -> AsyncGenerator[LocalLab, None]:
+    """Open a lab like `open_lab_for_course`, and show the wait for nodes that answer late."""
+    async with AsyncExitStack() as stack:
+        with ActivityBar(activity="Connecting to the nodes") as bar:
+            async with bar.show_activity():
+                lab = await stack.enter_async_context(open_lab_for_course(name))
+        yield lab
+
+
+@asynccontextmanager
 async def stop_afterwards(lab: LocalLab, *, only_on_error: bool = False) -> AsyncGenerator[None, None]:
     """Stop the nodes when the context exits, in whatever way; raises LabError."""
     try:
@@ -180,3 +191,11 @@ def with_options(settings: LabSettings, arguments: argparse.Namespace) -> LabSet
     """Return the settings with those that the command line changes."""
     changed = {name: value for name in _SETTINGS if (value := getattr(arguments, name, None)) is not None}
     return checked(replace(settings, **changed)) if changed else settings
+
+
+def may_delete(arguments: argparse.Namespace, question: str) -> bool:
+    """Whether data may be deleted: with `--yes`, without a terminal, or if the user agrees."""
+    if arguments.yes or not sys.stdin.isatty() or not is_terminal() or confirm(question):
+        return True
+    say("Nothing was removed.")
+    return False

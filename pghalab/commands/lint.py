@@ -6,8 +6,9 @@ import argparse
 import time
 from pathlib import Path
 
+from pghalab.commands.parser import CommandParser
 from pghalab.course.reading.file_watch import INTERVAL, FileWatch
-from pghalab.course.reading.lint import lint as find_problems
+from pghalab.course.reading.lint import lint
 from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import LESSONS_FOLDER, find_authored_course, find_chosen_course, find_course
 from pghalab.lab.types import LabError
@@ -15,7 +16,20 @@ from pghalab.out import say
 from pghalab.text import format_count
 
 
-def lint(arguments: argparse.Namespace) -> int:
+def add_arguments(parser: CommandParser) -> None:
+    parser.describe(
+        "Prints a line for each problem, as FILE:LINE: MESSAGE.",
+        example="pghalab lint ./acme --watch",
+        exit_statuses={0: "no problems", 1: "problems were found"},
+    )
+    parser.add_argument("folder", nargs="?", metavar="FOLDER", help="folder of the course (default: the current one)")
+    lab = parser.add_mutually_exclusive_group()
+    lab.add_argument("--against-lab", action="store_true", help="compare expected outputs with the lab's last ones")
+    lab.add_argument("--record", action="store_true", help="write the lab's last outputs into the lessons")
+    lab.add_argument("--watch", action="store_true", help="check the files again whenever one is saved")
+
+
+def run(arguments: argparse.Namespace) -> int:
     """Print the problems of lesson files."""
     name = arguments.folder or find_authored_course()
     folder = _find_folder(name) if name else find_chosen_course()
@@ -32,7 +46,7 @@ def lint(arguments: argparse.Namespace) -> int:
     if arguments.record:
         summary = record_outputs(arguments.lab, course)
         course = load_course(folder, strict=False)
-    problems = find_problems(course)
+    problems = lint(course)
     if not problems and arguments.against_lab:
         problems, summary = compare_outputs(arguments.lab, course)
     for problem in problems:
@@ -64,7 +78,7 @@ def _watch(folder: Path) -> int:
 
 def print_problems(folder: Path) -> None:
     """Print the problems of a course with the current time."""
-    problems = find_problems(load_course(folder, strict=False))
+    problems = lint(load_course(folder, strict=False))
     for problem in problems:
         say(problem)
     say(f"{time.strftime('%H:%M:%S')} {len(problems) or 'no'} problem{'' if len(problems) == 1 else 's'}")

@@ -12,6 +12,7 @@ from pghalab.advice import NIGHT_LAB, use_lab
 from pghalab.commands.console import console, forget_exported_size, require_terminal
 from pghalab.commands.lab_access import print_output, run_until_signal
 from pghalab.commands.night_access import find_night, open_night_lab, run_night_screen, use_nights
+from pghalab.commands.parser import CommandParser
 from pghalab.course.authoring.proof_printer import ProofPrinter
 from pghalab.course.models import Course
 from pghalab.course.running.runner import Runner
@@ -33,7 +34,24 @@ if TYPE_CHECKING:
     from pghalab.presenter.screens.app import PresentingApp
 
 
-def night(arguments: argparse.Namespace) -> int:
+def add_arguments(parser: CommandParser) -> None:
+    parser.describe(
+        "A night is an incident that you handle on call. Without a name, it lists the nights and your best results. A "
+        "night begins with an alert, a shell and a clock. Type `exit` when you think the cluster is safe. Most nights "
+        "then test the cluster with a second failure before you get your result. The nights always use a lab of their "
+        f"own, `{NIGHT_LAB}`. Commands can come from standard input, so that a program can play.",
+        example="pghalab night gitlab",
+        exit_statuses={0: "you won the night", 1: "you lost or quit, or the night could not start"},
+    )
+    parser.add_argument("name", nargs="?", metavar="NAME", help="the night to play; `random` picks a short one")
+    parser.add_argument("--present", action="store_true", help="show the night to an audience")
+    parser.add_argument("--prove", action="store_true", help="verify that waiting loses and the solution wins")
+    parser.add_argument("--json", action="store_true", help="print JSON")
+    # Accepted as by every command, but without an effect.
+    parser.add_argument("--lab", help=argparse.SUPPRESS)
+
+
+def run(arguments: argparse.Namespace) -> int:
     """List the nights, or play one."""
     with use_nights() as course:
         if arguments.name is None:

@@ -5,11 +5,19 @@ from __future__ import annotations
 import argparse
 
 from pghalab.commands.console import forget_exported_size, require_terminal
+from pghalab.commands.parser import CommandParser
 from pghalab.lab.host.paths import lab_folder
 from pghalab.presenter.screens.notes import NotesApp
 
 
-def notes(arguments: argparse.Namespace) -> int:
+def add_arguments(parser: CommandParser) -> None:
+    parser.describe(
+        "Shows the notes, the next step, the time and the cluster. The arrow keys, PageDown and PageUp control the "
+        "presentation. If the console closes, the notes reconnect once it is open again."
+    )
+
+
+def run(arguments: argparse.Namespace) -> int:
     """Follow the lab's presentation until the user quits; raises LabError without a suitable terminal."""
     require_terminal()
     folder = lab_folder(arguments.lab)

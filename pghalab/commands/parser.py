@@ -5,15 +5,12 @@ from __future__ import annotations
 import argparse
 import os
 import sys
+import textwrap
+from collections.abc import Mapping, Sequence
+from typing import Any
 
 from pghalab import out
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-    from typing import Any
-
-    from pghalab.commands import Command
+from pghalab.command_table import Command
 
 
 class CommandParser(argparse.ArgumentParser):
@@ -30,6 +27,8 @@ class CommandParser(argparse.ArgumentParser):
         """The commands that the help lists, by subject."""
         self.first_steps: Mapping[str, str] = {}
         """The command lines that the help shows before all options, each with its purpose."""
+        self.actions: Mapping[str, str] = {}
+        """The actions of the command with their arguments, such as `start N`, each with its purpose."""
 
     def describe(self, details: str = "", *, example: str = "", exit_statuses: Mapping[int, str] | None = None) -> None:
         """Set what the help shows besides the summary and the arguments."""
@@ -41,15 +40,41 @@ class CommandParser(argparse.ArgumentParser):
         """Add `--force`, for a command that changes the lab."""
         self.add_argument("--force", action="store_true", help="run even if a console controls this lab")
 
+    def add_network_options(self) -> None:
+        """Add the options that give new nodes other names and addresses."""
+        self.add_argument("-c", dest="prefix", metavar="NAME", help="prefix of node names (default: the lab's name)")
+        self.add_argument(
+            "-w", dest="network", metavar="NETWORK", help="network to create (default: the lab's name + net)"
+        )
+        self.add_argument("-s", dest="subnet", metavar="SUBNET", help="first three octets (default: 192.168.50)")
+        self.add_argument("--auto", action="store_true", help="use a free subnet and free names")
+
+    def add_actions(self, actions: Mapping[str, str], *, default: str, hidden: Sequence[str] = ()) -> None:
+        """Add the argument `action`, and a line of help for each of `actions`.
+
+        `default` is what the command does without an action. Only pghalab itself uses the `hidden` ones.
+        """
+        self.actions = actions
+        names = [usage.split()[0] for usage in actions]
+        self.add_argument(
+            "action",
+            nargs="?",
+            choices=(*names, *hidden),
+            metavar="|".join(names),
+            help=f"what to do (default: {default})",
+        )
+
     def format_help(self) -> str:
         """Return the help, wrapped for the terminal."""
-        import textwrap
-
         paragraphs = filter(None, (self.summary, self.details))
         self.description = "\n\n".join(textwrap.fill(text, _width()) for text in paragraphs)
         if self.first_steps:
             steps = (f"\n  {line:<25} {purpose}" for line, purpose in self.first_steps.items())
             self.description += f"\n\nstart here:{''.join(steps)}"
+        if self.actions:
+            width = max(map(len, self.actions))
+            actions = (f"\n  {usage:<{width}}  {purpose}" for usage, purpose in self.actions.items())
+            self.description += f"\n\nactions:{''.join(actions)}"
         parts = []
         for subject, commands in self.commands.items():
             lines = (f"  {command.name:<10} {command.summary}\n" for command in commands)
@@ -106,7 +131,7 @@ class _HelpFormatter(argparse.RawDescriptionHelpFormatter):
 
 
 def _width() -> int:
-    # argparse would import `shutil` for this, which slows down `pghalab --help`.
+    # argparse would prefer an exported COLUMNS, which is wrong after the terminal is resized.
     try:
         columns = os.get_terminal_size().columns
     except OSError:

@@ -6,7 +6,9 @@ import argparse
 import socket
 from typing import TYPE_CHECKING
 
+from pghalab.advice import PLAY_LAB
 from pghalab.commands.console import forget_exported_size, require_terminal
+from pghalab.commands.parser import CommandParser
 from pghalab.commands.play_access import open_play_lab, run_play_screen, use_play_lab
 from pghalab.lab.host.internal_error import INTERNAL_ERROR_STATUS
 from pghalab.lab.types import LabError
@@ -15,7 +17,22 @@ if TYPE_CHECKING:
     from pghalab.screens.own_lab_app import OwnLabApp
 
 
-def play(arguments: argparse.Namespace) -> int:
+def add_arguments(parser: CommandParser) -> None:
+    parser.describe(
+        "Opens the map of a real cluster, with the shop running. Select a machine, cause a failure, and read why each "
+        f"node acts as it does. It always uses a lab of its own, `{PLAY_LAB}`, and stops its nodes when you leave. The "
+        "first start builds the cluster.",
+        example="pghalab play",
+        exit_statuses={0: "you quit", 1: "it could not start, or its lab failed"},
+    )
+    # Accepted as by every command, but without an effect.
+    parser.add_argument("--lab", help=argparse.SUPPRESS)
+    # A presentation passes these to its child process.
+    parser.add_argument("--presentation-socket", type=int, help=argparse.SUPPRESS)
+    parser.add_argument("--background", choices=("dark", "light"), default="dark", help=argparse.SUPPRESS)
+
+
+def run(arguments: argparse.Namespace) -> int:
     """Open "What if?", and return when its nodes have stopped; raises LabError."""
     require_terminal()
     forget_exported_size()

@@ -11,6 +11,7 @@ from pghalab.cluster.tables import format_duration
 from pghalab.commands.course_access import open_course
 from pghalab.commands.doctor import print_findings
 from pghalab.commands.lab_access import open_lab_for_course, run_until_signal
+from pghalab.commands.parser import CommandParser
 from pghalab.course.models import Course, Lesson
 from pghalab.course.running import reporting
 from pghalab.course.running.reporting import Reporter, StepReport
@@ -34,7 +35,23 @@ from pghalab.presenter.settings import load
 from pghalab.presenter.setup_checks import check_resources, check_setup
 
 
-def rehearse(arguments: argparse.Namespace) -> int:
+def add_arguments(parser: CommandParser) -> None:
+    parser.describe(
+        "Checks the engine, image, disk, subnet and terminal. Then it runs the lessons and adds the time for typing "
+        "and reading. Steps that you have done before are measured too, except for building steps whose effect is "
+        "still there. Afterwards it restores the lab and your progress, even if a step fails or you interrupt it.",
+        example="pghalab rehearse etcd-config etcd-start",
+        exit_statuses={0: "the setup is ready and every step passed", 1: "a check or a step failed"},
+    )
+    parser.add_argument(
+        "lessons", nargs="*", metavar="LESSON", help="numbers or ids of lessons (default: the whole course)"
+    )
+    parser.add_argument("--no-optional", action="store_true", help="skip optional steps")
+    parser.add_argument("--room", action="store_true", help="check only the setup, run nothing")
+    parser.add_argument("--json", action="store_true", help="print JSON: the setup, then each lesson")
+
+
+def run(arguments: argparse.Namespace) -> int:
     """Check the setup, then run the lessons; a signal first cancels the current step."""
     return run_until_signal(_rehearse(arguments))
 

@@ -10,6 +10,7 @@ import signal
 import socket
 import sys
 
+from pghalab.commands.parser import CommandParser
 from pghalab.lab.host.paths import lab_folder, state_dir
 from pghalab.lab.settings import load_settings
 from pghalab.lab.types import LabError
@@ -34,7 +35,28 @@ This page is open to the network, without encryption. Anyone with the address ca
 cannot control the lab or this machine."""
 
 
-def serve(arguments: argparse.Namespace) -> int:
+def add_arguments(parser: CommandParser) -> None:
+    parser.describe(
+        "Prints the address of the page and its QR code. The page shows each step with its text, command, output and "
+        "checks, and questions to answer. Passwords, keys, your home folder and this machine's name are hidden. By "
+        "default, only this machine can open the page. With `--listen`, anyone on the network who has the address can "
+        "read it, and the connection is not encrypted. Press Ctrl+C to stop.",
+        example="pghalab serve --listen 0.0.0.0 --port 8080",
+    )
+    parser.add_argument(
+        "--listen",
+        metavar="ADDRESS",
+        default="127.0.0.1",
+        help="address to listen on, 0.0.0.0 for all (default: 127.0.0.1)",
+    )
+    parser.add_argument(
+        "--port", type=int, default=0, metavar="NUMBER", help="port (default: the last one, or any free port)"
+    )
+    parser.add_argument("--new-address", action="store_true", help="replace the address and block the old one")
+    parser.add_argument("--until-eof", action="store_true", help=argparse.SUPPRESS)
+
+
+def run(arguments: argparse.Namespace) -> int:
     """Serve the page until interrupted."""
     settings = load_settings(arguments.lab, read_only=True)
     folder = state_dir(settings.name)

@@ -6,6 +6,7 @@ import argparse
 import asyncio
 
 from pghalab.commands.lab_access import open_lab
+from pghalab.commands.parser import CommandParser
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.ssh.shell import run_shell
 from pghalab.lab.types import LabError
@@ -15,14 +16,23 @@ _SSH_SECONDS = 10.0
 """How long `shell` waits for its node."""
 
 
-def shell(arguments: argparse.Namespace) -> int:
+def add_arguments(parser: CommandParser) -> None:
+    parser.describe(
+        "Press Ctrl-] to leave it, even if the node hangs. The exit status is the shell's.",
+        example="pghalab shell pgha1 -u postgres",
+    )
+    parser.add_argument("node", metavar="NODE", help="name or number of the node")
+    parser.add_argument("-u", dest="user", choices=("root", "postgres"), default="root", help="user (default: root)")
+
+
+def run(arguments: argparse.Namespace) -> int:
     """Open a shell on a node.
 
     It takes no lock, so that a console can control the lab meanwhile. That console receives the typed commands, and
     checks their steps as if they were typed in its own shell.
     """
 
-    async def run() -> int:
+    async def open_shell() -> int:
         async with open_lab(arguments.lab) as lab:
             name = f"{lab.prefix}{arguments.node}" if arguments.node.isdigit() else arguments.node
             if name not in lab.nodes:
@@ -36,4 +46,4 @@ def shell(arguments: argparse.Namespace) -> int:
             finally:
                 await reporter.close()
 
-    return asyncio.run(run())
+    return asyncio.run(open_shell())

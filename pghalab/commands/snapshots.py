@@ -1,4 +1,4 @@
-"""Save, list and restore snapshots of the lab."""
+"""`pghalab snapshots` lists the snapshots of the lab."""
 
 from __future__ import annotations
 
@@ -10,36 +10,17 @@ from collections.abc import Callable, Sequence
 from pghalab.advice import complete_commands
 from pghalab.cluster.tables import format_age, format_size
 from pghalab.codec import to_json
-from pghalab.commands.lab_access import open_lab, run_on_lab
+from pghalab.commands.lab_access import open_lab
+from pghalab.commands.parser import CommandParser
 from pghalab.lab.snapshots.store import SnapshotInfo
 from pghalab.out import say, say_error, say_json, say_table
-from pghalab.session.snapshots import restore_without_console, save_without_console
 
 
-def snapshot(arguments: argparse.Namespace) -> int:
-    """Save the lab and the course progress, remove a snapshot, or list them."""
-    # A snapshot that already has this name can still be restored and removed.
-    if arguments.name == "list" and not arguments.remove:
-        return snapshots(argparse.Namespace(lab=arguments.lab, json=False))
-    title = f"Remove snapshot {arguments.name}" if arguments.remove else "Snapshot"
-    return run_on_lab(
-        arguments,
-        lambda lab, report: save_without_console(lab, report, name=arguments.name, remove=arguments.remove),
-        title=title,
-        activity="Removing the snapshot" if arguments.remove else "Saving the snapshot",
-    )
+def add_arguments(parser: CommandParser) -> None:
+    parser.add_argument("--json", action="store_true", help="print JSON")
 
 
-def restore(arguments: argparse.Namespace) -> int:
-    """Restore the lab and the course progress."""
-    return run_on_lab(
-        arguments,
-        lambda lab, report: restore_without_console(lab, report, name=arguments.name),
-        activity="Restoring the snapshot",
-    )
-
-
-def snapshots(arguments: argparse.Namespace) -> int:
+def run(arguments: argparse.Namespace) -> int:
     """List the lab's snapshots, oldest first."""
     listed = asyncio.run(read_snapshots(arguments.lab, say_error))
     if arguments.json:

@@ -16,8 +16,8 @@ from pghalab.cluster.render import build_tables
 from pghalab.cluster.serialization import change_to_json, reading_to_json
 from pghalab.cluster.tables import format_age, format_table
 from pghalab.codec import to_json
-from pghalab.commands.arguments import BROKEN, DEGRADED, EMPTY, UNKNOWN
 from pghalab.commands.lab_access import open_lab
+from pghalab.commands.parser import CommandParser
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
 from pghalab.course.progress.lesson_progress import describe_unfinished_lesson
 from pghalab.course.reading.selection import read_chosen_definition
@@ -30,12 +30,38 @@ from pghalab.out import clear, say, say_json
 from pghalab.session.steps.fault_concealment import hide_story
 from pghalab.text import one_line
 
+# The exit statuses.
+DEGRADED = 3
+BROKEN = 4
+UNKNOWN = 5
+EMPTY = 6
+
 _REDRAW_SECONDS = 1.0
 """`--watch` collects changes for so many seconds before it prints again."""
 _EXIT_STATUSES = {"healthy": 0, "degraded": DEGRADED, "broken": BROKEN, "unknown": UNKNOWN, "empty": EMPTY}
 
 
-def status(arguments: argparse.Namespace) -> int:
+def add_arguments(parser: CommandParser) -> None:
+    parser.describe(
+        "Also lists common mistakes that may explain a problem. `pghalab doctor --lab` shows how to fix them. While a "
+        "`writer` is running, also shows its last minute: `█` all rows accepted, `▄` fewer, `×` none.",
+        example="pghalab status --watch",
+        exit_statuses={
+            0: "healthy: clients can write, all members are working, and a replica could take over",
+            1: "pghalab could not check the lab",
+            2: "unknown or missing argument",
+            DEGRADED: "degraded: a node, member or replica is not working, no failover is possible, or archiving fails",
+            BROKEN: "broken: no quorum, no leader, no writes or several writers",
+            UNKNOWN: "unknown: the engine, the nodes or a service are not responding",
+            EMPTY: "empty: no running node, or no cluster",
+            70: "internal error in pghalab",
+        },
+    )
+    parser.add_argument("--json", action="store_true", help="print JSON; with --watch, one update per line")
+    parser.add_argument("--watch", action="store_true", help="print changes until interrupted")
+
+
+def run(arguments: argparse.Namespace) -> int:
     """Show the state of the lab once, or as it changes."""
     return asyncio.run(_show(arguments))
 

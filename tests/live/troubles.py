@@ -3,7 +3,7 @@
 import shlex
 from dataclasses import dataclass
 
-from pghalab.commands.arguments import BROKEN, DEGRADED, UNKNOWN
+from pghalab.commands.status import BROKEN, DEGRADED, UNKNOWN
 from tests.live.cluster import START_ETCD
 from tests.live.mistakes import END_ETCD, ETCD_YAML, HBA, SCOPE, YAML
 

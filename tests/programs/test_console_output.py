@@ -19,8 +19,7 @@ import pytest
 import pghalab
 from pghalab import cli, out
 from pghalab.cluster.models import ClusterState, NodeHealth, Nodes, PatroniMember, PatroniView, Reading
-from pghalab.commands import lab as lab_commands
-from pghalab.commands import lab_access, status
+from pghalab.commands import lab_access, status, up
 from pghalab.commands import lint as lint_command
 from pghalab.course.running import reporting
 from pghalab.course.running.runner import Runner
@@ -81,7 +80,7 @@ def test_errors_and_usage_remove_control_characters(monkeypatch, capsys):
     def fail(arguments):
         raise LabError(f"{HOSTILE} is gone", node=HOSTILE, todo=HOSTILE)
 
-    monkeypatch.setattr(lint_command, "lint", fail)
+    monkeypatch.setattr(lint_command, "run", fail)
     assert cli.main(["lint"]) == 1
     with pytest.raises(SystemExit):
         cli.main(["lint", "folder", HOSTILE])
@@ -244,16 +243,16 @@ def test_password_argument_is_refused():
 
 def test_password_comes_from_standard_input(monkeypatch):
     monkeypatch.setattr("sys.stdin", io.StringIO("pass word\nmore\n"))
-    assert lab_commands._read_password("-") == "pass word"
+    assert up._read_password("-") == "pass word"
 
 
 def test_password_is_typed_twice(monkeypatch):
     answers = iter(["one", "one", "one", "two"])
     monkeypatch.setattr("getpass.getpass", lambda prompt: next(answers))
     monkeypatch.setattr("sys.stdin", type("Typed", (io.StringIO,), {"isatty": lambda self: True})())
-    assert lab_commands._read_password("-") == "one"
+    assert up._read_password("-") == "one"
     with pytest.raises(LabError, match="do not match"):
-        lab_commands._read_password("-")
+        up._read_password("-")
 
 
 @pytest.mark.parametrize("kind", ["script", "compose"])

@@ -3,8 +3,7 @@
 import subprocess
 import sys
 
-from pghalab.cli import load_command
-from pghalab.commands import COMMANDS
+from pghalab.command_table import COMMANDS
 
 HEAVY = {
     "textual",
@@ -33,20 +32,15 @@ def loaded(code):
     return set(result.stderr.splitlines()[-1].split())
 
 
-def test_command_line_imports_no_large_library():
-    assert HEAVY & loaded("import pghalab.cli; pghalab.cli.parser()") == set()
-    modules = loaded("import pghalab.cli; pghalab.cli.parser(['--help']).format_help()")
-    assert {name for name in modules if name.startswith("pghalab.commands.")} == {"pghalab.commands.parser"}
-
-
-def test_help_of_a_command_imports_only_the_arguments():
-    modules = loaded("import pghalab.cli; pghalab.cli.parser()") - loaded("import pghalab.cli")
-    assert {name for name in modules if name.startswith("pghalab.")} == {"pghalab.commands.arguments"}
+def test_help_imports_no_command_and_no_large_library():
+    modules = loaded("import pghalab.cli; pghalab.cli.create_main_parser().format_help()")
+    assert HEAVY & modules == set()
+    assert not modules & {command.module for command in COMMANDS.values()}
 
 
 def test_commands_import_only_the_libraries_that_they_need():
     needs = {"notes", "shell", "keys", "night", "drill", "serve", "class"}
-    modules = sorted({load_command(command.name).__module__ for command in COMMANDS if command.name not in needs})
+    modules = [command.module for name, command in COMMANDS.items() if name not in needs]
     assert HEAVY & loaded(f"import {', '.join(modules)}") == set()
     assert HEAVY & loaded("import pghalab.commands.classroom") == {"aiohttp"}
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import sys
 
 from pghalab import advice
-from pghalab.commands import COMMANDS
 from pghalab.course.templating import LabNames
 from pghalab.lab.doctor import Finding
 from pghalab.lab.types import LabError
@@ -28,17 +27,11 @@ def test_advice_names_another_lab():
     assert advice.complete_commands("pghalab up") == "pghalab up"
 
 
-def test_every_lab_command_is_recognised():
-    assert set(advice.LAB_COMMANDS) == {command.name for command in COMMANDS} - {
-        "ask",
-        "course",
-        "drill",
-        "keys",
-        "lint",
-        "night",
-        "play",
-        "replay",
-    }
+def test_advice_names_only_the_lab_and_the_course_that_a_command_uses():
+    with advice.use_lab("show", course="./acme"):
+        assert advice.complete_commands("pghalab goto 8") == "pghalab --lab show --course ./acme goto 8"
+        assert advice.complete_commands("pghalab snapshots") == "pghalab --lab show snapshots"
+        assert advice.complete_commands("pghalab play") == "pghalab play"
 
 
 def test_program_outside_the_path_is_named_by_its_path(monkeypatch, tmp_path):

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from pghalab import __version__, cli
-from pghalab.commands import COMMANDS
+from pghalab.command_table import COMMANDS
 from pghalab.commands import lint as lint_command
 from pghalab.commands import run as run_command
 from pghalab.lab.lab_lock import LabLock
@@ -27,22 +27,43 @@ def state(tmp_path, monkeypatch):
     return tmp_path / "state"
 
 
-def test_every_command_runs_the_function_of_its_name():
-    for command in COMMANDS:
-        assert cli.load_command(command.name).__name__.rstrip("_") == command.name
+@pytest.mark.parametrize("name", COMMANDS)
+def test_every_command_of_the_table_loads(name, capsys):
+    with pytest.raises(SystemExit) as left:
+        cli.main([name, "--help"])
+    assert left.value.code == 0
+    assert capsys.readouterr().out.startswith(f"usage: pghalab {name} ")
+
+
+def test_command_that_cannot_be_imported_logs_its_traceback(state, monkeypatch, capsys):
+    monkeypatch.setitem(sys.modules, COMMANDS["keys"].module, None)
+    assert cli.main(["keys"]) == 70
+    assert len(capsys.readouterr().err.splitlines()) == 1
+    assert "Traceback" in (state / "pghalab.log").read_text(encoding="utf-8")
+
+
+@pytest.mark.parametrize(
+    ("name", "actions"), [("class", "plan prepare start add watch stop"), ("course", "new try test")]
+)
+def test_help_gives_each_action_a_line(name, actions, capsys):
+    with pytest.raises(SystemExit):
+        cli.main([name, "--help"])
+    section = capsys.readouterr().out.partition("\nactions:\n")[2].partition("\n\n")[0]
+    assert [line.split()[0] for line in section.splitlines()] == actions.split()
+    assert max(map(len, section.splitlines())) <= 80
 
 
 def test_help_lists_every_command(capsys):
     with pytest.raises(SystemExit):
         cli.main(["--help"])
     shown = capsys.readouterr().out
-    assert all(f"  {command.name:<10} {command.summary}\n" in shown for command in COMMANDS)
+    assert all(f"  {command.name:<10} {command.summary}\n" in shown for command in COMMANDS.values())
 
 
 @pytest.mark.parametrize("line", [["run", "--all", "--to", "x"], ["reset"], ["reset", "--all", "--lesson", "x"]])
 def test_exclusive_options_are_wrong_usage(line):
     with pytest.raises(SystemExit) as left:
-        cli.parser().parse_args(line)
+        cli.parse_arguments(line)
     assert left.value.code == 2
 
 
@@ -83,7 +104,7 @@ def test_errors(error, status, words, state, monkeypatch, capsys):
     def fail(arguments):
         raise error
 
-    monkeypatch.setattr(lint_command, "lint", fail)
+    monkeypatch.setattr(lint_command, "run", fail)
     assert cli.main(["lint"]) == status
     printed = capsys.readouterr().err
     assert printed.startswith(words)
@@ -109,22 +130,32 @@ def test_without_a_command_the_console_opens(monkeypatch):
 
 
 def test_lab_option_before_or_after_the_command():
-    parser = cli.parser()
     for line in (["--lab", "demo", "run"], ["run", "--lab", "demo"]):
-        assert parser.parse_args(line).lab == "demo"
-    assert parser.parse_args(["run"]).lab == "pgha"
+        assert cli.parse_arguments(line).lab == "demo"
+    assert cli.parse_arguments(["run"]).lab == "pgha"
+
+
+@pytest.mark.parametrize("name", ["course", "doctor", "drill", "night", "play"])
+def test_command_with_its_own_lab_option_keeps_the_earlier_name(name):
+    assert cli.parse_arguments(["--lab", "demo", name]).lab == "demo"
+
+
+def test_options_after_two_dashes_belong_to_the_program_of_a_drill():
+    arguments = cli.parse_arguments(["--course", "acme", "drill", "--json", "--", "worker", "--lab", "x", "--help"])
+    assert (arguments.course, arguments.lab, arguments.json) == ("acme", "pgha", True)
+    assert arguments.program[-4:] == ["worker", "--lab", "x", "--help"]
 
 
 @pytest.mark.parametrize("option", ["--from 21:15", "--to=22:00", "--all"])
 @pytest.mark.parametrize("file", ["-", "runbook.md"])
 def test_file_argument_before_or_after_options(option, file):
     for line in (f"export {option} {file}", f"export {file} {option}", f"{option} export {file}"):
-        arguments = cli.parser().parse_args(["journal", *line.split()])
+        arguments = cli.parse_arguments(["journal", *line.split()])
         assert (arguments.action, arguments.file) == ("export", file), line
 
 
 def test_file_after_two_dashes_may_begin_with_a_dash():
-    assert cli.parser().parse_args(["journal", "export", "--all", "--", "-x.md"]).file == "-x.md"
+    assert cli.parse_arguments(["journal", "export", "--all", "--", "-x.md"]).file == "-x.md"
 
 
 @pytest.mark.parametrize(
@@ -217,7 +248,7 @@ def test_full_disk_is_no_internal_error(monkeypatch, capsys):
     def fail(arguments):
         raise OSError(errno.ENOSPC, "No space left on device", "/state/labs/pgha/progress.json")
 
-    monkeypatch.setattr(lint_command, "lint", fail)
+    monkeypatch.setattr(lint_command, "run", fail)
     assert cli.main(["lint"]) == 1
     printed = capsys.readouterr().err
     assert printed.startswith("The disk is full: cannot write /state/labs/pgha/progress.json.\nFree some")

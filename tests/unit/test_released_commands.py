@@ -39,7 +39,7 @@ def fill(line):
 
 def parses(words):
     try:
-        cli.parser(words).parse_args(words)
+        cli.parse_arguments(words)
     except SystemExit as end:
         return not end.code
     return True

@@ -1,6 +1,5 @@
 """`pghalab ask`."""
 
-import gc
 import io
 import json
 import os
@@ -114,7 +113,6 @@ def test_answer_with_a_mistake_is_named(capsys, tmp_path):
 def test_answer_is_printed_without_loading_the_lessons(monkeypatch):
     monkeypatch.delattr(ask, "open_course")
     assert cli.main(["ask", "pg_wal fills the disk of my Citus"]) == 0
-    assert gc.isenabled()
 
 
 def test_word_that_only_a_lesson_has_is_not_unknown(capsys):

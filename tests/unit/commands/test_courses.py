@@ -6,7 +6,7 @@ from xml.etree import ElementTree
 import pytest
 
 from pghalab import cli
-from pghalab.commands import courses
+from pghalab.commands import course as course_command
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.types import CommandResult, Output
 from tests.fake_lab.lab import FakeLab
@@ -54,7 +54,7 @@ def course(tmp_path, own_state, monkeypatch):
         assert name in ("pgct", "mine")
         yield lab
 
-    monkeypatch.setattr(courses, "open_lab_for_course", opened)
+    monkeypatch.setattr(course_command, "open_lab_for_course", opened)
     folder = tmp_path / "course"
     folder.mkdir()
     (folder / "course.yaml").write_text(DEFINITION)
@@ -115,7 +115,7 @@ def test_lab_of_the_last_test_is_removed_first(course, monkeypatch, capsys):
     async def opened(name, notify):
         yield lab
 
-    monkeypatch.setattr(courses, "open_lab", opened)
+    monkeypatch.setattr(course_command, "open_lab", opened)
     assert cli.main(["course", "test", str(folder)]) == 0
     assert lab.acted == ["down volumes", "build", "up auto", "down volumes"]
     assert not (state_dir("pgct") / "settings.json").exists()

@@ -117,5 +117,5 @@ def test_output_of_a_running_drill_stays(monkeypatch):
 def test_only_offers_the_failures_of_the_table(capsys):
     # The arguments repeat the names, because the help imports no other module.
     with pytest.raises(SystemExit):
-        cli.parser().parse_args(["drill", "--help"])
+        cli.parse_arguments(["drill", "--help"])
     assert f"onlythis:{','.join(DRILL_FAILURES)}--" in "".join(capsys.readouterr().out.split())

@@ -11,7 +11,8 @@ import pytest
 
 from pghalab import cli
 from pghalab.cluster.models import ClusterState
-from pghalab.commands import console, courses, night_access
+from pghalab.commands import console, night_access
+from pghalab.commands import course as course_command
 from pghalab.commands import night as night_command
 from pghalab.course.reading.selection import NIGHTS_FOLDER
 from pghalab.course.templating import LabNames
@@ -49,9 +50,9 @@ def lab(monkeypatch):
         attempt.report = "5 orders lost"
         return attempt
 
-    for module in (night_access, courses):
+    for module in (night_access, course_command):
         monkeypatch.setattr(module, "open_lab_for_course", opened)
-    for module in (night_command, courses):
+    for module in (night_command, course_command):
         monkeypatch.setattr(module, "return_to_evening", return_to_evening)
     for module in (night_command, proof):
         monkeypatch.setattr(module, "play", play)
@@ -134,7 +135,7 @@ def test_evening_that_cannot_be_prepared_is_a_failure(folder, lab, tmp_path, mon
     async def fail(*arguments, wipe):
         raise LabError("etcd does not start.")
 
-    monkeypatch.setattr(courses, "return_to_evening", fail)
+    monkeypatch.setattr(course_command, "return_to_evening", fail)
     report = tmp_path / "report.xml"
     assert cli.main(["course", "test", str(folder), "--junit", str(report)]) == 1
     assert "Bail out!" in capsys.readouterr().out

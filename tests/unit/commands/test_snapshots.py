@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from pghalab import cli
-from pghalab.commands import snapshots
+from pghalab.commands import restore, snapshot, snapshots
 from pghalab.course.running import activity
 from tests.waiting import until
 
@@ -25,8 +25,8 @@ def calls(monkeypatch):
     async def record(lab, report, **options):
         recorded.append(options)
 
-    monkeypatch.setattr(snapshots, "save_without_console", record)
-    monkeypatch.setattr(snapshots, "restore_without_console", record)
+    monkeypatch.setattr(snapshot, "save_without_console", record)
+    monkeypatch.setattr(restore, "restore_without_console", record)
     return recorded
 
 
@@ -61,5 +61,5 @@ def test_silent_command_shows_its_activity(monkeypatch, command, function, text)
 
     monkeypatch.setattr(sys, "stdout", out)
     monkeypatch.setattr(activity, "MAX_SILENCE_SECONDS", 0.01)
-    monkeypatch.setattr(snapshots, function, wait_for_line)
+    monkeypatch.setattr(f"pghalab.commands.{command}.{function}", wait_for_line)
     assert cli.main([command]) == 0

@@ -10,7 +10,7 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab.commands import run as run_command
+from pghalab.commands import reset, restore
 from pghalab.course.journal import Journal
 from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.selection import use_course
@@ -254,15 +254,15 @@ class Asked:
             self.driven.append(f"restore {arguments.name}")
             return 0
 
-        monkeypatch.setattr(run_command, "read_snapshots", snapshots)
-        monkeypatch.setattr(run_command, "restore", drive)
+        monkeypatch.setattr(reset, "read_snapshots", snapshots)
+        monkeypatch.setattr(restore, "run", drive)
         stdin = io.StringIO(answer or "")
         monkeypatch.setattr(stdin, "isatty", lambda: answer is not None)
         monkeypatch.setattr(sys, "stdin", stdin)
 
     def reset(self, lesson, *, yes=False):
         options = {"lesson": None, "all": False, "yes": yes, "lab": "pgha"}
-        return run_command.reset(argparse.Namespace(start_over=lesson, **options))
+        return reset.run(argparse.Namespace(start_over=lesson, **options))
 
 
 @pytest.mark.parametrize(("answer", "status"), [("y\n", 0), ("\n", 1), ("no\n", 1), ("", 1)])

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab.commands import lab as verbs
+from pghalab.commands import up
 from pghalab.lab import doctor
 from pghalab.lab.deploy import create
 from pghalab.lab.docker.client import Engine
@@ -83,11 +83,11 @@ class Typed(io.StringIO):
 @pytest.mark.parametrize(("typed", "builds"), [("\n", True), ("y\n", True), ("n\n", False), ("", False)])
 def test_up_offers_to_rebuild_an_outdated_image(docker, monkeypatch, capsys, typed, builds):
     monkeypatch.setattr(Engine, "connect", docker.engine)
-    monkeypatch.setattr(verbs, "is_terminal", lambda: True)
+    monkeypatch.setattr(up, "is_terminal", lambda: True)
     monkeypatch.setattr(sys, "stdin", Typed(typed))
     arguments = argparse.Namespace(lab="pgha")
-    assert not verbs.wants_build(arguments)
+    assert not up.wants_build(arguments)
     assert capsys.readouterr().out == ""
     docker.images[SETTINGS.image]["Config"]["Labels"][RELEASE_LABEL] = OLDER
-    assert verbs.wants_build(arguments) == builds
+    assert up.wants_build(arguments) == builds
     assert "Rebuild it first?" in capsys.readouterr().out

@@ -11,6 +11,7 @@ from pathlib import Path
 from pghalab import __version__
 from pghalab.advice import DEFAULT_LAB, use_lab
 from pghalab.commands.lab_access import open_lab, open_lab_for_course, run_until_signal
+from pghalab.commands.parser import CommandParser
 from pghalab.commands.try_lesson import TRY_LAB, try_lesson
 from pghalab.course.authoring.new_course import write_course
 from pghalab.course.authoring.proof_printer import ProofPrinter
@@ -43,7 +44,33 @@ TEST_LAB = "pgct"
 """The lab for tests. Its name is as long as that in the lessons, so that tables stay aligned."""
 
 
-def course(arguments: argparse.Namespace) -> int:
+def add_arguments(parser: CommandParser) -> None:
+    parser.describe(
+        "Without an action, it lists the installed courses. A try runs the lesson from its start until a step fails. "
+        "Its lab is kept, so the next try begins at once. In a test, the checks must fail before each step and pass "
+        "after it. The output must be as expected, and a second run must do nothing. To open a course: pghalab "
+        "--course FOLDER",
+        example="pghalab course test ./acme --junit report.xml",
+        exit_statuses={0: "success", 1: "failed, or the course has an error"},
+    )
+    parser.add_actions(
+        {
+            "new FOLDER": "create a small working course for you to edit",
+            "try LESSON": "run a lesson, and write its outputs into its file",
+            "test [FOLDER]": "check the files, and prove each step on a new lab (TAP)",
+        },
+        default="list the courses",
+    )
+    parser.add_argument(
+        "folder", nargs="?", metavar="FOLDER|LESSON", help="folder of the course (default for `test`: the current one)"
+    )
+    parser.add_argument("--lesson", nargs="+", default=[], metavar="ID", help="test only these lessons")
+    parser.add_argument("--junit", metavar="FILE", help="write a JUnit report of the test")
+    parser.add_argument("--keep", action="store_true", help="keep the lab after the test")
+    parser.add_argument("--lab", metavar="NAME", help="lab to use (default: pgct, or pgtr for `try`)")
+
+
+def run(arguments: argparse.Namespace) -> int:
     """List the courses, create one, or test one."""
     if arguments.action == "new":
         if not arguments.folder:

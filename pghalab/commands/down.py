@@ -1,0 +1,24 @@
+"""`pghalab down` removes the nodes and their network."""
+
+from __future__ import annotations
+
+import argparse
+
+from pghalab.commands.lab_access import may_delete, run_on_lab
+from pghalab.commands.parser import CommandParser
+
+
+def add_arguments(parser: CommandParser) -> None:
+    parser.describe(example="pghalab down -f")
+    parser.add_argument("-f", dest="volumes", action="store_true", help="delete their data and snapshots too")
+    parser.add_argument("--yes", action="store_true", help="do not ask for confirmation")
+    parser.add_force()
+
+
+def run(arguments: argparse.Namespace) -> int:
+    """Remove the containers and the network, and with `-f` the volumes, after a question."""
+    question = f"Delete all data and all snapshots of the lab {arguments.lab}?"
+    if arguments.volumes and not may_delete(arguments, question):
+        return 1
+    title = "Remove all" if arguments.volumes else "Remove lab"
+    return run_on_lab(arguments, lambda lab, report: lab.down(report, volumes=arguments.volumes), title=title)

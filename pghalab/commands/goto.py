@@ -1,0 +1,85 @@
+"""`pghalab goto` prepares the lab for a lesson or a step."""
+
+from __future__ import annotations
+
+import argparse
+import time
+
+from pghalab.commands.course_access import open_course
+from pghalab.commands.lab_access import (
+    open_lab_with_activity,
+    run_until_signal,
+    with_options,
+)
+from pghalab.commands.parser import CommandParser
+from pghalab.course.journal.journal import record_cluster
+from pghalab.course.places import find_place
+from pghalab.course.running import reporting
+from pghalab.course.running.cause_watch import watch_causes
+from pghalab.course.running.preparation import find_building_steps, find_goal, is_passive
+from pghalab.course.running.reporting import StepReport
+from pghalab.course.running.runner import Runner
+from pghalab.lab.host.paths import state_dir
+from pghalab.out import say, say_error
+
+
+def add_arguments(parser: CommandParser) -> None:
+    parser.describe(
+        "Starts stopped nodes and services, ends an unfinished lesson, and runs the missing steps that build the "
+        "cluster. If you interrupt it, completed steps are kept.",
+        example="pghalab goto 12",
+        exit_statuses={0: "the lesson or step is ready", 1: "a prerequisite failed"},
+    )
+    parser.add_argument("place", metavar="LESSON|STEP", help="number or id of a lesson, or a step's id")
+    parser.add_network_options()
+
+
+def run(arguments: argparse.Namespace) -> int:
+    """Run the missing steps; a signal first cancels the current one."""
+    return run_until_signal(_goto(arguments))
+
+
+async def _goto(arguments: argparse.Namespace) -> int:
+    course = open_course()
+    place = find_place(course, arguments.place).id
+    goal = find_goal(course, place)
+    building = {step.id for step in find_building_steps(course, course.lesson_of(goal.id))}
+    reports: list[StepReport] = []
+    async with open_lab_with_activity(arguments.lab) as lab:
+        started = time.monotonic()
+        await lab.configure(with_options(lab.settings, arguments))
+        runner = Runner.open(lab, state_dir(arguments.lab), course=course)
+        for notice in runner.progress.notices:
+            say_error(notice)
+        with reporting.TextReporter(0, counts=lambda step: not is_passive(step)) as reporter:
+
+            def get_activity() -> str | None:
+                # Apart from those that build the cluster, steps can cause a fault for the user to find.
+                return None if {*reporter.running} - building else ",".join(reporter.running)
+
+            watch = watch_causes(runner, get_activity, reporter.show_cause)
+            async with (
+                reporter.show_activity(),
+                watch,
+                record_cluster(lab, runner.journal, runner.course.definition.data_nodes),
+            ):
+                ready = await reporting.prepare(
+                    runner,
+                    place,
+                    reporter,
+                    reports,
+                    reporter.print_line,
+                    report_total=reporter.expect_more,
+                    free_subnet=arguments.auto,
+                )
+        if ready:
+            runner.set_last_step(goal.id)
+            runner.progress.save()
+        seconds = time.monotonic() - started
+    if not ready:
+        failed = ", ".join(report.step.id for report in reports if not report.ok)
+        where = f" at {failed}" if failed else ""
+        say(f"stopped{where} after {seconds:.1f} s; completed steps are kept")
+        return 1
+    say(f"ready in {seconds:.1f} s: continue with {goal.id} in the console")
+    return 0

@@ -1,0 +1,20 @@
+"""`pghalab rmvolumes` deletes the data of removed nodes."""
+
+from __future__ import annotations
+
+import argparse
+
+from pghalab.commands.lab_access import may_delete, run_on_lab
+from pghalab.commands.parser import CommandParser
+
+
+def add_arguments(parser: CommandParser) -> None:
+    parser.add_argument("--yes", action="store_true", help="do not ask for confirmation")
+    parser.add_force()
+
+
+def run(arguments: argparse.Namespace) -> int:
+    """Remove the volumes, after a question."""
+    if not may_delete(arguments, f"Delete all data of the lab {arguments.lab}?"):
+        return 1
+    return run_on_lab(arguments, lambda lab, report: lab.rmvolumes(report), title="Remove data")

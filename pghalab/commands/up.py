@@ -1,0 +1,95 @@
+"""`pghalab up` creates and starts the nodes."""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import getpass
+import sys
+
+from pghalab.commands.lab_access import open_lab, run_on_lab, with_options
+from pghalab.commands.parser import CommandParser
+from pghalab.lab.types import LabError
+from pghalab.out import is_terminal, say
+
+
+def add_arguments(parser: CommandParser) -> None:
+    parser.describe(
+        "Existing nodes are started, not created again. With `-p -`, pghalab asks for the password of the postgres "
+        "superuser, or reads it from standard input.",
+        example="pghalab up -n 5 -c pgha -w pghanet -s 192.168.50",
+    )
+    parser.add_argument("-n", dest="nodes", type=int, metavar="NUMBER", help="number of nodes (default: 5)")
+    parser.add_network_options()
+    parser.add_argument("-i", dest="image", metavar="IMAGE", help="image to use (default: pghalab-pg17:latest)")
+    parser.add_argument("-p", dest="password", metavar="-", help="ask for the postgres password (default: random)")
+    parser.add_argument(
+        "-m", dest="auth_method", action="store_const", const="md5", help="store passwords as md5, not scram-sha-256"
+    )
+    parser.add_argument(
+        "--open", dest="open_network", action="store_const", const=True, help="accept connections from any host"
+    )
+    parser.add_argument(
+        "--no-open",
+        dest="open_network",
+        action="store_const",
+        const=False,
+        help="accept only nodes and pghalab (default)",
+    )
+    parser.add_force()
+
+
+def run(arguments: argparse.Namespace) -> int:
+    """Create and start the nodes, after rebuilding an old image if the user wants that."""
+    if arguments.password is not None:
+        arguments.password = _read_password(arguments.password)
+    return run_on_lab(
+        arguments,
+        lambda lab, report: lab.up(report, auto=arguments.auto),
+        title="Create nodes",
+        creates=True,
+        build_first=wants_build(arguments),
+    )
+
+
+def wants_build(arguments: argparse.Namespace) -> bool:
+    """Ask whether to rebuild an image of another release before nodes are made from it; False without a terminal."""
+    if not sys.stdin.isatty() or not is_terminal():
+        return False
+
+    async def check() -> str:
+        try:
+            async with open_lab(arguments.lab, read_only=True, notify=lambda _: None) as lab:
+                await lab.configure(with_options(lab.settings, arguments))
+                return lab.settings.image if await lab.should_build() else ""
+        except LabError:
+            # `up` meets the same error and reports it.
+            return ""
+
+    image = asyncio.run(check())
+    if not image:
+        return False
+    say(f"The image {image} was built by another release of pghalab. Rebuild it first? [Y/n] ", end="")
+    # Ctrl-D gives an empty string.
+    return sys.stdin.readline().lower() in ("\n", "y\n", "yes\n")
+
+
+def _read_password(value: str) -> str:
+    """Return the password that `-p -` asks for; raises LabError."""
+    if value != "-":
+        raise LabError(
+            "A password on the command line is visible to every user of this machine.",
+            todo="Choose another password and use `-p -`: pghalab then asks for it, or reads it from standard input.",
+            kind="bad-value",
+        )
+    if not sys.stdin.isatty():
+        return sys.stdin.readline().rstrip("\r\n")
+    try:
+        password = getpass.getpass("Password of the postgres superuser: ")
+        repeated = getpass.getpass("Repeat the password: ")
+    except (UnicodeDecodeError, EOFError):
+        todo = "Try again, and use only printable ASCII characters."
+        raise LabError("Cannot read the password.", todo=todo, kind="bad-value") from None
+    if repeated != password:
+        raise LabError("The passwords do not match.", todo="Try again.", kind="bad-value")
+    return password
