@@ -16,8 +16,6 @@ from pghalab.course.answers.pages import Part, format_page, split_page
 from pghalab.course.definition import to_local_id
 from pghalab.course.models import Answer, Course
 from pghalab.course.places import find_practice_lesson
-from pghalab.course.reading.outline import load_outline
-from pghalab.course.reading.selection import find_chosen_course
 from pghalab.course.search import MAX_TEXT_CHARACTERS, CourseSearch, Results, quote_line
 from pghalab.lab.host.files import decode_text
 from pghalab.lab.types import LabError
@@ -46,9 +44,8 @@ def add_arguments(parser: CommandParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     """Print an answer, the closest questions, or all of them; raises LabError if the course cannot be used."""
     text = _read_question(arguments.question)
-    outline = load_outline() if find_chosen_course() is None else None
     # The linter's checks would take longer than the search.
-    course = outline or open_course(strict=False)
+    course = open_course(strict=False)
     if not arguments.question and not text.strip():
         _list_questions(course, as_json=arguments.json)
         return 0
@@ -57,8 +54,6 @@ def run(arguments: argparse.Namespace) -> int:
     prints_unknown_words = arguments.json or not results.answers
     if results.unknown_words and prints_unknown_words:
         # A lesson may have the words that no answer has.
-        if course is outline:
-            course = open_course(strict=False)
         with closing(CourseSearch(course)) as search:
             results = search.search(text)
     if arguments.json:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Container, Iterator, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Final, cast, get_args
 
@@ -40,6 +41,7 @@ from pghalab.course.yaml_lines import LessonError, LocatedMapping, YamlError, no
 from pghalab.lab.host.files import read_text
 from pghalab.text import join_words
 
+MAX_LESSONS: Final = 200
 MAX_FILE_BYTES: Final = 1_000_000
 """The most bytes of a lesson. The longest one has 30,000."""
 NUMBERED: Final = re.compile(r"(\d+)-")
@@ -139,9 +141,18 @@ def load_lesson(path: Path, node_prefix: str = "") -> Lesson:
     try:
         front, body_start = read_front_matter(lines, _LESSON_KEYS)
         intro, sections = split_sections(lines, body_start)
-        return _build_lesson(path, front, intro, sections)
+        return _add_steps(_build_lesson(path, front), front, intro, sections)
     except YamlError as error:
         raise LessonError(error.line, error.message) from error
+
+
+def load_title(path: Path) -> Lesson:
+    """Load the front matter of a lesson file, as a lesson without steps; raises like `load_lesson`."""
+    try:
+        front, _ = read_front_matter(read_lines(path), _LESSON_KEYS)
+    except YamlError as error:
+        raise LessonError(error.line, error.message) from error
+    return _build_lesson(path, front)
 
 
 def read_front_matter(lines: list[str], keys: Container[str]) -> tuple[LocatedMapping, int]:
@@ -154,7 +165,8 @@ def read_front_matter(lines: list[str], keys: Container[str]) -> tuple[LocatedMa
     raise LessonError(1, "the front matter is not closed with `---`")
 
 
-def _build_lesson(path: Path, front: LocatedMapping, intro: str, sections: list[Section]) -> Lesson:
+def _build_lesson(path: Path, front: LocatedMapping) -> Lesson:
+    """Return the lesson of some front matter, without its steps and the keys that refer to them."""
     for key in front.data:
         if key not in _LESSON_KEYS:
             raise LessonError(front.line(key), f"unknown key `{key}` in the front matter{suggest(key, _LESSON_KEYS)}")
@@ -178,14 +190,6 @@ def _build_lesson(path: Path, front: LocatedMapping, intro: str, sections: list[
     for key, value in (("credit", credit), ("remember", remember)):
         if not isinstance(value, str):
             raise LessonError(front.line(key), f"`{key}` must be text")
-    if len(sections) > MAX_STEPS:
-        raise LessonError(sections[MAX_STEPS].line, f"more than {MAX_STEPS} sections")
-    if not sections:
-        raise LessonError(1, "no steps found: each `##` section is a step")
-    steps = tuple(_build_step(lesson_id, section) for section in sections)
-    end = front.data.get("end") or _find_old_end(sections, steps)
-    if end and end not in [step.id for step in steps]:
-        raise LessonError(front.line("end"), f"`end` must be the id of one of the lesson's steps; found `{end}`")
     begins_with = read_choice(front, "begins_with", get_args(ClusterCondition)) or None
     return Lesson(
         id=lesson_id,
@@ -195,13 +199,29 @@ def _build_lesson(path: Path, front: LocatedMapping, intro: str, sections: list[
         credit=credit.strip(),
         optional=optional,
         needs=tuple(needs),
-        intro=intro,
-        steps=steps,
+        intro="",
+        steps=(),
         path=path,
         part=str(front.data.get("part") or ""),
         begins_with=cast(ClusterCondition | None, begins_with),
-        end=end,
         remember=remember.strip(),
+    )
+
+
+def _add_steps(lesson: Lesson, front: LocatedMapping, intro: str, sections: list[Section]) -> Lesson:
+    if len(sections) > MAX_STEPS:
+        raise LessonError(sections[MAX_STEPS].line, f"more than {MAX_STEPS} sections")
+    if not sections:
+        raise LessonError(1, "no steps found: each `##` section is a step")
+    steps = tuple(_build_step(lesson.id, section) for section in sections)
+    end = front.data.get("end") or _find_old_end(sections, steps)
+    if end and end not in [step.id for step in steps]:
+        raise LessonError(front.line("end"), f"`end` must be the id of one of the lesson's steps; found `{end}`")
+    return replace(
+        lesson,
+        intro=intro,
+        steps=steps,
+        end=end,
         moments=_read_moments(front, steps),
         marks=_read_findings(front, "marks"),
         still_broken=_read_findings(front, "still_broken"),

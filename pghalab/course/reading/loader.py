@@ -23,6 +23,7 @@ from pghalab.course.models import Course, Lesson, Problem, Step
 from pghalab.course.places import find_practice
 from pghalab.course.reading.answer_file import MAX_ANSWERS, add_answers_to_steps, list_answer_files, load_answer
 from pghalab.course.reading.lesson_file import (
+    MAX_LESSONS,
     find_key_line,
     is_lesson_file,
     list_lesson_files,
@@ -31,7 +32,6 @@ from pghalab.course.reading.lesson_file import (
 )
 from pghalab.course.reading.selection import LESSONS_FOLDER as LESSONS_FOLDER
 from pghalab.course.reading.selection import NIGHTS_FOLDER, find_chosen_course
-from pghalab.course.reading.titles import MAX_LESSONS
 from pghalab.course.steps import EstimateStep
 from pghalab.course.yaml_lines import LessonError
 from pghalab.lab.host.files import UnusableFile

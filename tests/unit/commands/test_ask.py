@@ -9,7 +9,6 @@ import sys
 import pytest
 
 from pghalab import cli
-from pghalab.commands import ask
 from tests.shipped import shipped_course
 
 NORMAL = "INFO: no action. I am (db1), the leader with the lock\n"
@@ -108,11 +107,6 @@ def test_answer_with_a_mistake_is_named(capsys, tmp_path):
     (tmp_path / "course.yaml").write_text("id: acme\ntitle: Acme\nextends: builtin\n")
     assert cli.main(["ask", "--course", str(tmp_path), "pg_rewind fails"]) == 0
     assert "audit.md:4: the course has no step `nowhere` (this answer is skipped)" in capsys.readouterr().err
-
-
-def test_answer_is_printed_without_loading_the_lessons(monkeypatch):
-    monkeypatch.delattr(ask, "open_course")
-    assert cli.main(["ask", "pg_wal fills the disk of my Citus"]) == 0
 
 
 def test_word_that_only_a_lesson_has_is_not_unknown(capsys):

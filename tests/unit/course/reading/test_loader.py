@@ -1,10 +1,10 @@
 import os
-from dataclasses import replace
 
 import pytest
 
+from pghalab.course.reading.lesson_file import MAX_LESSONS
 from pghalab.course.reading.loader import load_course
-from pghalab.course.reading.titles import MAX_LESSONS, read_titles
+from pghalab.course.reading.titles import read_titles
 from pghalab.course.steps import QuestionStep, ReadStep
 from tests.shipped import shipped_course
 
@@ -327,8 +327,7 @@ def test_titles_match_the_course():
 def test_first_screen_has_the_routes_of_the_course():
     routes = shipped_course().definition.routes
     assert routes
-    expected = [(name, replace(route, night="")) for name, route in routes.items()]
-    assert list(read_titles().definition.routes.items()) == expected
+    assert read_titles().definition.routes == routes
 
 
 def test_titles_come_from_the_front_matter(tmp_path):
@@ -337,14 +336,17 @@ def test_titles_come_from_the_front_matter(tmp_path):
     (tmp_path / "03-c.md").write_text("---\nid: three\ntitle: And a third\n---\nminutes: 99\n")
     (tmp_path / "notes.md").write_text(HEAD)
     told = [(one.id, one.number, one.title, one.minutes, one.optional) for one in read_titles(tmp_path).lessons]
-    # Lines that need a YAML parser are left to the loader.
-    assert told == [("one", 2, "The first", 7, True), ("three", 3, "And a third", 5, False)]
+    assert told == [
+        ("zero", 1, "Zero", 5, False),
+        ("one", 2, "The first", 7, True),
+        ("three", 3, "And a third", 5, False),
+    ]
 
 
 @pytest.mark.parametrize(
     "text", ["", "---", "---\n---\n", "---\nid: one\n---\n", HEAD.replace("7", "many"), HEAD.replace("The", "*The")]
 )
-def test_complex_front_matter_is_left_out(tmp_path, text):
+def test_invalid_front_matter_is_left_out(tmp_path, text):
     (tmp_path / "01-a.md").write_text(text)
     assert read_titles(tmp_path).lessons == ()
 
