@@ -44,12 +44,11 @@ LOADED_AFTER_SECONDS = 5.0
 """Seconds until most modules and the lessons are loaded."""
 
 
-def _start_collecting_garbage() -> None:
+def _freeze_loaded_objects() -> None:
     """Exclude what is loaded by now from garbage collection, which would delay a key by 0.1 s now and then."""
     # Once in a process: tests open many consoles.
     if not gc.get_freeze_count():
         gc.freeze()
-    gc.enable()
 
 
 def _get_lesson_search() -> type[Provider]:
@@ -103,7 +102,7 @@ class PghalabApp(PresentingApp):
         """Paint the first screen, then open the session."""
         if not self.is_headless:
             shutdown.listen(self, self._leave)
-        self.set_timer(LOADED_AFTER_SECONDS, _start_collecting_garbage)
+        self.set_timer(LOADED_AFTER_SECONDS, _freeze_loaded_objects)
         self.call_after_refresh(self._open_session)
         if self._notice:
             self.notify(self._notice, severity="error", timeout=30, markup=False)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gc
 import os
 import shlex
 from collections.abc import Callable, Sequence
@@ -42,8 +41,6 @@ def console(
 
         refuse_during_night(lab)
     forget_exported_size()
-    # Garbage collection would take a tenth of the start, mostly during these imports. The app turns it on again.
-    gc.disable()
     from pghalab.app import PghalabApp
     from pghalab.course.reading.selection import find_chosen_course, use_course
 
@@ -103,8 +100,6 @@ def _play(lab: str) -> int:
     """Open "What if?", and return to the console of a lab."""
     from pghalab.commands.play_access import run_play_screen
 
-    # The console may have been closed before it turned this on.
-    gc.enable()
     return _return_to_console(lab, run_play_screen())
 
 
@@ -112,8 +107,6 @@ def _play_night(lab: str, name: str) -> int:
     """Play a night, and return to the console of a lab."""
     from pghalab.commands.night_access import find_night, run_night_screen, use_nights
 
-    # The console may have been closed before it turned this on.
-    gc.enable()
     with use_nights() as course:
         app = run_night_screen(course, find_night(course, name))
     return _return_to_console(lab, app)

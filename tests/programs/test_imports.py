@@ -45,10 +45,6 @@ def test_commands_import_only_the_libraries_that_they_need():
     assert HEAVY & loaded("import pghalab.commands.classroom") == {"aiohttp"}
 
 
-def test_console_imports_nothing_before_it_stops_the_garbage_collection():
-    assert not {"asyncio", "pghalab.course", "pghalab.session"} & loaded("import pghalab.commands.console")
-
-
 def test_ask_imports_no_models_of_the_cluster():
     assert "pghalab.cluster.models" not in loaded("import pghalab.commands.ask")
 

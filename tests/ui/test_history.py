@@ -148,7 +148,6 @@ def test_first_failure_leads_to_its_recording_without_an_engine(monkeypatch):
 
     monkeypatch.setattr(PghalabApp, "run", lambda app: asyncio.run(use(app)))
     monkeypatch.setattr("pghalab.commands.console.require_terminal", lambda: None)
-    monkeypatch.setattr("gc.disable", lambda: None)
     assert open_console("pgha") == 0
     assert "RECORDED" in recorded_screens[0]
 

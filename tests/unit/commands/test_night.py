@@ -198,7 +198,6 @@ def test_console_returns_after_a_night_with_its_error(screen, monkeypatch):
             pass
 
     monkeypatch.setattr("pghalab.app.PghalabApp", ClosedConsole)
-    monkeypatch.setattr("gc.disable", lambda: None)
     assert cli.main(["--lab", "mine"]) == 0
     assert notices == [("mine", ""), ("mine", "etcd does not start.")]
 
@@ -213,7 +212,6 @@ def test_crashed_console_opens_no_night(screen, monkeypatch):
     crashed = SimpleNamespace(next_night="gitlab", return_code=70, run=lambda: None)
     screen.return_code = 130
     monkeypatch.setattr("pghalab.app.PghalabApp", lambda *arguments, **options: crashed)
-    monkeypatch.setattr("gc.disable", lambda: None)
     assert cli.main([]) == 70
 
 

@@ -58,6 +58,5 @@ def test_console_returns_with_the_error(app, monkeypatch):
         return SimpleNamespace(run=lambda: None, next_night="", next_console="play", return_code=143 if notice else 0)
 
     monkeypatch.setattr("pghalab.app.PghalabApp", open_console)
-    monkeypatch.setattr("gc.disable", lambda: None)
     assert cli.main(["--lab", "mine"]) == 143
     assert opened == [("mine", ""), ("mine", "etcd does not start.")]
