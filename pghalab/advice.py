@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import re
 import shlex
+import shutil
 import sys
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 from pghalab.command_table import COMMANDS
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterator
 
 DEFAULT_LAB = "pgha"
 NIGHT_LAB = "pgon"
@@ -21,6 +19,8 @@ DRILL_LAB = "pgdr"
 """The lab of `pghalab drill`, unless the user names another."""
 PLAY_LAB = "pgif"
 """The lab of `pghalab play`."""
+REPLAY_LAB = "replay"
+"""The lab name under which a recording is shown."""
 _LAB_COMMANDS = [command.name for command in COMMANDS.values() if command.uses_lab]
 _COMMAND = re.compile(rf"(?<![\w/.-])pghalab (?P<lab>--lab \S+ )?(?=(?P<command>{'|'.join(_LAB_COMMANDS)})\b)")
 CONSOLE_PLACES = {
@@ -81,8 +81,6 @@ def get_console_command(*arguments: str) -> str:
 
 def find_program() -> str:
     """Return the command that starts pghalab in the user's shell: its name if it is in `PATH`, else its path."""
-    import shutil
-
     script = Path(sys.executable).parent / _NAME
     if shutil.which(_NAME) or not script.exists():
         return _NAME

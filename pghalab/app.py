@@ -11,6 +11,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from platformdirs import user_downloads_path
 from textual import work
 from textual.app import App, SystemCommand
 from textual.binding import BindingType
@@ -22,7 +23,6 @@ from pghalab.presenter.screens.app import PresentingApp
 from pghalab.screens import shutdown
 from pghalab.screens.base import SessionMessage, on_session_event
 from pghalab.screens.home import HomeScreen
-from pghalab.screens.menu_entries import MENU_ENTRIES, MenuEntry
 from pghalab.session.backend import Connect, RecordingInfo
 from pghalab.session.events import ConfirmationAsked, LabCommandFinished, Noticed, NoticesChanged, RunFinished
 from pghalab.session.repair import find_early_build, find_obstacle
@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from textual.command import Provider
 
     from pghalab.screens.dialogs import HelpScreen
+    from pghalab.screens.menu_entries import MenuEntry
 
 log = logging.getLogger(__name__)
 
@@ -133,8 +134,6 @@ class PghalabApp(PresentingApp):
         self, filename: str | None = None, path: str | None = None, time_format: str | None = None
     ) -> str | None:
         """Save a screenshot in the downloads folder or, on a server without one, in the current folder."""
-        from platformdirs import user_downloads_path
-
         if path is None and not user_downloads_path().is_dir():
             # Textual reports a folder that cannot be written, such as a deleted one.
             path = os.curdir
@@ -379,6 +378,8 @@ class PghalabApp(PresentingApp):
 
     def get_system_commands(self, screen: Screen[object]) -> Iterable[SystemCommand]:
         """Add the keys of the current screen and the lab menu to the command palette."""
+        from pghalab.screens.menu_entries import MENU_ENTRIES
+
         yield from (
             command for command in super().get_system_commands(screen) if self.policy.allows_command(command.title)
         )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import tomllib
 import unicodedata
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
@@ -103,8 +104,6 @@ def _release_added_keys(keymap: dict[str, tuple[str, ...]]) -> dict[str, tuple[s
 
 
 def _parse_line(number: int, row: str) -> KeymapLine:
-    import tomllib
-
     # TOML would read an id without quotation marks as a nested table.
     row = _BARE.sub(r'"\1"\2', row)
     try:

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from functools import cache
 from html import escape
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from markdown_it import MarkdownIt
-    from markdown_it.rules_core import StateCore
-    from markdown_it.tree import SyntaxTreeNode
+from markdown_it import MarkdownIt
+from markdown_it.rules_core import StateCore
+from markdown_it.tree import SyntaxTreeNode
 
 Tree = str | list["Tree"]
 """A text, or a tag with its children: `["p", "a ", ["code", "b"]]`.
@@ -26,8 +24,6 @@ _TAGS = {
 @cache
 def create_parser() -> MarkdownIt:
     """Return the parser for the console, the audience's page and handouts."""
-    from markdown_it import MarkdownIt
-
     parser = MarkdownIt("gfm-like")
     if parser.linkify is not None:
         # Otherwise, README.md would be a link to a server in Moldova.
@@ -39,8 +35,6 @@ def create_parser() -> MarkdownIt:
 @cache
 def create_block_parser() -> MarkdownIt:
     """Return a parser that finds the same blocks as `create_parser`, but is faster, because it skips their text."""
-    from markdown_it import MarkdownIt
-
     return MarkdownIt("gfm-like").disable(["inline", "linkify"])
 
 
@@ -56,15 +50,11 @@ def _convert_line_breaks(state: StateCore) -> None:
 
 def parse_markdown(text: str) -> list[Tree]:
     """Return the blocks of a Markdown text."""
-    from markdown_it.tree import SyntaxTreeNode
-
     return _children(SyntaxTreeNode(create_parser().parse(text)))
 
 
 def parse_line(text: str) -> list[Tree]:
     """Return the parts of a text without blocks, such as a question: words, `code` and emphasis."""
-    from markdown_it.tree import SyntaxTreeNode
-
     return _children(SyntaxTreeNode(create_parser().parseInline(text)))
 
 

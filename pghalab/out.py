@@ -7,21 +7,26 @@ from __future__ import annotations
 
 import codecs
 import io
+import json
 import os
+import shutil
+import signal
+import subprocess
 import sys
+import termios
+import tty
+from collections.abc import Callable, Container
+from pathlib import Path
+from types import TracebackType
+from typing import TYPE_CHECKING, Any, Literal, Self, TextIO
 
 from pghalab.text import Cleaner, clean, one_line, to_ascii
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Container
-    from types import TracebackType
-    from typing import Any, Literal, Self, TextIO
-
     from rich.progress import Progress, TaskID
     from rich.text import Text
 
-    Stream = Literal["stdout", "stderr"]
+Stream = Literal["stdout", "stderr"]
 
 
 class OutputError(Exception):
@@ -117,8 +122,6 @@ def say_paged(text: str) -> None:
 
 
 def _is_higher_than_terminal(text: str) -> bool:
-    import shutil
-
     size = shutil.get_terminal_size()
     rows = sum(len(line) // size.columns + 1 for line in clean(text).splitlines())
     return rows >= size.lines
@@ -126,10 +129,6 @@ def _is_higher_than_terminal(text: str) -> bool:
 
 def _run_pager(text: str) -> bool:
     """Show text in the user's pager, and return whether that has worked."""
-    import shutil
-    import signal
-    import subprocess
-
     pager = os.environ.get("PAGER", "less" if shutil.which("less") else "")
     if not pager.strip() or not can_read_key():
         return False
@@ -155,8 +154,6 @@ def say_error(text: object, *, end: str = "\n") -> None:
 
 def say_json(value: Any, *, indent: int | None = None, to: TextIO | None = None) -> None:
     """Print a value as ASCII JSON, which contains no control characters."""
-    import json
-
     text = json.dumps(value, indent=indent, default=str).replace("\x7f", "\\u007f")
     _write(sys.stdout if to is None else to, text + "\n")
 
@@ -223,10 +220,6 @@ def can_read_key() -> bool:
 
 def read_key(prompt: str, keys: Container[str]) -> str | None:
     """Wait for one of some keys on the terminal, and return it. For q, Enter, Escape or Ctrl+D, return None."""
-    import termios
-    import tty
-    from pathlib import Path
-
     with Path("/dev/tty").open("rb", buffering=0) as terminal:
         before = termios.tcgetattr(terminal)
         try:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from itertools import zip_longest
 
+import segno
+
 BORDER = 4
 """Light modules around the code, as its standard requires."""
 _BLOCKS = {(True, True): "█", (True, False): "▀", (False, True): "▄", (False, False): " "}
@@ -11,8 +13,6 @@ _BLOCKS = {(True, True): "█", (True, False): "▀", (False, True): "▄", (Fal
 
 def draw_qr_code(text: str, *, light_on_dark: bool = False) -> list[str]:
     """Return the rows of a QR code for black text on white, or for light text on a dark terminal."""
-    import segno
-
     rows = [
         [bool(module) != light_on_dark for module in row]
         for row in segno.make(text, error="l", micro=False).matrix_iter(border=BORDER)

@@ -8,14 +8,12 @@ from __future__ import annotations
 
 import re
 from bisect import bisect_right
+from collections.abc import Iterable, Iterator
 from functools import cache
+from typing import Any
+from urllib.parse import quote
 
 from pghalab.text import SEQUENCE, map_texts
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-    from typing import Any
 
 MARK = "(removed)"
 """The replacement for a secret."""
@@ -259,8 +257,6 @@ class StreamRedactor:
 
 def _quoted_forms(values: Iterable[str]) -> tuple[str, ...]:
     """Return the values in every quoting and escaping, the longest first."""
-    from urllib.parse import quote
-
     forms: set[str] = set()
     for value in values:
         if len(value) < _MIN_SECRET_CHARACTERS or value.lower() in _COMMON_WORDS:

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import re
+import unicodedata
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
-
-TYPE_CHECKING = False
-if TYPE_CHECKING:
-    from typing import Any
+from typing import Any
 
 # The strings of OSC, DCS, SOS, PM and APC. Of an unterminated one, only the introducer is removed. A string ends before
 # the next introducer, which keeps the search linear.
@@ -111,8 +109,6 @@ def to_ascii(text: str) -> str:
 def _char_to_ascii(char: str) -> str:
     if char.isascii():
         return char
-    import unicodedata
-
     return GLYPHS.get(char) or unicodedata.normalize("NFKD", char).encode("ascii", "ignore").decode() or "?"
 
 

@@ -3,10 +3,13 @@
 import gc
 import os
 import signal
+from functools import cache
 from pathlib import Path
 
 import pytest
 
+from pghalab.course.reading import course_folder
+from pghalab.course.reading.selection import LESSONS_FOLDER, NIGHTS_FOLDER
 from pghalab.lab.host.environment import prepare_grpc
 
 QUICK = {("tests", name) for name in ("unit", "ui", "ssh", "programs", "pages")}
@@ -59,6 +62,22 @@ def pytest_make_parametrize_id(val):
     if not isinstance(val, (str, bytes)) or len(val) <= MAX_NAME_CHARACTERS:
         return None
     return f"{val[:MAX_NAME_CHARACTERS]!r}... {len(val)}"
+
+
+@pytest.fixture(autouse=True, scope="session")
+def _shipped_courses_are_parsed_once():
+    """Parse the built-in lessons and nights once in a process. Otherwise each command and console does it again."""
+    parse = course_folder._parse_folder
+    parse_once = cache(parse)
+
+    def parse_folder(folder, validate):
+        if folder in (LESSONS_FOLDER, NIGHTS_FOLDER):
+            return parse_once(folder, validate)
+        return parse(folder, validate)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(course_folder, "_parse_folder", parse_folder)
+        yield
 
 
 @pytest.fixture

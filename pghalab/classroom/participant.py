@@ -8,14 +8,17 @@ from __future__ import annotations
 import argparse
 import sys
 
+from pghalab import advice, out
+from pghalab.course.recording import SHIPPED, read_recording
+from pghalab.lab.host import environment
+from pghalab.lab.host.internal_error import report_internal_error
+from pghalab.lab.host.log_file import setup_logging
+from pghalab.replay.lab import PlaybackPosition
+from pghalab.replay.runner import recorded_backend
+
 
 def main() -> int:
     """Open the console and return its exit status."""
-    from pghalab import out
-    from pghalab.lab.host import environment
-    from pghalab.lab.host.internal_error import report_internal_error
-    from pghalab.lab.host.log_file import setup_logging
-
     out.configure_encoding()
     environment.remove_interfering()
     parser = argparse.ArgumentParser(prog="python -m pghalab.classroom.participant")
@@ -30,15 +33,10 @@ def main() -> int:
 
 
 def _run_console(arguments: argparse.Namespace) -> int:
-    from pghalab import advice
     from pghalab.classroom.screens.participant import ParticipantApp
 
     with advice.use_lab(arguments.lab, has_program=False):
         if arguments.recorded:
-            from pghalab.course.recording import SHIPPED, read_recording
-            from pghalab.replay.lab import PlaybackPosition
-            from pghalab.replay.runner import recorded_backend
-
             position = PlaybackPosition(read_recording(SHIPPED))
             app = ParticipantApp(arguments.lab, connect=recorded_backend(position), recorded=position)
         else:

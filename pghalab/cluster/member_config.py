@@ -9,6 +9,8 @@ from functools import lru_cache
 from typing import Any, Final
 from urllib.parse import urlsplit
 
+import yaml
+
 from pghalab.cluster.data_dirs import PATRONI_CONFIG
 from pghalab.cluster.postgres import DEFAULT_LISTENER, LOOPBACK_HOSTS, Listener
 from pghalab.image.node_programs.paths import PGDATA
@@ -59,9 +61,6 @@ def parse_listener(pid_file: str) -> Listener | None:
 @lru_cache(16)
 def parse_config(text: str) -> MemberConfig:
     """Return the settings in a patroni.yaml; none if it is invalid."""
-    # Imported here because most commands do not need it.
-    import yaml
-
     try:
         config = yaml.safe_load(text)
         server = config.get("postgresql", {})

@@ -10,12 +10,13 @@ from collections.abc import Sequence
 from contextlib import closing
 from typing import Final
 
-from pghalab.commands.course_access import open_course
+from pghalab.commands.course_problems import report_problems
 from pghalab.commands.parser import CommandParser
 from pghalab.course.answers.pages import Part, format_page, split_page
 from pghalab.course.definition import to_local_id
 from pghalab.course.models import Answer, Course
 from pghalab.course.places import find_practice_lesson
+from pghalab.course.reading.course_folder import parse_course
 from pghalab.course.search import MAX_TEXT_CHARACTERS, CourseSearch, Results, quote_line
 from pghalab.lab.host.files import decode_text
 from pghalab.lab.types import LabError
@@ -44,8 +45,9 @@ def add_arguments(parser: CommandParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     """Print an answer, the closest questions, or all of them; raises LabError if the course cannot be used."""
     text = _read_question(arguments.question)
-    # The linter's checks would take longer than the search.
-    course = open_course(strict=False)
+    # No step runs here, so the lessons need not pass the linter.
+    course = parse_course()
+    report_problems(course)
     if not arguments.question and not text.strip():
         _list_questions(course, as_json=arguments.json)
         return 0

@@ -63,7 +63,7 @@ from pghalab.out import (
 )
 from pghalab.presenter.audience.address import new_code, open_socket
 from pghalab.qr_code import draw_qr_code
-from pghalab.session.backend import connect
+from pghalab.session.connection import connect
 
 _OPTIONS = ("lesson", "listen", "port", "cert", "key", "public_url", "swarm")
 """The options of `class start`."""

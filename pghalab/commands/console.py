@@ -9,6 +9,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pghalab import advice, out
+from pghalab.course.reading.selection import find_chosen_course, use_course
+from pghalab.lab.lab_lock import refuse_during_night
 from pghalab.lab.types import LabError
 
 if TYPE_CHECKING:
@@ -36,13 +38,9 @@ def console(
     """
     require_terminal()
     if lab == advice.NIGHT_LAB:
-        # The lock imports the client of the engine, which the first screen does not need.
-        from pghalab.lab.lab_lock import refuse_during_night
-
         refuse_during_night(lab)
     forget_exported_size()
     from pghalab.app import PghalabApp
-    from pghalab.course.reading.selection import find_chosen_course, use_course
 
     # A missing course is reported here, where the message stays visible.
     find_chosen_course()
@@ -154,17 +152,12 @@ def open_recording(path: Path | None = None, *, step_id: str = "") -> int:
 
     It opens at the step `step_id`, or on the home screen.
     """
-    # The console on a lab starts without these modules.
-    from pghalab.course.reading.selection import use_recorded_course
-    from pghalab.course.recording import SHIPPED, read_recording
-    from pghalab.replay.lab import NAME, PlaybackPosition
-    from pghalab.replay.runner import recorded_backend
+    from pghalab.commands.replay_access import use_recording
 
     def open_step(app: PghalabApp) -> None:
         if step_id:
             app.session.progress_actions.set_place(step_id)
             app.open_step(step_id)
 
-    position = PlaybackPosition(read_recording(path or SHIPPED))
-    with use_recorded_course(position.recorded.course_id):
-        return console(NAME, open_step, connect=recorded_backend(position), recorded=position)
+    with use_recording(path) as (position, connect):
+        return console(advice.REPLAY_LAB, open_step, connect=connect, recorded=position)

@@ -19,6 +19,7 @@ from pghalab.course.authoring.self_test import prove_course
 from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Course, Lesson
 from pghalab.course.places import find_lesson
+from pghalab.course.reading.course_folder import parse_course
 from pghalab.course.reading.lint import lint
 from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import (
@@ -135,7 +136,7 @@ def _test(arguments: argparse.Namespace) -> int:
     # A test on the user's own lab would prove nothing, and change it.
     lab = TEST_LAB if arguments.lab == DEFAULT_LAB else arguments.lab
     with use_course(folder):
-        tested = load_course(strict=False)
+        tested = parse_course()
         problems = lint(tested)
         for problem in problems:
             say(problem)

@@ -2,19 +2,13 @@
 
 from __future__ import annotations
 
+from pghalab.commands.course_problems import report_problems
 from pghalab.course.models import Course
-from pghalab.course.reading.answer_file import FOLDER as ANSWERS_FOLDER
 from pghalab.course.reading.loader import load_course
-from pghalab.lab.types import LabError
-from pghalab.out import say_error
 
 
-def open_course(*, strict: bool = True) -> Course:
+def open_course() -> Course:
     """Return the chosen course, and print which files have errors; raises LabError if none can be used."""
-    course = load_course(strict=strict)
-    if not course.lessons:
-        raise LabError("\n".join(["Cannot use the course:", *map(str, course.problems)]), kind="bad-value")
-    for problem in course.problems:
-        skipped = "answer" if problem.path.parent == course.definition.path.parent / ANSWERS_FOLDER else "lesson"
-        say_error(problem if problem.path == course.definition.path else f"{problem} (this {skipped} is skipped)")
+    course = load_course()
+    report_problems(course)
     return course

@@ -6,10 +6,11 @@ import argparse
 import time
 from pathlib import Path
 
+from pghalab.commands.expected_outputs import compare_outputs, record_outputs
 from pghalab.commands.parser import CommandParser
+from pghalab.course.reading.course_folder import parse_course
 from pghalab.course.reading.file_watch import INTERVAL, FileWatch
 from pghalab.course.reading.lint import lint
-from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import LESSONS_FOLDER, find_authored_course, find_chosen_course, find_course
 from pghalab.lab.types import LabError
 from pghalab.out import say
@@ -38,14 +39,11 @@ def run(arguments: argparse.Namespace) -> int:
     folder = folder or LESSONS_FOLDER
     if arguments.watch:
         return _watch(folder)
-    course = load_course(folder, strict=False)
+    course = parse_course(folder)
     summary = ""
-    if arguments.record or arguments.against_lab:
-        # Without a lab, `lint` need not wait for the modules of the journal.
-        from pghalab.commands.expected_outputs import compare_outputs, record_outputs
     if arguments.record:
         summary = record_outputs(arguments.lab, course)
-        course = load_course(folder, strict=False)
+        course = parse_course(folder)
     problems = lint(course)
     if not problems and arguments.against_lab:
         problems, summary = compare_outputs(arguments.lab, course)
@@ -78,7 +76,7 @@ def _watch(folder: Path) -> int:
 
 def print_problems(folder: Path) -> None:
     """Print the problems of a course with the current time."""
-    problems = lint(load_course(folder, strict=False))
+    problems = lint(parse_course(folder))
     for problem in problems:
         say(problem)
     say(f"{time.strftime('%H:%M:%S')} {len(problems) or 'no'} problem{'' if len(problems) == 1 else 's'}")

@@ -8,6 +8,8 @@ import shlex
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Final
 
+import regex
+
 from pghalab.course.templating import fill_placeholders
 from pghalab.text import clean
 
@@ -23,8 +25,6 @@ _log = logging.getLogger(__name__)
 
 def search_output(pattern: str, output: str) -> str | None:
     """Return the text that the pattern's group finds in an output; None if there is none."""
-    import regex
-
     try:
         match = regex.search(pattern, clean(output), regex.MULTILINE, timeout=TIMEOUT_SECONDS)
         return match[1] if match else None

@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from difflib import get_close_matches
 
 MAX_SIMILAR_NAMES = 5
 
 
 def find_similar(name: str, known_names: Iterable[str]) -> list[str]:
     """Return the names that contain `name` or are spelled almost like it."""
-    # The lessons are read at each start, mostly without a mistake.
-    from difflib import get_close_matches
-
     names = list(known_names)
     similar = [other for other in names if name and name in other] or get_close_matches(name, names, MAX_SIMILAR_NAMES)
     return similar[:MAX_SIMILAR_NAMES]

@@ -9,6 +9,8 @@ from dataclasses import dataclass, field
 from functools import cache
 from typing import Any
 
+import yaml
+
 MAX_NESTING_LEVELS = 16
 """The most levels of nested lists and mappings."""
 MAX_EVENTS = 20_000
@@ -104,8 +106,6 @@ class LocatedMapping:
 @cache
 def _loader() -> Any:
     """Return the fast parser with the booleans of YAML 1.2. In YAML 1.1, the key `on` means true."""
-    import yaml
-
     base: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
     resolvers = {
         first: [(tag, pattern) for tag, pattern in rules if tag.rpartition(":")[2] in ("int", "float", "null")]
@@ -124,8 +124,6 @@ def parse_yaml(text: str, first_line: int) -> LocatedMapping:
     The file may be hostile. PyYAML's own constructor crashes on deep nesting, and a small text with aliases can fill
     the memory. So the values are built here from the parser's events, with limits.
     """
-    import yaml
-
     # YAML does not allow tabs in the indentation, but editors write them.
     written = text
     text = _INDENTATION.sub(lambda tabs: "  " * len(tabs[0]), text)
@@ -149,8 +147,6 @@ def parse_yaml(text: str, first_line: int) -> LocatedMapping:
 
 def _find_misread_tabs(text: str) -> list[int]:
     """Return the indexes of the lines that are indented with tabs, if the text is valid with another width of them."""
-    import yaml
-
     lines = text.split("\n")
     tabs = {index: match[0] for index, line in enumerate(lines) if (match := _WITH_TAB.match(line))}
     if not tabs:
@@ -214,9 +210,6 @@ class _Reader:
     """Builds values from the events of the YAML parser."""
 
     def __init__(self, loader: Any, first_line: int) -> None:
-        import yaml
-
-        self._yaml = yaml
         self._loader = loader
         self._first = first_line
         self._line = first_line
@@ -227,7 +220,6 @@ class _Reader:
 
     def read(self) -> LocatedMapping:
         """Return the only document, which must be a mapping."""
-        yaml = self._yaml
         event = self._next()
         while isinstance(event, (yaml.StreamStartEvent, yaml.DocumentStartEvent)):
             event = self._next()
@@ -247,14 +239,13 @@ class _Reader:
         self._events_left -= 1
         if self._events_left < 0:
             raise YamlError("too much YAML for one step", self._line)
-        if isinstance(event, self._yaml.AliasEvent) or getattr(event, "anchor", None):
+        if isinstance(event, yaml.AliasEvent) or getattr(event, "anchor", None):
             raise YamlError("anchors (`&`) and aliases (`*`) are not supported; use quotes", self._line)
         if getattr(event, "tag", None):
             raise YamlError(f"the tag `{event.tag}` is not supported", self._line)
         return event
 
     def _mapping(self, depth: int, parent: str = "") -> dict[Any, Any]:
-        yaml = self._yaml
         mapping: dict[Any, Any] = {}
         keys: list[int] = []
         while not isinstance(event := self._next(), yaml.MappingEndEvent):
@@ -273,9 +264,8 @@ class _Reader:
         return mapping
 
     def _value(self, event: Any, depth: int, name: str = "") -> Any:
-        yaml = self._yaml
         if isinstance(event, yaml.ScalarEvent):
-            if name:
+            if name and event.end_mark is not None:
                 # A text in a block ends at the start of the next line.
                 self._ends[name] = self._first + event.end_mark.line + (1 if event.end_mark.column else 0)
             return self._scalar(event)
@@ -293,7 +283,6 @@ class _Reader:
         return entries
 
     def _scalar(self, event: Any) -> Any:
-        yaml = self._yaml
         tag = self._loader.resolve(yaml.ScalarNode, event.value, event.implicit)
         kind = tag.rpartition(":")[2]
         if not event.style and event.value[:1] in ("“", "„") and event.value[-1:] in ("”", "“"):

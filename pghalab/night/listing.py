@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pghalab.course.models import Course
-from pghalab.course.reading.loader import load_nights
+from pghalab.course.reading.nights import load_nights
 from pghalab.night.results import describe_best, read_results
 from pghalab.session.home.home_menu import ListedNight
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import tomllib
 from dataclasses import dataclass, field, replace
 from typing import Literal
 
@@ -49,9 +50,6 @@ def parse_settings(settings: UserSettings) -> PresenterSettings:
 
 
 def _line(row: str) -> tuple[str, object]:
-    # Imported here because most users have no such line.
-    import tomllib
-
     try:
         [(name, value)] = tomllib.loads(row).items()
     except (ValueError, RecursionError):

@@ -8,6 +8,7 @@ from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, Literal
 
+from pghalab.advice import REPLAY_LAB
 from pghalab.cluster.models import Publish
 from pghalab.course.recording import CourseRecording
 from pghalab.lab.settings import LabSettings, default_settings
@@ -58,10 +59,6 @@ class PlaybackPosition:
         versions = ", ".join(f"{label} {image[name]}" for name, label in named if name in image)
         pghalab = f"pghalab {head.versions.pghalab}" if head.versions.pghalab else ""
         return " · ".join(part for part in (f"RECORDED {moment}", versions, pghalab) if part)
-
-
-NAME = "replay"
-"""The lab name under which a recording is shown."""
 
 
 def recording_error() -> LabError:
@@ -125,7 +122,7 @@ class RecordedLab:
         head = position.recorded.head
         auth: Any = head.auth_method
         self.settings: LabSettings = replace(
-            default_settings(NAME),
+            default_settings(REPLAY_LAB),
             prefix=head.prefix,
             subnet=head.subnet,
             network=head.network,
@@ -143,7 +140,7 @@ class RecordedLab:
     @property
     def name(self) -> str:
         """The lab name under which a recording is shown."""
-        return NAME
+        return REPLAY_LAB
 
     @property
     def prefix(self) -> str:

@@ -10,6 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from pghalab.advice import REPLAY_LAB
 from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
 from pghalab.course.events import (
@@ -36,7 +37,7 @@ from pghalab.course.running.step_execution import StepExecution
 from pghalab.course.steps import CommandTarget
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.types import CommandResult, Output, User
-from pghalab.replay.lab import NAME, PlaybackPosition, RecordedLab, RecordedMonitor, recording_error
+from pghalab.replay.lab import PlaybackPosition, RecordedLab, RecordedMonitor, recording_error
 from pghalab.replay.shell import MAX_SECONDS, split_output
 from pghalab.session.backend import Backend, Connect
 
@@ -274,7 +275,7 @@ def recorded_backend(position: PlaybackPosition) -> Connect:
             lab=lab,
             runner=runner,
             monitor=lambda publish, _: RecordedMonitor(position, publish),
-            folder=state_dir(NAME),
+            folder=state_dir(REPLAY_LAB),
             recorded=position,
         )
 

@@ -20,6 +20,7 @@ from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Lesson
 from pghalab.course.reading.selection import read_setting
 from pghalab.keymap import Keymap, is_foreign_letter, load
+from pghalab.lab.host import desktop
 from pghalab.lab.host.paths import lab_folder, layout_file
 from pghalab.policy import UNRESTRICTED, ConsolePolicy
 from pghalab.screens.base import ConsoleScreen, to_message
@@ -312,8 +313,6 @@ class BaseApp(RootApp):
 
     @work(group="copy", exclusive=True, exit_on_error=False)
     async def _copy(self, text: str, what: str) -> None:
-        from pghalab.lab.host import desktop
-
         file = lab_folder(self.state.lab_name) / "copied.txt"
         self._copied = clean(text)
         if self.is_web:

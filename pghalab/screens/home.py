@@ -20,6 +20,7 @@ from pghalab.course.progress.course_progress import has_begun, next_step
 from pghalab.course.reading.selection import list_other_courses
 from pghalab.course.reading.titles import read_titles
 from pghalab.lab.host.paths import lab_folder
+from pghalab.night.listing import list_playable_nights
 from pghalab.screens.base import FREQUENT, ActivityLine, ConsoleScreen, SessionMessage, on_session_event
 from pghalab.screens.own_cluster import offer_own_cluster
 from pghalab.session.events import (
@@ -207,8 +208,6 @@ class HomeScreen(ConsoleScreen):
     @work(group="nights", thread=True, exit_on_error=False)
     def _find_nights(self) -> None:
         """List the nights, once the lessons are shown."""
-        from pghalab.night.listing import list_playable_nights
-
         self._nights = list_playable_nights(self.console.state.course)
         self.app.call_from_thread(self._show)
 

@@ -6,9 +6,11 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal
 
+from pghalab.lab.host.paths import find_current_folder
 from pghalab.lab.settings import LabSettings, save_settings
 from pghalab.lab.types import Report
 from pghalab.session.backend import Backend, SessionLab
+from pghalab.session.lab_tasks import export
 
 if TYPE_CHECKING:
     from pghalab.session.session import Session
@@ -31,10 +33,6 @@ class MenuEntry:
 
 
 async def _export(lab: SessionLab, report: Report) -> None:
-    # Imported here because the first screen does not need it.
-    from pghalab.lab.host.paths import find_current_folder
-    from pghalab.session.lab_tasks import export
-
     await export(lab.settings, find_current_folder(), report)
 
 

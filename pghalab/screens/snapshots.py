@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from textual import on
 from textual.app import ComposeResult
@@ -15,6 +15,7 @@ from textual.widgets import Button, Input, OptionList, Static
 from textual.widgets.option_list import Option
 
 from pghalab.cluster.tables import format_size
+from pghalab.lab.snapshots.store import SnapshotInfo, require_name
 from pghalab.lab.types import LabError
 from pghalab.out import table
 from pghalab.screens.base_app import BaseApp, KeyPress
@@ -24,9 +25,6 @@ from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import bindings
 from pghalab.widgets.outline import Choices
 from pghalab.widgets.text import plain
-
-if TYPE_CHECKING:
-    from pghalab.lab.snapshots.store import SnapshotInfo
 
 
 class SnapshotName(FormDialog[str]):
@@ -47,8 +45,6 @@ class SnapshotName(FormDialog[str]):
     @on(Button.Pressed, "#keep")
     def action_keep(self) -> None:
         """Return the name if it is valid, else show the error."""
-        from pghalab.lab.snapshots.store import require_name
-
         name = self.query_one(Input).value.strip()
         try:
             self.dismiss(require_name(name) if name else "")

@@ -9,6 +9,7 @@ from functools import partial
 
 from pghalab.cluster.models import Change, ClusterEvent, ClusterState
 from pghalab.cluster.polling import SERVICES
+from pghalab.course.journal.reader import read_recent_events
 from pghalab.session.backend import Backend, Watcher
 from pghalab.session.events import ClusterSeen, QuestionHidden, QuestionShown, SessionEvent, StatesChanged, StepOpened
 from pghalab.session.state import SessionState
@@ -30,9 +31,6 @@ class ClusterWatcher:
 
     async def run(self, backend: Backend) -> None:
         """Watch until cancelled; earlier events come from the journal."""
-        # Imported here, so that the lessons open sooner.
-        from pghalab.course.journal.reader import read_recent_events
-
         state = self._state
         cluster = self._observed or state.cluster
         if not cluster.events:

@@ -5,28 +5,29 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from pathlib import Path
 
 from pghalab.course.events import SUCCESSFUL, StepEnded
 from pghalab.course.models import Lesson, Step
 from pghalab.course.running.preparation import Preparation, find_goal, is_passive
 from pghalab.course.running.runner import Runner
+from pghalab.lab.deploy.export import plan_export, to_compose_file, to_shell_script, write_file
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.types import LabError, ProgressText, Report, report_nothing
+from pghalab.session.backend import Backend
+from pghalab.session.home.own_cluster import list_lasting_steps
 
 
 async def export(settings: LabSettings, folder: Path, report: Report) -> None:
     """Write the deployment to a folder, as `pghalab export` does; raises LabError if a file exists."""
 
     def write() -> tuple[Path, Path]:
-        from pghalab.lab.deploy import export
-
-        plan = export.plan_export(settings)
+        plan = plan_export(settings)
         compose = folder / f"{settings.name}.yaml"
         script = folder / f"{settings.name}.sh"
-        export.write_file(compose, export.to_compose_file(plan), force=False)
-        export.write_file(script, export.to_shell_script(plan), force=False, executable=True)
+        write_file(compose, to_compose_file(plan), force=False)
+        write_file(script, to_shell_script(plan), force=False, executable=True)
         return compose, script
 
     compose, script = await asyncio.to_thread(write)
@@ -178,3 +179,29 @@ async def start_services(runner: Runner, report: Report) -> None:
     """Start what has data but no process; raises LabError."""
     if not await runner.start_services(lambda line: report(f"{line}\n")):
         report("Nothing has stopped. The doctor looks for other problems.\n")
+
+
+async def replace_lab(
+    backend: Backend, lesson: Lesson, report: Report, forget_results: Callable[[Collection[str]], object]
+) -> None:
+    """Remove the lab with its data, and build a new one up to a lesson; raises LabError.
+
+    `forget_results` is called with the steps that are open again.
+    """
+    runner = backend.runner
+    course = runner.course
+    progress = runner.progress
+    lasting = list_lasting_steps(runner)
+    await backend.lab.down(report, volumes=True)
+    lost = [step for step in course.steps if step.id not in lasting and step.kind.acts]
+    # Without a mark, the next cluster does not count as another one, which would reset all lessons.
+    progress.set_cluster("", "")
+    progress.forget_all_runs(keep={step.id for step in course.steps})
+    runner.tracker.reopen(lost)
+    forget_results([step.id for step in lost])
+    await prepare_lab(runner, lesson.id, report)
+    # A preparation leaves out disruptions, and steps that only print.
+    for step in course.steps[: course.steps.index(lesson.steps[0])]:
+        if progress.record(step.id).was_own and not progress.record(step.id).done:
+            runner.tracker.mark_done(step.id)
+    progress.save()

@@ -12,7 +12,8 @@ from functools import cached_property
 from pathlib import Path
 
 from pghalab.course.node_files import NodeFiles
-from pghalab.course.reading.loader import LESSONS_FOLDER, load_course
+from pghalab.course.reading.loader import load_course
+from pghalab.course.reading.selection import LESSONS_FOLDER
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.files import write_atomic
 from pghalab.lab.host.paths import state_dir

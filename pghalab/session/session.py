@@ -13,18 +13,24 @@ from typing import TYPE_CHECKING, Any
 
 from pghalab.cluster.alerts import find_alerts
 from pghalab.course.definition import BUILTIN
+from pghalab.course.diagnostics.lab_diagnosis import to_findings
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import has_ended
 from pghalab.course.progress.step_status import StepStatuses
+from pghalab.course.reading.file_watch import INTERVAL, FileWatch
 from pghalab.course.reading.loader import load_course
+from pghalab.course.running.failure_causes import find_causes
+from pghalab.course.running.preparation import find_goal
 from pghalab.course.steps import CommandTarget
+from pghalab.lab.doctor import check_machine
 from pghalab.lab.host.files import disk_full_error
 from pghalab.lab.settings import load_settings
 from pghalab.lab.types import Finding, LabError, Report, User
 from pghalab.session.backend import Backend, Connect
-from pghalab.session.backend import connect as connect_lab
 from pghalab.session.cluster_watcher import ClusterWatcher
+from pghalab.session.connection import connect as connect_lab
 from pghalab.session.events import ControlChanged, CourseRead, LabErrorChanged, LabOpened
+from pghalab.session.lab_tasks import prepare_lab, replace_lab, restart_lesson, retake_exercise, start_services
 from pghalab.session.repair import find_step_to_continue
 from pghalab.session.shells.command_tracker import CommandTracker
 from pghalab.session.shells.ipc_server import IpcServer
@@ -128,8 +134,6 @@ class Session:
 
     async def watch_course(self) -> None:
         """Reload the lessons whenever an author saves one, until cancelled. The built-in course does not change."""
-        from pghalab.course.reading.file_watch import INTERVAL, FileWatch
-
         if self.state.course.definition.id == BUILTIN:
             return
         watch = FileWatch(self.state.course.definition.path.parent)
@@ -277,9 +281,6 @@ class Session:
         `title` names the task on the screen. With `ends_lesson`, the user has agreed to the last step of the unfinished
         lesson. Return False, with a notice, if that is not possible now.
         """
-        from pghalab.course.running.preparation import find_goal
-        from pghalab.session.lab_tasks import prepare_lab
-
         if refusal := self.task_runner.refusal():
             self.bus.notice(refusal, "warning")
             return False
@@ -308,8 +309,6 @@ class Session:
     def restart_lesson(self, lesson: Lesson) -> bool:
         """Put back what a lesson has changed, and reset its steps; return False, with a notice, if that is not possible
         now."""
-        from pghalab.session.lab_tasks import restart_lesson
-
         self.progress_actions.work_on(lesson.steps[0].id)
         return self.task_runner.run_lab_command(
             "Restart the lesson", lambda backend, report: restart_lesson(backend.runner, lesson, report)
@@ -320,8 +319,6 @@ class Session:
 
         The user has agreed to the last step of the unfinished lesson.
         """
-        from pghalab.session.lab_tasks import retake_exercise
-
         has_started = self.task_runner.run_lab_command(
             "Prepare the exercise", lambda backend, report: retake_exercise(backend.runner, exercise, report)
         )
@@ -333,8 +330,6 @@ class Session:
     def replace_lab(self, lesson: Lesson) -> bool:
         """Replace the lab with one that is built up to a lesson; return False, with a notice, if that is not possible
         now."""
-        from pghalab.session.home.own_cluster import replace_lab
-
         forget = self.progress_actions.forget_results
         return self.task_runner.run_lab_command(
             "New lab for the lesson", lambda backend, report: replace_lab(backend, lesson, report, forget)
@@ -365,8 +360,6 @@ class Session:
 
     def start_services(self) -> bool:
         """Start what has data but no process; return False, with a notice, if that is not possible now."""
-        from pghalab.session.lab_tasks import start_services
-
         if (step := find_step_to_continue(self.state)) is not None:
             # Starting everything would end a failure that the lesson needs, and would not bring back a lost one.
             return self.run_prerequisites(step.id, "Continue the lesson")
@@ -399,8 +392,6 @@ class Session:
 
         Empty before the lab is open.
         """
-        from pghalab.course.running.failure_causes import find_causes
-
         if (backend := self.state.backend) is None:
             return ()
         typed = (*self.command_tracker.find_misplaced(step_id), *self.command_tracker.find_mistyped(step_id))
@@ -411,9 +402,6 @@ class Session:
 
         There are none about the lab while the user looks for a fault.
         """
-        from pghalab.course.diagnostics.lab_diagnosis import to_findings
-        from pghalab.lab.doctor import check_machine
-
         facts = list(await check_machine(load_settings(self.state.lab_name))) if with_machine else []
         if (backend := self.state.backend) is not None and not self.state.in_exercise:
             survey = await backend.runner.diagnose_lab()

@@ -11,9 +11,10 @@ from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from pghalab.course.definition import CourseDefinition
+from pghalab.course.journal import Journal
+from pghalab.course.journal.journal import record_lab_command
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.lesson_progress import is_unfinished
 from pghalab.course.progress.lesson_progress import restore_progress as restore_saved_progress
@@ -21,7 +22,9 @@ from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import read_chosen_definition
 from pghalab.course.templating import LabNames, use_lesson_names
+from pghalab.lab.deploy.recorded_settings import SUBNET
 from pghalab.lab.host.paths import lab_folder
+from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
 from pghalab.lab.types import LabError, Report, report_nothing
 from pghalab.session.backend import Backend, SessionLab
 from pghalab.session.events import LabCommandFinished, SessionEvent
@@ -29,10 +32,6 @@ from pghalab.session.live_run import LiveRun
 from pghalab.session.state import SessionState
 from pghalab.session.steps.progress_actions import ProgressActions
 from pghalab.session.task_runner import Background, TaskRunner
-
-if TYPE_CHECKING:
-    from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
-
 
 log = logging.getLogger(__name__)
 
@@ -69,8 +68,6 @@ async def save_without_console(
 
 def read_position(lab: SessionLab, before: str = "") -> CoursePosition:
     """Return the saved position of a lab that no console controls; `before` is the lesson that begins there."""
-    from pghalab.lab.snapshots.store import CoursePosition
-
     progress = _progress(lab)
     with contextlib.suppress(LabError):  # A snapshot can be saved without a valid course.
         progress.course = (read_chosen_definition() or CourseDefinition()).id
@@ -86,8 +83,6 @@ async def restore_without_console(
 
     The progress returns to `position`, by default to the one that was saved with the snapshot.
     """
-    from pghalab.course.journal import Journal
-    from pghalab.course.journal.journal import record_lab_command
 
     def restore_progress(place: CoursePosition) -> Sequence[str]:
         progress = _progress(lab)
@@ -114,8 +109,6 @@ def adopt_progress(lab: SessionLab, source: SnapshotInfo) -> CoursePosition:
     Return the position for that restore. Everything that was done in this lab stays done, except in the lesson that
     begins, and in an unfinished one, whose changes are lost.
     """
-    from pghalab.lab.deploy.recorded_settings import SUBNET
-
     course = load_course()
     progress = _progress(lab)
     names = LabNames.from_lab(lab)
@@ -311,8 +304,6 @@ class AutoSnapshots:
 
     def position(self, before: str = "") -> CoursePosition:
         """Return the user's position in the course; `before` is the lesson about to begin."""
-        from pghalab.lab.snapshots.store import CoursePosition
-
         if self._state.backend is None:
             return CoursePosition(before, self._state.current_step)
         progress = self._state.backend.runner.progress

@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING, Any
 
 from pghalab.cluster.models import ClusterState
 from pghalab.course.events import ChecksSeen, CommandEnded, Printed
+from pghalab.course.journal.journal import VerbRan
+from pghalab.course.output_diff.compare import compare_step
 from pghalab.course.run import Run
 from pghalab.lab.host.files import disk_full_error
 from pghalab.lab.types import CommandResult, LabError, ProgressText, Report
@@ -80,9 +82,6 @@ def compare_output(runner: Runner, run: LiveRun, cluster: ClusterState) -> Compa
 
     None if the command did not finish, or the step expects no output.
     """
-    # Imported here, so that the lessons open sooner.
-    from pghalab.course.output_diff.compare import compare_step
-
     if run.how != "exited":
         return None
     step = runner.course.step(run.step)
@@ -361,9 +360,6 @@ class TaskRunner:
         return f"{self.lab_command}: {outcome} after {result.seconds:.1f} s", True
 
     async def _run_lab_command(self, backend: Backend, command: LabCommand) -> None:
-        # Imported here, so that the lessons open sooner.
-        from pghalab.course.journal.journal import VerbRan
-
         updates = _Throttle(lambda: self._state.bus.publish(LabCommandProgressed()))
 
         def report(text: str) -> None:

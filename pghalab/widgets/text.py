@@ -54,14 +54,6 @@ def remove_emphasis(markdown: str) -> str:
     return _EMPHASIS.sub(r"\1\3", markdown)
 
 
-def render_qr_code(address: str) -> Content:
-    """Return the QR code of an address, dark on light as cameras expect it."""
-    # Imported here because the first screen does not need it.
-    from pghalab.qr_code import draw_qr_code
-
-    return plain("\n".join(draw_qr_code(address)), "#000000 on #ffffff")
-
-
 def format_node_names(names: list[str]) -> str:
     """Return a short list of names: `pgha1-5` for a sequence, else `pgha1, pgha3`."""
     names = list(dict.fromkeys(names))

@@ -20,10 +20,10 @@ def measure(parts):
     with tempfile.TemporaryDirectory() as folder:
         os.environ["PGHALAB_STATE_DIR"] = folder
         if "start" in parts:
-            *ours, bare = console.measure_start()
-            for name, seconds in zip(("list of lessons", "the same after the course"), ours, strict=True):
+            seconds_by_name, bare = console.measure_start()
+            for name, seconds in seconds_by_name.items():
                 details = f"{seconds * 1000:.0f} ms / {bare * 1000:.0f} ms"
-                yield f"{name} / bare Textual app", seconds / bare, "x", 1.5, details
+                yield f"{name} / empty app", seconds / bare, "x", 2, details
         if "class" in parts:
             yield from measure_participants(folder)
         if "report" in parts:

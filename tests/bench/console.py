@@ -4,6 +4,7 @@ import asyncio
 import re
 import sys
 import time
+from collections import defaultdict
 from contextlib import asynccontextmanager
 from itertools import cycle, islice
 from pathlib import Path
@@ -46,28 +47,34 @@ Bare().run()
 
 
 def measure_start(rounds=30):
-    """Seconds until the list of lessons is shown in a new lab, in one with a finished course, and until a bare Textual
-    app is shown.
+    """Return the seconds until some programs show their text, by name, and those of an empty Textual app.
 
-    The minimum of each, because everything else that the machine does only adds to them.
+    Each is the minimum, because everything else that the machine does only adds to them.
     """
     # A new user is offered the routes, and a returning one the parts.
     definition = load_course().definition
     route = definition.routes["build"].title
     part = definition.parts["build"]
-
-    def start(words, *argv):
-        with Terminal([sys.executable, *argv]) as terminal:
-            return terminal.wait_for(words)
-
     write_finished_course(state_dir("bench-done"))
-    programs = (
-        (route, "-m", "pghalab", "--lab", "bench-new"),
-        (part, "-m", "pghalab", "--lab", "bench-done"),
-        ("Leave-the-bare-app", "-c", BARE_APP),
-    )
-    times = [[start(*program) for program in programs] for _ in range(rounds)]
-    return [min(column) for column in zip(*times, strict=True)]
+    programs = {
+        "home screen": (route, "-m", "pghalab", "--lab", "bench-new"),
+        "home screen after the course": (part, "-m", "pghalab", "--lab", "bench-done"),
+        "ask": ("Why does pg_wal fill the disk", "-m", "pghalab", "ask", "pg_wal fills the disk"),
+        "--help": ("Example:", "-m", "pghalab", "--help"),
+    }
+    seconds = defaultdict(list)
+    bare_seconds = []
+    for _ in range(rounds):
+        for name, program in programs.items():
+            seconds[name].append(_time_start(*program))
+        bare_seconds.append(_time_start("Leave-the-bare-app", "-c", BARE_APP))
+    return {name: min(times) for name, times in seconds.items()}, min(bare_seconds)
+
+
+def _time_start(text, *arguments):
+    """Return the seconds until Python with these arguments shows a text in a terminal."""
+    with Terminal([sys.executable, *arguments]) as terminal:
+        return terminal.wait_for(text)
 
 
 def measure_idle(lab):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from pghalab.course.models import Course
-from pghalab.course.reading.loader import load_course
+from pghalab.course.reading.course_folder import parse_course
 
 LESSON = """---
 id: {id}
@@ -24,7 +24,7 @@ def write_course(folder: Path, *steps: str, lesson: str = "one") -> Course:
     )
     folder.mkdir(parents=True, exist_ok=True)
     (folder / f"01-{lesson}.md").write_text(LESSON.format(id=lesson, steps=blocks), encoding="utf-8")
-    course = load_course(folder, strict=False)
+    course = parse_course(folder)
     assert not course.problems, course.problems
     return course
 

@@ -12,7 +12,8 @@ import pytest
 from docker.errors import NotFound
 
 from pghalab.lab.docker.tasks import open_client, run_in_thread
-from pghalab.lab.image.build import BuildLog, build_image, image_versions, pack
+from pghalab.lab.image.build import build_image, image_versions
+from pghalab.lab.image.builder import BuildLog, pack
 from pghalab.lab.types import LabError
 from tests.waiting import until
 

@@ -9,6 +9,7 @@ from dataclasses import replace
 from textual.screen import ModalScreen
 
 from pghalab.actions import ACTIONS
+from pghalab.advice import REPLAY_LAB
 from pghalab.app import PghalabApp
 from pghalab.commands.console import console as open_console
 from pghalab.course.recording import SHIPPED, read_recording
@@ -16,7 +17,7 @@ from pghalab.policy import ConsolePolicy
 from pghalab.presenter.playlist import playlist_from
 from pghalab.presenter.screens.presentation import PresentationScreen
 from pghalab.presenter.typing_simulator import TypingSpeed
-from pghalab.replay.lab import NAME, PlaybackPosition
+from pghalab.replay.lab import PlaybackPosition
 from pghalab.replay.runner import recorded_backend
 from pghalab.screens.doctor import DoctorScreen
 from pghalab.screens.history import HistoryScreen
@@ -92,7 +93,7 @@ async def test_every_screen_of_the_recorded_course_is_marked():
     steps = dict(recorded.steps)
     steps["leader-list"] = replace(steps["leader-list"], command="[bold]x[/] \x1b[2J", output="[/foo] \x1b]0;t\x07 end")
     position = PlaybackPosition(replace(recorded, steps=steps))
-    app = PghalabApp(NAME, connect=recorded_backend(position), recorded=position)
+    app = PghalabApp(REPLAY_LAB, connect=recorded_backend(position), recorded=position)
     async with app.run_test(size=(100, 30)) as pilot:
 
         async def is_marked():

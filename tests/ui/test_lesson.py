@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 from textual.widgets import Button, Collapsible, OptionList
 
-from pghalab.course.reading.loader import LESSONS_FOLDER
+from pghalab.course.reading.selection import LESSONS_FOLDER
 from pghalab.course.steps.types import EDIT
 from pghalab.lab.host.paths import layout_file
 from pghalab.lab.types import CommandResult, LabError, Output

@@ -2,31 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from functools import cache
 from pathlib import Path
 
 import pytest
 
 from pghalab.course.journal import Journal
-from pghalab.course.reading import loader
 from tests.fake_lab.lab import FakeLab
 from tests.fake_lab.sources import FakeSources
 from tests.unit.monitored_lab import MonitoredLab
-
-
-@pytest.fixture(autouse=True, scope="session")
-def _shipped_lessons_are_read_once() -> Iterator[None]:
-    """Read each shipped lesson once. Otherwise most commands read all of them again."""
-    read = loader.load_lesson
-    read_once = cache(loader.load_lesson)
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(
-            loader,
-            "load_lesson",
-            lambda path, *more: (read_once if path.parent == loader.LESSONS_FOLDER else read)(path, *more),
-        )
-        yield
 
 
 @pytest.fixture

@@ -13,12 +13,15 @@ from pathlib import Path
 import pytest
 
 from pghalab import cli
-from pghalab.course.checks import output
-from pghalab.course.checks.output import PatternError, search_text
+from pghalab.course import patterns
+from pghalab.course.checks.output import search_text
 from pghalab.course.events import StepStarted
 from pghalab.course.journal import Journal, storage
+from pghalab.course.patterns import PatternError
 from pghalab.course.progress.progress import Progress
-from pghalab.course.reading.loader import LESSONS_FOLDER, MAX_LESSONS, load_course
+from pghalab.course.reading.lesson_file import MAX_LESSONS
+from pghalab.course.reading.loader import load_course
+from pghalab.course.reading.selection import LESSONS_FOLDER
 from pghalab.lab.host import files, log_file, paths
 from pghalab.lab.settings import load_settings
 from pghalab.lab.ssh.keys import KEY_NAME, PinnedHostKeys, ensure_console_key
@@ -114,7 +117,7 @@ def test_random_lesson_text_raises_no_exception(tmp_path):
 
 
 async def test_slow_pattern_times_out_without_blocking(monkeypatch):
-    monkeypatch.setattr(output, "MAX_MATCH_SECONDS", 0.3)
+    monkeypatch.setattr(patterns, "MAX_MATCH_SECONDS", 0.3)
     ticks = 0
 
     async def beat():

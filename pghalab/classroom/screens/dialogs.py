@@ -19,7 +19,8 @@ from pghalab.screens.dialogs import BOX_CSS, FormDialog
 from pghalab.theme import ACCENT, BAD, QUIET
 from pghalab.widgets.common import KeyScroll
 from pghalab.widgets.keys import bindings, format_keys
-from pghalab.widgets.text import plain, render_qr_code
+from pghalab.widgets.qr_code import render_qr_code
+from pghalab.widgets.text import plain
 
 
 class ClassText(ModalScreen[None]):

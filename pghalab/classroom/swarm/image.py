@@ -15,7 +15,8 @@ from pghalab.lab.docker.tasks import Cancellation, open_client, run_in_thread
 from pghalab.lab.host.environment import proxies
 from pghalab.lab.host.litter import is_litter
 from pghalab.lab.image.base_image import find_image, labels_of, require_own
-from pghalab.lab.image.build import BuildLog, build, pack, remove_replaced_image
+from pghalab.lab.image.build import remove_replaced_image
+from pghalab.lab.image.builder import BuildLog, build, pack
 from pghalab.lab.types import Report
 
 IMAGE = "pghalab-class"

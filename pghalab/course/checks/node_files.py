@@ -8,6 +8,8 @@ from functools import lru_cache
 from pathlib import PurePosixPath
 from typing import Any
 
+import yaml
+
 from pghalab.course.yaml_lines import YamlError
 
 MAX_VALUES = 100_000
@@ -24,8 +26,6 @@ def parse_node_yaml(path: str, text: str) -> Any:
 
 @lru_cache(maxsize=16)
 def _parse(text: str, *, of_etcd: bool) -> Any:
-    import yaml
-
     # Patroni uses this parser. That of etcd also accepts tabs within a line, and ignores later documents.
     if of_etcd:
         text = re.sub(r"(?<=\S)[ \t]+", lambda spaces: " " * len(spaces[0]), text)

@@ -1,4 +1,4 @@
-"""The check of a step's last output, with a time limit for regular expressions, because anyone can write a lesson."""
+"""The check of a step's last output."""
 
 from __future__ import annotations
 
@@ -9,43 +9,7 @@ from typing import Any
 
 from pghalab.course.checks.base import TEXTS, CheckContext, CheckType, Param
 from pghalab.course.events import NOT_SHOWN, CheckResult
-
-MAX_PATTERN_CHARACTERS = 300
-"""Characters of a pattern."""
-MAX_MATCH_SECONDS = 1.0
-"""Seconds that a match may take."""
-
-
-class PatternError(ValueError):
-    """The pattern cannot be used; the text says why."""
-
-
-def check_pattern(pattern: str) -> None:
-    """Raise PatternError unless the pattern is valid."""
-    if len(pattern) > MAX_PATTERN_CHARACTERS:
-        raise PatternError(f"it is longer than {MAX_PATTERN_CHARACTERS} characters")
-    try:
-        re.compile(pattern)
-    except (re.error, RecursionError, OverflowError) as error:
-        raise PatternError(f"it is not a valid regular expression: {error}") from error
-
-
-async def search_text(pattern: str, text: str) -> bool:
-    """Return whether the pattern matches in any line; raises PatternError, also on timeout."""
-    check_pattern(pattern)
-    return await asyncio.to_thread(_search, pattern, text)
-
-
-def _search(pattern: str, text: str) -> bool:
-    import regex
-
-    try:
-        return regex.search(pattern, text, regex.MULTILINE, timeout=MAX_MATCH_SECONDS, concurrent=True) is not None
-    except TimeoutError as error:
-        raise PatternError(f"it does not finish within {MAX_MATCH_SECONDS:g} s") from error
-    except (regex.error, RecursionError) as error:
-        raise PatternError(f"it is not a valid regular expression: {error}") from error
-
+from pghalab.course.patterns import PatternError, check_pattern, matches_text
 
 OUTPUT_CHECK = "the command's output"
 """The name of the check in its results."""
@@ -53,12 +17,18 @@ CONTROL = re.compile(r"\x1b\[[0-?]*[ -/]*[@-~]|\r")
 """Colours and other formatting in an output."""
 
 
+async def search_text(pattern: str, text: str) -> bool:
+    """Return whether the pattern matches in any line; raises PatternError, also on timeout."""
+    check_pattern(pattern)
+    return await asyncio.to_thread(matches_text, pattern, text)
+
+
 def is_printed(params: Mapping[str, Any], printed: str) -> bool:
     """Return whether a stored output passes the check with these parameters."""
     text = CONTROL.sub("", printed)
     try:
         has_texts = all(str(item) in text for item in params.get("contains", []))
-        return has_texts and _search(str(params.get("matches", "")), text)
+        return has_texts and matches_text(str(params.get("matches", "")), text)
     except PatternError:
         return False
 

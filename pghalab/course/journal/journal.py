@@ -13,6 +13,7 @@ from typing import Any
 
 from pghalab import __version__
 from pghalab.cluster.models import Change, ClusterEvent, ClusterState, Reading, Source
+from pghalab.cluster.monitor import Monitor
 from pghalab.codec import tagged, to_json, wire_name
 from pghalab.course.events import Compared, Printed, RunEvent, StepSeen
 from pghalab.course.journal.cluster_history import ClusterStateRecorder
@@ -25,6 +26,7 @@ from pghalab.course.journal.storage import (
     get_time,
 )
 from pghalab.course.models import Course, hash_course
+from pghalab.course.output_diff.compare import describe_differences
 from pghalab.course.output_diff.models import Comparison, summarize
 from pghalab.lab.types import Lab, LabError
 from pghalab.redact import Secrets
@@ -148,9 +150,6 @@ class Journal:
 
     def record_comparison(self, step_id: str, comparison: Comparison) -> None:
         """Add the comparison of a step's output with the expected one."""
-        # Imported here, so that the lessons open sooner.
-        from pghalab.course.output_diff.compare import describe_differences
-
         misfits = tuple(describe_differences(comparison))[:MAX_MISFITS]
         self.append(Compared(step_id, comparison.fits, summarize(comparison), misfits))
 
@@ -230,8 +229,6 @@ async def record_lab_command(journal: Journal, title: str, command: Awaitable[No
 @asynccontextmanager
 async def record_cluster(lab: Lab, journal: Journal, data_nodes: int) -> AsyncGenerator[None, None]:
     """Monitor the cluster and add its changes to the journal until the context exits."""
-    from pghalab.cluster.monitor import Monitor
-
     monitor = Monitor(lab, journal.record, ClusterState(data_nodes=data_nodes))
     task = asyncio.create_task(monitor.run(), name="watching for the journal")
     try:

@@ -21,6 +21,7 @@ from pghalab.course.models import (
     WidgetName,
 )
 from pghalab.course.output_diff.rules import RuleError, Rules, read_rules
+from pghalab.course.patterns import PatternError, check_pattern
 from pghalab.course.reading.lesson_sections import Section, split_sections
 from pghalab.course.reading.timing import MAX_PAUSE_SECONDS
 from pghalab.course.steps import KINDS, ReadStep, read_kind
@@ -235,9 +236,6 @@ def _read_moments(front: LocatedMapping, steps: Sequence[Step]) -> Mapping[str, 
         raise LessonError(front.line("moments"), "`moments` must have lines `pattern: what the debrief says`")
     if not moments:
         return moments
-    # Imported here because only nights need it.
-    from pghalab.course.checks.output import PatternError, check_pattern
-
     for index, pattern in enumerate(moments):
         try:
             check_pattern(pattern)

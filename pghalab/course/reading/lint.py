@@ -8,7 +8,6 @@ from difflib import get_close_matches
 
 from pghalab.course.checks import CHECKS
 from pghalab.course.checks.base import find_param_errors
-from pghalab.course.checks.output import PatternError, check_pattern
 from pghalab.course.definition import BUILTIN, FILE_NAME, CourseDefinition, to_local_id
 from pghalab.course.diagnostics import MISTAKES
 from pghalab.course.diagnostics.from_course import to_checks
@@ -19,13 +18,15 @@ from pghalab.course.models import CheckSpec, Course, Lesson, Problem, Step
 from pghalab.course.node_files import FOLDER, MAX_TOTAL_BYTES, list_node_files
 from pghalab.course.output_diff.compare import parse_lines
 from pghalab.course.output_diff.rules import NONE, Rule, Rules, mask_values
+from pghalab.course.patterns import PatternError, check_pattern
 from pghalab.course.places import find_measuring_steps, find_place
 from pghalab.course.reading.answer_lint import check_answers
 from pghalab.course.reading.asked_commands import check_by_heart
 from pghalab.course.reading.file_changes import check_file_change
 from pghalab.course.reading.lesson_file import find_key_line, is_lesson_file
-from pghalab.course.reading.loader import LESSONS_FOLDER, load_nights
+from pghalab.course.reading.nights import load_nights
 from pghalab.course.reading.plain_commands import find_script_parts
+from pghalab.course.reading.selection import LESSONS_FOLDER
 from pghalab.course.reading.titles import read_titles
 from pghalab.course.steps import EVERY_NODE, CommandStep, EstimateStep, QuestionStep, is_page
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, PLACEHOLDERS, LabNames, find_placeholders, list_lesson_nodes

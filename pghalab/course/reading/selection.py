@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import os
+import tomllib
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from importlib.metadata import entry_points
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, Final
 
@@ -159,9 +162,6 @@ def read_setting() -> tuple[str, list[str]]:
     settings.wrong.clear()
     default = ""
     for number, row in settings.rows.get("course", ()):
-        # Most users have no such section, and need not wait for this import.
-        import tomllib
-
         try:
             [(name, value)] = tomllib.loads(row).items()
         except (ValueError, RecursionError):
@@ -193,8 +193,6 @@ def read_title(folder: Path | None) -> str:
 
 def list_installed_courses() -> list[InstalledCourse]:
     """Return the courses that installed packages offer, by name. No code of a package runs."""
-    from importlib.metadata import entry_points
-
     courses = []
     for entry in entry_points(group=GROUP):
         package = entry.dist
@@ -213,8 +211,6 @@ def list_installed_courses() -> list[InstalledCourse]:
 
 def _find_package(name: str) -> Path | None:
     """Return the folder of a package such as `acme.runbook` that has a `course.yaml`, without importing it."""
-    from importlib.util import find_spec
-
     package, *rest = name.partition(":")[0].strip().split(".")
     try:
         spec = find_spec(package)

@@ -7,6 +7,8 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, cast, get_args
 
+import yaml
+
 from pghalab.course.steps.base import (
     DEFAULT_TIMEOUT_SECONDS,
     EVERY_NODE,
@@ -380,7 +382,5 @@ class EditStep(StepType):
 
 def edit_command(patch: object) -> str:
     """Return the command that prints the changes of a patch."""
-    import yaml
-
     text = yaml.safe_dump(patch, sort_keys=False, default_flow_style=False)
     return f"{EDIT} <<'PATCH'\n{text}PATCH"

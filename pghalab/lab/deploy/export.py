@@ -6,6 +6,8 @@ import shlex
 from pathlib import Path
 from typing import Any
 
+import yaml
+
 from pghalab.lab.deploy.planning import (
     CAPABILITIES,
     KEY_VARIABLE,
@@ -51,8 +53,6 @@ def to_compose_file(plan: Deployment) -> str:
     The compose specification requires no version
     (https://github.com/compose-spec/compose-spec/blob/main/04-version-and-name.md).
     """
-    import yaml
-
     document: dict[str, Any] = {
         "services": _escape_dollars({node.name: _to_service(node) for node in plan.nodes}),
         "networks": {

@@ -12,14 +12,13 @@ import os
 import shlex
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 from pghalab.lab.host import files
 from pghalab.lab.host.environment import has_tool
 from pghalab.lab.host.paths import find_home
 from pghalab.lab.types import LabError
 
-TYPE_CHECKING = False
 if TYPE_CHECKING:
     from docker.tls import TLSConfig
 

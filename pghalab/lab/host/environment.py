@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import os
+import shutil
 import sys
+import warnings
 from collections.abc import Mapping
 
 PROXIES = ("http_proxy", "https_proxy", "no_proxy", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY")
@@ -52,8 +54,6 @@ def remove_interfering() -> None:
         os.environ.setdefault("TEXTUAL_COLOR_SYSTEM", "256")
     if sys.warnoptions:
         # With warnings as errors, some older libraries could not be imported.
-        import warnings
-
         warnings.resetwarnings()
         warnings.simplefilter("ignore")
 
@@ -122,9 +122,6 @@ def for_tools() -> dict[str, str]:
 
 def has_tool(name: str) -> bool:
     """Whether a program is installed on the host, in PATH or in `SBIN_FOLDERS`."""
-    # Every command imports this module, and few need shutil.
-    import shutil
-
     return shutil.which(name, path=_build_tool_path()) is not None
 
 

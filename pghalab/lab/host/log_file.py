@@ -11,7 +11,9 @@ import threading
 from io import TextIOWrapper
 from pathlib import Path
 
+from pghalab.lab.host.files import unusable_file
 from pghalab.lab.host.paths import LOG_NAME, create_folder, log_file, state_root
+from pghalab.redact import Secrets
 
 MAX_RECORD_CHARACTERS = 20_000
 """Longest log record, in characters."""
@@ -29,9 +31,6 @@ def setup_logging(*, read_only: bool = False) -> None:
     try:
         handler = _LogHandler(path, maxBytes=2_000_000, backupCount=2, encoding="utf-8", delay=read_only)
     except OSError as error:
-        # Imported here, because every command sets up the log, and few need this module.
-        from pghalab.lab.host.files import unusable_file
-
         raise unusable_file(path, error) from error
     handler.setFormatter(_Formatter("%(asctime)s %(process)d %(levelname)s %(name)s: %(message)s"))
     handler.setLevel(logging.ERROR if read_only else logging.INFO)
@@ -66,8 +65,6 @@ class _Formatter(logging.Formatter):
     """Remove secrets from log records, and cut long records."""
 
     def format(self, record: logging.LogRecord) -> str:
-        from pghalab.redact import Secrets
-
         text = super().format(record)
         if len(text) > MAX_RECORD_CHARACTERS:
             text = f"{text[:MAX_RECORD_CHARACTERS]}… ({len(text)} characters)"

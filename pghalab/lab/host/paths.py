@@ -6,6 +6,8 @@ import os
 import re
 from pathlib import Path
 
+from platformdirs import user_state_path
+
 from pghalab.lab.host.access import suggest_access
 from pghalab.lab.types import LabError
 
@@ -37,8 +39,6 @@ def state_root() -> Path:
     folder = os.environ.get(STATE_DIR, "")
     if folder:
         return Path(folder).expanduser()
-    from platformdirs import user_state_path
-
     try:
         return user_state_path("pghalab", appauthor=False)
     except RuntimeError:

@@ -20,6 +20,7 @@ from pghalab.lab.docker.tasks import Cancellation, open_client
 from pghalab.lab.host.engine_address import find_client_command
 from pghalab.lab.host.environment import for_tools, has_tool
 from pghalab.lab.host.install import detect_system
+from pghalab.lab.image.builder import BuildLog, build
 from pghalab.lab.types import LabError, Report
 from pghalab.text import one_line
 
@@ -173,8 +174,6 @@ def pull(api: Any, report: Report, login: Login) -> None:
 
 def relabel(api: Any, image: str, tag: str, labels: dict[str, str]) -> str:
     """Tag an image and add labels, without a container; return the new ID; blocks, and raises LabError."""
-    from pghalab.lab.image.build import BuildLog, build
-
     log_parser = BuildLog()
     # The option `labels` would cost an instruction for each.
     pairs = " ".join(f"{name}={json.dumps(value)}" for name, value in labels.items())

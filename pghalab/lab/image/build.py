@@ -3,18 +3,14 @@
 from __future__ import annotations
 
 import hashlib
-import io
 import json
 import logging
 import os
 import re
 import shlex
-import tarfile
-import tempfile
-from collections import deque
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from functools import cache
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 from typing import Any
 
 from pghalab import __version__
@@ -25,16 +21,14 @@ from pghalab.lab.docker.tasks import Cancellation, open_client, run_in_thread
 from pghalab.lab.host.environment import proxies
 from pghalab.lab.host.process import ProcessIdentity, this_process
 from pghalab.lab.image.base_image import LABEL, ensure_base, find_image, is_own, labels_of, relabel, require_own
+from pghalab.lab.image.builder import BuildLog, build, pack
 from pghalab.lab.image.sources import list_sources
 from pghalab.lab.lab_lock import HOLDER_LABEL
 from pghalab.lab.types import LabError, ProgressReporter, Report
-from pghalab.text import truncate
 
 log = logging.getLogger(__name__)
 
 CA_PLACE = "early/usr/local/share/ca-certificates/pghalab-extra.crt"
-NO_LOGIN = '{"auths": {"registry.invalid": {}}}'
-"""Client settings without credentials; with no registry at all, the SDK would load the user's settings."""
 FIRST_BUILD_NOTICE = "the first build takes about 2 minutes on two cores, and downloads the distribution's packages\n"
 """Measured with a nearby mirror."""
 NO_CACHE = "PGHALAB_NO_CACHE"
@@ -44,21 +38,6 @@ VERSIONS_FILE = "/usr/share/pghalab/versions.json"
 PHASES = 5
 """The base image, and each `phase` of the script `install-node`."""
 _PHASE = re.compile(r"  ==> (.+)")
-LAST_LINES = 20
-MAX_TEXT_CHARACTERS = 160
-"""Characters of an instruction or an error that are shown."""
-# Docker prints "Step 1/3 : FROM", Podman "STEP 1/3: FROM".
-_STEP = re.compile(r"(?:Step|STEP) (\d+)/(\d+) ?: (.*)")
-_CACHED = re.compile(r" ---> Using cache$|--> Using cache [0-9a-f]{64}$")
-_BUILT = re.compile(r"Successfully built ([0-9a-f]{12,64})")
-_NOISE = re.compile(
-    # Docker
-    r" ---> [0-9a-f]{12}$| ---> Running in |(Removing| ---> Removed) intermediate container "
-    r"|Successfully (built|tagged) "
-    # Podman
-    r"|--> [0-9a-f]{11,12}$|[0-9a-f]{64}$|COMMIT( |$)"
-)
-_ESCAPE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 
 
 def ca_bundle(environment: Mapping[str, str] | None = None) -> Path | None:
@@ -80,39 +59,6 @@ def image_files() -> dict[str, bytes]:
     return {name: path.read_bytes() for name, path in list_sources().items()}
 
 
-def pack(files: Mapping[str, bytes]) -> io.BytesIO:
-    """Pack files into a reproducible tar archive; files that begin with `#!` are executable."""
-    packed = io.BytesIO()
-    folders = {parent.as_posix() for name in files for parent in PurePosixPath(name).parents} - {"."}
-    with tarfile.open(fileobj=packed, mode="w", format=tarfile.USTAR_FORMAT) as archive:
-        for name in sorted(folders | set(files)):
-            entry = tarfile.TarInfo(name)
-            if name in files:
-                content = files[name]
-                entry.size = len(content)
-                entry.mode = 0o755 if content.startswith(b"#!") else 0o644
-                archive.addfile(entry, io.BytesIO(content))
-            else:
-                entry.type = tarfile.DIRTYPE
-                entry.mode = 0o755
-                archive.addfile(entry)
-    packed.seek(0)
-    return packed
-
-
-def build(api: Any, files: Mapping[str, bytes], **options: Any) -> Iterator[dict[str, Any]]:
-    """Build an image from these files and yield the engine's messages; blocks, and raises the SDK's exceptions.
-
-    The base image exists, so that no registry credentials are needed. By default the SDK would send all of the user's
-    credentials, and fail if a credential helper is missing.
-    """
-    with tempfile.NamedTemporaryFile("w", suffix=".json") as settings:
-        settings.write(NO_LOGIN)
-        settings.flush()
-        api.reload_config(settings.name)
-    yield from api.build(fileobj=pack(files), custom_context=True, rm=True, decode=True, **options)
-
-
 @cache
 def current_release() -> str:
     """Return pghalab's version and a digest of the image's files: `0.2.0+1f0c3a5b7d9e`."""
@@ -123,76 +69,6 @@ def current_release() -> str:
 def is_current(release: str) -> bool:
     """Whether an image with this release label was built from the current files."""
     return release.partition("+")[2] == current_release().partition("+")[2]
-
-
-class BuildLog:
-    """Convert the engine's build messages to lines for the user; `extra` is the number of steps after the build."""
-
-    def __init__(self, extra: int = 0) -> None:
-        self.step = 0
-        self.steps = 0
-        self.instruction = ""
-        self.image_id = ""
-        """The ID of the built image; empty until the build has succeeded."""
-        self.cached = 0
-        """The number of cached steps."""
-        self._extra = extra
-        self._partial = ""
-        self._tail: deque[str] = deque(maxlen=LAST_LINES)
-
-    def feed(self, chunk: Mapping[str, Any]) -> list[str]:
-        """Return the lines that this chunk completes; raises LabError if it reports a failure."""
-        if "error" in chunk:
-            self._close()
-            raise self.failure(str(chunk["error"]))
-        aux = chunk.get("aux")
-        if isinstance(aux, Mapping) and aux.get("ID"):
-            self.image_id = str(aux["ID"])
-        output = self._partial + str(chunk.get("stream", ""))
-        *complete, self._partial = output.split("\n")
-        lines = [self._parse_line(line) for line in complete]
-        return [line for line in lines if line is not None]
-
-    def failure(self, error: str) -> LabError:
-        """Return an error with the failed step and the last lines of its output."""
-        where = f"step {self.step} of {self.steps + self._extra}" if self.step else "its first step"
-        last = "\n".join(f"  {line}" for line in self._tail)
-        cause = truncate(remove_overwritten_text(error), MAX_TEXT_CHARACTERS)
-        what = (
-            f"Building the image failed in {where}: {truncate(self.instruction, MAX_TEXT_CHARACTERS)}\n{last}\n{cause}"
-        )
-        return LabError(
-            what.replace("\n\n", "\n"),
-            todo="Fix the cause, then build again. The build resumes at this step.",
-        )
-
-    def _close(self) -> None:
-        rest = self._partial
-        self._partial = ""
-        self._parse_line(rest)
-
-    def _parse_line(self, raw: str) -> str | None:
-        line = remove_overwritten_text(raw).rstrip()
-        if match := _STEP.match(line):
-            self.step = int(match[1])
-            self.steps = int(match[2])
-            self.instruction = match[3]
-            self._tail.clear()
-            return f"step {self.step} of {self.steps + self._extra}: {truncate(self.instruction, MAX_TEXT_CHARACTERS)}"
-        if match := _BUILT.match(line):
-            self.image_id = self.image_id or match[1]
-        if _CACHED.match(line):
-            self.cached += 1
-            return "  from the cache"
-        if not line.strip() or _NOISE.match(line):
-            return None
-        self._tail.append(line)
-        return f"  {line}"
-
-
-def remove_overwritten_text(text: str) -> str:
-    """Remove escape sequences, and text that was overwritten after a carriage return."""
-    return _ESCAPE.sub("", text).rstrip("\r").rsplit("\r", 1)[-1]
 
 
 async def build_image(engine: Engine, tag: str, report: Report, packages: Sequence[str] = ()) -> None:

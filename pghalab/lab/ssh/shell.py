@@ -8,6 +8,8 @@ import contextvars
 import os
 import signal
 import sys
+import termios
+import tty
 from collections.abc import Awaitable, Callable
 from typing import Protocol
 
@@ -40,9 +42,6 @@ async def run_shell(node: SshNode, user: User = "root", observer: ShellObserver 
     The terminal is in raw mode and always restored. LEAVE_NAME leaves the shell even if the node hangs. `observer`
     observes the output and input.
     """
-    import termios
-    import tty
-
     source = sys.stdin.fileno()
     sink = descriptor()
     if not os.isatty(source) or not os.isatty(sink):

@@ -12,7 +12,6 @@ import codecs
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
-from functools import cache
 
 _INTRODUCER = b"\x1b]7717;"
 MAX_MARK_BYTES = 8192
@@ -24,18 +23,12 @@ MAX_NESTED_SHELLS = 32
 _END = re.compile(rb"\x07|\x1b\\|[\x00-\x1f\x7f-\xff]")
 _SHELL = r"(?P<shell>[0-9a-f]{16})"
 _WHO = rf"{_SHELL};(?P<user>[A-Za-z0-9_.-]{{1,32}});(?P<node>[A-Za-z0-9_.-]{{1,64}})"
-
-
-@cache
-def _compile_marks() -> dict[str, re.Pattern[str]]:
-    """Return the pattern of each kind of mark, by its first letter."""
-    # Compiled on first use, to shorten startup.
-    return {
-        "A": re.compile(_WHO),
-        "B": re.compile(_SHELL),
-        "C": re.compile(_WHO + r";(?P<size>\d{1,7});(?P<text>[A-Za-z0-9+/]*={0,2})"),
-        "D": re.compile(_SHELL + r";(?P<status>\d{1,3})"),
-    }
+_PATTERNS_BY_KIND = {
+    "A": re.compile(_WHO),
+    "B": re.compile(_SHELL),
+    "C": re.compile(_WHO + r";(?P<size>\d{1,7});(?P<text>[A-Za-z0-9+/]*={0,2})"),
+    "D": re.compile(_SHELL + r";(?P<status>\d{1,3})"),
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -154,7 +147,7 @@ class ShellIntegrationParser:
 
     def _parse_mark(self, mark: bytes) -> Iterator[Mark]:
         kind, _, fields = mark.decode("ascii").partition(";")
-        pattern = _compile_marks().get(kind)
+        pattern = _PATTERNS_BY_KIND.get(kind)
         match = pattern.fullmatch(fields) if pattern else None
         if match is None:
             return

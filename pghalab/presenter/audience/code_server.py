@@ -11,6 +11,7 @@ import hashlib
 import hmac
 import ipaddress
 import logging
+import resource
 import secrets
 import socket
 import ssl
@@ -295,8 +296,6 @@ def _to_origin(url: str) -> tuple[str, str, int | None]:
 
 def _raise_file_limit() -> None:
     """Allow enough open files; some systems allow a process only 256."""
-    import resource
-
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     limit = MAX_FILES if hard == resource.RLIM_INFINITY else min(MAX_FILES, hard)
     if soft != resource.RLIM_INFINITY and soft < limit:

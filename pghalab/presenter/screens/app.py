@@ -13,8 +13,12 @@ from textual.notifications import SeverityLevel
 
 from pghalab.course.models import Lesson, Step
 from pghalab.out import clear, say
-from pghalab.presenter import settings
+from pghalab.presenter import notes_server, settings
+from pghalab.presenter.audience import feed
+from pghalab.presenter.audience.feed import PageFeed
 from pghalab.presenter.audience.process import PageProcess
+from pghalab.presenter.audience.redaction import AudienceRedactor, machine_names
+from pghalab.presenter.notes_server import NotesServer
 from pghalab.presenter.play_process import PlayProcess
 from pghalab.presenter.playlist import Playlist, playlist_from
 from pghalab.presenter.typing_simulator import TypingSpeed
@@ -22,8 +26,6 @@ from pghalab.screens.base_app import BaseApp
 from pghalab.theme import PRESENTATION_THEMES
 
 if TYPE_CHECKING:
-    from pghalab.presenter.audience.feed import PageFeed
-    from pghalab.presenter.notes_server import NotesServer
     from pghalab.presenter.presentation import Presentation
     from pghalab.presenter.screens.redaction import RedactionFilter
 
@@ -56,27 +58,18 @@ class PresentingApp(BaseApp):
         """Runs `pghalab play` during a presentation."""
         return PlayProcess()
 
-    # The first screen does not wait for the modules of these two.
-
     @cached_property
     def notes_server(self) -> NotesServer:
         """Sends the presenter's notes to other terminals."""
-        from pghalab.presenter.notes_server import NotesServer
-
         return NotesServer(self.session.bus)
 
     @cached_property
     def page_feed(self) -> PageFeed:
         """Sends the audience's page to `pghalab serve`."""
-        from pghalab.presenter.audience.feed import PageFeed
-
         return PageFeed(self.session)
 
     def serve_programs(self) -> None:
         """Accept the programs that show the presenter's notes and the audience's page."""
-        from pghalab.presenter import notes_server
-        from pghalab.presenter.audience import feed
-
         self.session.ipc_server.add_handler(notes_server.NAME, self.notes_server.serve_client)
         self.session.ipc_server.add_handler(feed.NAME, self.page_feed.serve_client)
 
@@ -130,7 +123,6 @@ class PresentingApp(BaseApp):
     def hide_private_data(self) -> list[str]:
         """Hide the user's data from the audience, and return the lab's passwords, which the audience must not see
         either."""
-        from pghalab.presenter.audience.redaction import AudienceRedactor, machine_names
         from pghalab.presenter.screens.redaction import RedactionFilter
 
         state = self.session.state

@@ -12,7 +12,8 @@ from pghalab.lab.types import LabError
 from pghalab.presenter.screens.app import PresentingApp
 from pghalab.screens.dialogs import BOX_CSS, Choose, Confirm
 from pghalab.theme import ACCENT
-from pghalab.widgets.text import plain, render_qr_code
+from pghalab.widgets.qr_code import render_qr_code
+from pghalab.widgets.text import plain
 
 LOCAL = "127.0.0.1"
 NETWORK = "0.0.0.0"

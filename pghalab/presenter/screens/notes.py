@@ -25,7 +25,8 @@ from pghalab.screens.companion_app import CompanionApp
 from pghalab.text import format_count
 from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN
 from pghalab.widgets.keys import KeyLine, bindings, key, sort_bindings
-from pghalab.widgets.text import paragraph, plain, render_qr_code
+from pghalab.widgets.qr_code import render_qr_code
+from pghalab.widgets.text import paragraph, plain
 
 LATE_AFTER_SECONDS = 60.0
 """Seconds behind the plan from which the delay is highlighted."""

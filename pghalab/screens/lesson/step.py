@@ -8,6 +8,7 @@ from functools import partial
 from pghalab.course.models import Lesson
 from pghalab.course.steps import is_page
 from pghalab.lab.types import LabError
+from pghalab.screens.dialogs import Confirm, ConfirmChange, EditCommand
 from pghalab.screens.lesson.controller import LessonController
 from pghalab.screens.lesson.shells import ShellArea
 from pghalab.screens.own_cluster import offer_own_cluster
@@ -74,8 +75,6 @@ class StepController(LessonController):
 
     async def _offer_repeat(self) -> None:
         """Offer to run a finished step again, or to restart its lesson if that has put everything back."""
-        from pghalab.screens.dialogs import Confirm
-
         session = self._session
         press = self._screen.console.last_press
         lesson = self._screen.lesson
@@ -104,8 +103,6 @@ class StepController(LessonController):
         if run is None or not question:
             return False
         if question == "change":
-            from pghalab.screens.dialogs import ConfirmChange
-
             self._screen.console.push_screen(ConfirmChange(run.diff), lambda yes: task_runner.confirm(bool(yes)))
         elif question == "again":
             self._start_worker(self._offer_repeat, "repeat")
@@ -172,8 +169,6 @@ class StepController(LessonController):
         self._start_worker(self._edit_command, "edit")
 
     async def _edit_command(self) -> None:
-        from pghalab.screens.dialogs import EditCommand
-
         card = self._step.kind.card
         if card is None or not card.editable:
             self._screen.show_notice("Only commands can be edited.")

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.lab.types import Report
-from pghalab.session.backend import Backend
 from pghalab.session.home.first_failure import FIRST_BUILT, find_building_lessons, has_ready_made_cluster
 from pghalab.session.state import SessionState
 
@@ -49,34 +47,6 @@ def list_lasting_steps(runner: Runner) -> set[str]:
     lessons = [lesson for lesson in runner.course.lessons if lesson not in bound]
     # A lesson of another course may have changed the cluster for good.
     return {step.id for lesson in lessons if lesson.end or get_course_id(lesson.id) == BUILTIN for step in lesson.steps}
-
-
-async def replace_lab(
-    backend: Backend, lesson: Lesson, report: Report, forget_results: Callable[[Collection[str]], object]
-) -> None:
-    """Remove the lab with its data, and build a new one up to a lesson; raises LabError.
-
-    `forget_results` is called with the steps that are open again.
-    """
-    from pghalab.session.lab_tasks import prepare_lab
-
-    runner = backend.runner
-    course = runner.course
-    progress = runner.progress
-    lasting = list_lasting_steps(runner)
-    await backend.lab.down(report, volumes=True)
-    lost = [step for step in course.steps if step.id not in lasting and step.kind.acts]
-    # Without a mark, the next cluster does not count as another one, which would reset all lessons.
-    progress.set_cluster("", "")
-    progress.forget_all_runs(keep={step.id for step in course.steps})
-    runner.tracker.reopen(lost)
-    forget_results([step.id for step in lost])
-    await prepare_lab(runner, lesson.id, report)
-    # A preparation leaves out disruptions, and steps that only print.
-    for step in course.steps[: course.steps.index(lesson.steps[0])]:
-        if progress.record(step.id).was_own and not progress.record(step.id).done:
-            runner.tracker.mark_done(step.id)
-    progress.save()
 
 
 def _list_ahead(course: Course, step: Step) -> list[Step]:

@@ -16,6 +16,8 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from pghalab.course.diagnostics import Diagnosis
+from pghalab.course.diagnostics.typed_commands import find_in_output
 from pghalab.course.events import CommandEnded, CommandStarted
 from pghalab.course.models import Step
 from pghalab.course.progress.progress import Progress
@@ -42,7 +44,6 @@ from pghalab.session.steps.step_watcher import OPEN_STEP_INTERVAL, StepWatcher
 from pghalab.session.task_runner import Background, TaskRunner, compare_output
 
 if TYPE_CHECKING:
-    from pghalab.course.diagnostics import Diagnosis
     from pghalab.course.journal import Journal
 
 TYPED_ELSEWHERE = "typed-elsewhere"
@@ -358,9 +359,6 @@ class CommandTracker:
         command = self.misplaced_commands.get(step_id)
         if command is None or state.is_done(step_id):
             return ()
-        # Imported here, so that the lessons open sooner.
-        from pghalab.course.diagnostics import Diagnosis
-
         target = command.step_target or state.get_target(state.course.step(step_id))
         problem, todo = describe_misplaced(command, target, state.cluster)
         return (Diagnosis(TYPED_ELSEWHERE, problem, todo, (command.node,)),)
@@ -371,9 +369,6 @@ class CommandTracker:
         return () if last is None else self._find_mistakes(step_id, last)
 
     def _find_mistakes(self, step_id: str, command: ShellCommand) -> tuple[Diagnosis, ...]:
-        # Imported here, so that the lessons open sooner.
-        from pghalab.course.diagnostics.typed_commands import find_in_output
-
         if self.misplaced_commands.get(step_id) is command:
             # The advice would make the command work on the wrong node.
             return ()

@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from pghalab.course.journal.journal import Answered, Estimated
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.course_progress import next_step
 from pghalab.course.progress.exercises import note_solution
@@ -174,9 +175,6 @@ class ProgressActions:
         right = isinstance(question, QuestionStep) and question.right == choice and not hidden
 
         def save(runner: Runner) -> None:
-            # Imported here, so that the lessons open sooner.
-            from pghalab.course.journal.journal import Answered
-
             record = runner.progress.record(step_id)
             if record.first_choice is None:
                 record.first_choice = choice
@@ -197,8 +195,6 @@ class ProgressActions:
         """Save an estimate."""
 
         def save(runner: Runner) -> None:
-            from pghalab.course.journal.journal import Estimated
-
             runner.progress.record(step_id).estimate = value
             runner.tracker.complete(step_id)
             runner.journal.append(Estimated(step_id, value))
@@ -262,8 +258,6 @@ def _find_interrupted_run(runner: Runner, step_id: str) -> Run | None:
 
 def _record_first_answer(runner: Runner, step_id: str) -> None:
     """Add the first answer to the journal if the user has changed it. Hidden answers are not in the journal."""
-    from pghalab.course.journal.journal import Answered
-
     record = runner.progress.record(step_id)
     question = runner.course.step(step_id).kind
     if isinstance(question, QuestionStep) and record.first_choice is not None and record.first_choice != record.choice:

@@ -10,6 +10,8 @@ from dataclasses import dataclass
 from pghalab.cluster.models import ClusterState
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import has_begun
+from pghalab.course.running.evaluator import is_node_slow
+from pghalab.course.running.preparation import find_condition
 from pghalab.course.steps import WaitStep
 from pghalab.lab.polling import rest_after
 from pghalab.session.backend import Backend
@@ -130,9 +132,6 @@ class StepWatcher:
         return step_id == self._state.shown and _can_recheck(self._state.course.step(step_id))
 
     def _is_undecided(self, backend: Backend, step_id: str) -> bool:
-        # Imported here, so that the lessons open sooner.
-        from pghalab.course.running.evaluator import is_node_slow
-
         state = self._state
         runner = backend.runner
         attempt = self._undecided_steps[step_id]
@@ -203,9 +202,6 @@ class StepWatcher:
 
     async def _find_obstacle(self, backend: Backend, lesson: Lesson) -> str:
         """Return why a lesson cannot begin yet; empty if it can, or if it has begun."""
-        # Imported here, so that the lessons open sooner.
-        from pghalab.course.running.preparation import find_condition
-
         await backend.runner.identity.check_removed()
         if (unfinished := self._state.find_blocking_lesson(lesson)) is not None:
             return self._state.text(f"The lesson “{unfinished.title}” is unfinished")

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from itertools import pairwise, takewhile
 
+import regex
 from rich.cells import cell_len, set_cell_size
 
 from pghalab.course.kept_values import TIMEOUT_SECONDS
@@ -83,8 +84,6 @@ class OutputWords:
 
     def _find_patterns(self, lines: Sequence[str]) -> Iterator[Mention]:
         """Find each match. Of one with several lines, only the ends are meant: the pattern skips what is between."""
-        import regex
-
         text = "\n".join(lines)
         for pattern in self.patterns:
             try:

@@ -5,14 +5,12 @@ from __future__ import annotations
 from textual.widget import Widget
 
 from pghalab.course.models import WidgetName
+from pghalab.widgets.lesson.question import QuorumTable
+from pghalab.widgets.lesson.recorded_failover import RecordedFailover
 
 
 def create_widget(name: WidgetName) -> Widget:
     """Return the widget with this name."""
     if name == "failover":
-        from pghalab.widgets.lesson.recorded_failover import RecordedFailover
-
         return RecordedFailover()
-    from pghalab.widgets.lesson.question import QuorumTable
-
     return QuorumTable()

@@ -14,6 +14,7 @@ from pghalab.course.diagnostics import diagnose
 from pghalab.course.diagnostics.from_course import create_mistakes
 from pghalab.course.node_files import NodeFiles, list_node_files, list_programs, pack_files
 from pghalab.course.progress.progress import Progress
+from pghalab.course.reading.course_folder import parse_course
 from pghalab.course.reading.lab_settings import fit_settings
 from pghalab.course.reading.lint import lint
 from pghalab.course.reading.loader import load_course
@@ -139,7 +140,7 @@ async def test_diagnosis_needs_all_of_its_checks(checks, problem, tmp_path, lab,
 )
 def test_mistake_in_the_definition_is_reported(folder, old, new, words):
     (folder / "course.yaml").write_text(DEFINITION.replace(old, new))
-    assert words in "\n".join(map(str, lint(load_course(folder, strict=False))))
+    assert words in "\n".join(map(str, lint(parse_course(folder))))
 
 
 async def test_files_are_copied_to_each_node(folder, lab):

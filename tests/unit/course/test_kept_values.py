@@ -8,8 +8,8 @@ from pghalab.course.journal.runbook import to_markdown
 from pghalab.course.kept_values import fill_params, find_values
 from pghalab.course.progress.course_progress import lesson_state
 from pghalab.course.progress.progress import Progress
+from pghalab.course.reading.course_folder import parse_course
 from pghalab.course.reading.lint import lint
-from pghalab.course.reading.loader import load_course
 from pghalab.course.running.reporting import SilentReporter, run_step, run_steps
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.sources import FakeSources
@@ -21,7 +21,7 @@ def load(folder, text=LESSON):
     (folder / "lessons").mkdir(exist_ok=True)
     (folder / "lessons/course.yaml").write_text("id: builtin\ntitle: Staged\n")
     (folder / "lessons/01-staged.md").write_text(text)
-    return load_course(folder / "lessons", strict=False)
+    return parse_course(folder / "lessons")
 
 
 @pytest.fixture

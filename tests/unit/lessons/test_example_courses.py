@@ -5,6 +5,7 @@ import tomllib
 import pytest
 
 from pghalab.course.node_files import list_node_files
+from pghalab.course.reading.course_folder import parse_course
 from pghalab.course.reading.lint import lint
 from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import GROUP
@@ -16,7 +17,7 @@ PACKAGED = EXAMPLES / "acme-backup" / "src" / "acme_backup"
 
 @pytest.mark.parametrize("folder", [EXAMPLES / "acme-rules", EXAMPLES / "logical-replication", PACKAGED])
 def test_example_has_no_problems(folder):
-    course = load_course(folder, strict=False)
+    course = parse_course(folder)
     assert lint(course) == [] and course.own_lessons
 
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from pghalab.cluster.tables import format_cell, measure_line
-from pghalab.course.reading.loader import LESSONS_FOLDER
+from pghalab.course.reading.selection import LESSONS_FOLDER
 from pghalab.play.experiment import Experiment
 from pghalab.play.moves import MOVES, find_obstacle
 from pghalab.play.notebook import find_answered_question

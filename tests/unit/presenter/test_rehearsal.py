@@ -16,7 +16,7 @@ from pghalab.cluster.tables import format_duration
 from pghalab.commands.rehearse import summary
 from pghalab.course.journal import Journal
 from pghalab.course.reading import timing
-from pghalab.course.reading.loader import load_course
+from pghalab.course.reading.course_folder import parse_course
 from pghalab.course.running.reporting import SilentReporter, run_steps, select_steps
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.types import CommandResult, LabError, Output
@@ -77,7 +77,7 @@ def runner(folder, script, *more):
     second.write_text(second.read_text().replace("minutes: 5", "minutes: 1\nneeds: [one]"), encoding="utf-8")
     lab = FakeLab()
     lab.nodes["pgha1"].script = script
-    return runner_on(lab, FakeSources(), folder / "state", load_course(lessons, strict=False))
+    return runner_on(lab, FakeSources(), folder / "state", parse_course(lessons))
 
 
 async def rehearse(on, *lessons, tempo=None):
@@ -135,7 +135,7 @@ async def test_finished_step_that_its_guard_refuses_is_not_measured(tmp_path):
 async def test_lesson_with_an_end_is_measured_from_its_beginning(tmp_path, lab, last):
     play_on(lab)
     (tmp_path / "01-staged.md").write_text(LESSON)
-    on = runner_on(lab, FakeSources(), tmp_path / "state", load_course(tmp_path, strict=False))
+    on = runner_on(lab, FakeSources(), tmp_path / "state", parse_course(tmp_path))
     await run_steps(on, select_steps(on.course, to=last), SilentReporter(), [])
     (again,) = await rehearse(on, "staged")
     assert (again.unmeasured, again.failed) == ((), None)

@@ -8,6 +8,8 @@ import secrets
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
+import yaml
+
 from pghalab.lab.types import LabError
 
 NAMES = ("superuser", "replication", "restapi", "shop")
@@ -37,8 +39,6 @@ def read_passwords(folder: Path) -> dict[str, str]:
 
 def _find_passwords(folder: Path) -> Iterator[tuple[Path, str, str]]:
     """Yield each file with the names and values of its passwords."""
-    import yaml
-
     for pattern, read in (("*/patroni.yaml", _read_patroni), ("*/userlist.txt", _read_userlist)):
         for path in sorted(folder.glob(pattern)):
             try:
@@ -52,8 +52,6 @@ def _find_passwords(folder: Path) -> Iterator[tuple[Path, str, str]]:
 
 
 def _read_patroni(text: str) -> dict[str, str]:
-    import yaml
-
     config = yaml.safe_load(text)
     roles = config["postgresql"]["authentication"]
     places = {**roles, "restapi": config["restapi"]["authentication"]}

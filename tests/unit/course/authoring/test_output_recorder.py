@@ -5,6 +5,7 @@ from pghalab.cluster.etcd_ids import compute_member_id
 from pghalab.course.authoring import output_recorder
 from pghalab.course.events import CommandStarted, StepEnded
 from pghalab.course.journal import Journal
+from pghalab.course.reading.course_folder import parse_course
 from pghalab.course.reading.lint import lint
 from pghalab.course.reading.loader import load_course
 from pghalab.course.templating import LabNames
@@ -102,12 +103,12 @@ def test_recording_changes_only_one_block(course, tmp_path):
     step = course.step("other")
     text = "  pgha1 has 3\n\n\trows, a lot"
     assert output_recorder.update_lessons([output_recorder.RecordedOutput(step, path, text)]) != []
-    assert load_course(path.parent, strict=False).step("other").expect == text
+    assert parse_course(path.parent).step("other").expect == text
     after = path.read_text(encoding="utf-8")
     assert after.replace("    pgha1 has 3\n\n  \trows, a lot\n", "  pgha1 has 3\n\n    rows\n") == before
     assert (
         output_recorder.update_lessons(
-            [output_recorder.RecordedOutput(load_course(path.parent, strict=False).step("other"), path, text)]
+            [output_recorder.RecordedOutput(parse_course(path.parent).step("other"), path, text)]
         )
         == []
     )
@@ -118,10 +119,10 @@ def test_recorded_output_keeps_the_system_id(tmp_path):
     path = write_course(tmp_path, step).lessons[0].path
     other = "Cluster: (7712057954033313072)\n\n  rows 2"
     (written,) = output_recorder.update_lessons(
-        [output_recorder.RecordedOutput(load_course(tmp_path, strict=False).step("look"), path, other)]
+        [output_recorder.RecordedOutput(parse_course(tmp_path).step("look"), path, other)]
     )
     assert written.text == "Cluster: (7711189186669076972)\n\n  rows 2"
-    assert load_course(tmp_path, strict=False).step("look").expect == written.text
+    assert parse_course(tmp_path).step("look").expect == written.text
 
 
 @pytest.mark.usefixtures("no_garbage")

@@ -2,6 +2,7 @@ import os
 
 import pytest
 
+from pghalab.course.reading.course_folder import parse_course
 from pghalab.course.reading.lesson_file import MAX_LESSONS
 from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.titles import read_titles
@@ -270,7 +271,7 @@ def test_faulty_lesson_is_left_out(tmp_path):
     assert [lesson.id for lesson in course.lessons] == ["two"]
     (problem,) = course.problems
     assert str(problem).startswith(f"{bad}:28: unknown check `containrs`")
-    assert len(load_course(tmp_path, strict=False).lessons) == 2
+    assert len(parse_course(tmp_path).lessons) == 2
 
 
 @pytest.mark.parametrize(

@@ -13,10 +13,13 @@ from pghalab.commands.lint import print_problems
 from pghalab.course.authoring.new_course import write_course
 from pghalab.course.places import find_place
 from pghalab.course.progress.progress import Progress
+from pghalab.course.reading.course_folder import parse_course
 from pghalab.course.reading.file_watch import FileWatch
 from pghalab.course.reading.lint import lint
-from pghalab.course.reading.loader import LESSONS_FOLDER, load_course, load_nights
+from pghalab.course.reading.loader import load_course
+from pghalab.course.reading.nights import load_nights
 from pghalab.course.reading.selection import (
+    LESSONS_FOLDER,
     VARIABLE,
     find_chosen_course,
     find_course,
@@ -90,7 +93,7 @@ def test_step_ids_of_two_courses_do_not_conflict(tmp_path):
     own = "id: etcd-status\naliases: etcd-five"
     text = LESSON.format(id="welcome", needs="").replace("id: welcome-check", own)
     more = "\n## Last\n\n```yaml step\nid: last\nkind: read\nneeds: etcd-status\n```\n"
-    course = load_course(write_folder(tmp_path, **{"02-welcome": text + more}), strict=False)
+    course = parse_course(write_folder(tmp_path, **{"02-welcome": text + more}))
     assert course.problems == ()
     step = course.step("acme/etcd-status")
     assert step.aliases == ("acme/etcd-five",)
@@ -175,19 +178,19 @@ def test_course_keeps_the_builtin_recipes_whose_steps_it_has(tmp_path):
 
 
 def test_problem_names_ids_as_the_author_wrote_them(tmp_path):
-    course = load_course(write_folder(tmp_path, needs="replicatoin"), strict=False)
+    course = parse_course(write_folder(tmp_path, needs="replicatoin"))
     (problem,) = lint(course)
     suggestion = "similar: replication, replicas, application"
     assert str(problem) == f"{tmp_path}/01-rules.md:4: `needs`: lesson `replicatoin` does not exist; {suggestion}"
 
 
 def test_needed_builtin_lesson_that_the_course_lacks_names_the_fix(tmp_path):
-    alone = load_course(write_folder(tmp_path, DEFINITION.replace("extends: builtin\n", "")), strict=False)
+    alone = parse_course(write_folder(tmp_path, DEFINITION.replace("extends: builtin\n", "")))
     (problem,) = lint(alone)
     assert problem.message == ("`needs`: lesson `replication` is a built-in one: add `extends: builtin` to course.yaml")
     (tmp_path / "course.yaml").unlink()
-    assert problem.message in [each.message for each in lint(load_course(tmp_path, strict=False))], "no course.yaml"
-    hiding = load_course(write_folder(tmp_path, f"{DEFINITION}hide: [ten-lessons, replication]\n"), strict=False)
+    assert problem.message in [each.message for each in lint(parse_course(tmp_path))], "no course.yaml"
+    hiding = parse_course(write_folder(tmp_path, f"{DEFINITION}hide: [ten-lessons, replication]\n"))
     assert "`needs`: lesson `replication` is hidden by `hide`" in [problem.message for problem in lint(hiding)]
 
 

@@ -7,6 +7,7 @@ import pytest
 
 from pghalab import cli
 from pghalab.course.progress.lesson_progress import find_unfinished_lesson, has_begun
+from pghalab.course.reading.course_folder import parse_course
 from pghalab.course.reading.loader import load_course
 from pghalab.course.running import preparation, waiting
 from pghalab.course.running.preparation import Preparation, find_building_steps, find_condition
@@ -152,7 +153,7 @@ def two_lessons(tmp_path):
 
 
 async def test_unfinished_lesson_is_ended_first(tmp_path, lab, two_lessons):
-    runner = runner_on(lab, FakeSources(), tmp_path / "state", load_course(two_lessons, strict=False))
+    runner = runner_on(lab, FakeSources(), tmp_path / "state", parse_course(two_lessons))
     assert find_unfinished_lesson(runner.progress, runner.course) is None
     await run_step(runner, runner.course.step("pgha1"), SilentReporter())
     assert find_unfinished_lesson(runner.progress, runner.course).id == "one"
@@ -170,7 +171,7 @@ async def test_unfinished_lesson_is_ended_first(tmp_path, lab, two_lessons):
 @pytest.mark.parametrize(("data", "steps"), [("", []), ("2026-01-01T00:00:00+00:00", ["pgha2"])])
 async def test_unfinished_lesson_ends_with_the_data_of_its_cluster(tmp_path, lab, two_lessons, data, steps):
     (two_lessons / "02-two.md").write_text(lesson("two", starts("pgha3"), head="begins_with: image\n"))
-    runner = runner_on(lab, FakeSources(), tmp_path / "state", load_course(two_lessons, strict=False))
+    runner = runner_on(lab, FakeSources(), tmp_path / "state", parse_course(two_lessons))
     await run_step(runner, runner.course.step("pgha1"), SilentReporter())
     runner.progress.set_cluster("key:first", "")
     lab.states = {name: lab.container(name, "absent") for name in lab.nodes}
@@ -180,7 +181,7 @@ async def test_unfinished_lesson_ends_with_the_data_of_its_cluster(tmp_path, lab
 
 
 async def test_no_lesson_is_unfinished_while_its_cluster_is_gone(tmp_path, lab, two_lessons):
-    runner = runner_on(lab, FakeSources(), tmp_path / "state", load_course(two_lessons, strict=False))
+    runner = runner_on(lab, FakeSources(), tmp_path / "state", parse_course(two_lessons))
     await run_step(runner, runner.course.step("pgha1"), SilentReporter())
     runner.progress.set_cluster("key:first", "")
     before = lab.states, lab.created
@@ -198,7 +199,7 @@ async def test_no_lesson_is_unfinished_while_its_cluster_is_gone(tmp_path, lab, 
 async def test_interrupted_lesson_continues_on_the_cluster_that_it_changed(tmp_path, lab, two_lessons):
     path = two_lessons / "01-one.md"
     path.write_text(path.read_text().replace("end: pgha2\n", "end: pgha2\nbegins_with: cluster\n"))
-    runner = runner_on(lab, FakeSources(), tmp_path / "state", load_course(two_lessons, strict=False))
+    runner = runner_on(lab, FakeSources(), tmp_path / "state", parse_course(two_lessons))
     assert not (await prepare(runner, "one"))[0]
     await run_step(runner, runner.course.step("pgha1"), SilentReporter())
     assert await prepare(runner, "one") == (True, [], [])
@@ -208,7 +209,7 @@ async def test_left_out_step_of_an_ended_lesson_keeps_the_others(tmp_path, lab, 
     path = two_lessons / "01-one.md"
     left_out = f"## Left out\n\n```yaml step\n{starts('pgha4')}\n```\n"
     path.write_text(path.read_text().replace("## ", f"{left_out}\n## ", 1))
-    runner = runner_on(lab, FakeSources(), tmp_path / "state", load_course(two_lessons, strict=False))
+    runner = runner_on(lab, FakeSources(), tmp_path / "state", parse_course(two_lessons))
     for step in ("pgha1", "pgha2", "pgha4"):
         assert (await run_step(runner, runner.course.step(step), SilentReporter())).ok
     assert all(runner.statuses[step].done for step in ("pgha1", "pgha2", "pgha4"))
@@ -220,7 +221,7 @@ async def test_left_out_step_of_an_ended_lesson_keeps_the_others(tmp_path, lab, 
 async def test_last_step_of_another_course_runs_only_on_request(tmp_path, lab, two_lessons):
     """It may delete the only copy of the newest rows."""
     (two_lessons / "course.yaml").write_text("id: acme\ntitle: Two sites\ncredit: Acme\n")
-    runner = runner_on(lab, FakeSources(), tmp_path / "state", load_course(two_lessons, strict=False))
+    runner = runner_on(lab, FakeSources(), tmp_path / "state", parse_course(two_lessons))
     await run_step(runner, runner.course.step("acme/pgha1"), SilentReporter())
     ready, ran, lines = await prepare(runner, "acme/two")
     assert (ready, ran) == (False, []) and "It may delete data" in lines[0]
@@ -304,7 +305,7 @@ def own_course(tmp_path):
 
 
 async def test_own_lesson_can_need_an_own_lesson(tmp_path, lab, own_course):
-    runner = runner_on(lab, FakeSources(), tmp_path / "state", load_course(own_course, strict=False))
+    runner = runner_on(lab, FakeSources(), tmp_path / "state", parse_course(own_course))
     assert (await prepare(runner, "acme/two"))[:2] == (True, ["acme/pgha1", "acme/pgha2"])
     assert await prepare(runner, "acme/two") == (True, [], [])
 
@@ -312,7 +313,7 @@ async def test_own_lesson_can_need_an_own_lesson(tmp_path, lab, own_course):
 async def test_condition_does_not_replace_the_own_lessons_in_needs(tmp_path, lab, own_course):
     """A condition describes the built-in cluster, and knows nothing of what an own lesson adds to it."""
     (own_course / "03-three.md").write_text(lesson("three", starts("pgha4"), head="begins_with: nodes\n"))
-    runner = runner_on(lab, FakeSources(), tmp_path / "state", load_course(own_course, strict=False))
+    runner = runner_on(lab, FakeSources(), tmp_path / "state", parse_course(own_course))
     assert not await runner.find_missing("nodes")
     assert (await prepare(runner, "acme/two"))[:2] == (True, ["acme/pgha1", "acme/pgha2"])
 

@@ -6,7 +6,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from pghalab.course.reading.loader import load_course
+from pghalab.course.reading.course_folder import parse_course
 from pghalab.course.running.junit import to_junit
 from pghalab.course.running.reporting import JsonReporter, TextReporter, run_steps, select_steps
 from pghalab.lab.types import CommandResult, Output
@@ -67,7 +67,7 @@ async def test_lab_that_is_not_ready_is_reported_as_a_failure(tmp_path):
     path = folder / "01-one.md"
     path.write_text(path.read_text().replace("minutes: 5", "minutes: 5\nbegins_with: nodes"))
     lab = FakeLab(engine_error="No engine answers.")
-    runner = runner_on(lab, FakeSources(), tmp_path / "state", load_course(folder, strict=False))
+    runner = runner_on(lab, FakeSources(), tmp_path / "state", parse_course(folder))
     reports = []
     await run_steps(runner, select_steps(runner.course), JsonReporter(io.StringIO()), reports)
     (report,) = reports

@@ -9,17 +9,8 @@ from pathlib import Path
 import pytest
 
 from pghalab.lab.image.base_image import debootstrap_command, mounts_below
-from pghalab.lab.image.build import (
-    CA_PLACE,
-    LAST_LINES,
-    PHASES,
-    BuildLog,
-    ca_bundle,
-    image_files,
-    pack,
-    parse_versions,
-    remove_overwritten_text,
-)
+from pghalab.lab.image.build import CA_PLACE, PHASES, ca_bundle, image_files, parse_versions
+from pghalab.lab.image.builder import LAST_LINES, BuildLog, pack, remove_overwritten_text
 from pghalab.lab.image.sources import IMAGE_FOLDER, list_sources
 from pghalab.lab.types import LabError
 from tests.paths import DATA

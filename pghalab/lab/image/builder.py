@@ -1,0 +1,136 @@
+"""Send files to the engine's builder, and read its messages."""
+
+from __future__ import annotations
+
+import io
+import re
+import tarfile
+import tempfile
+from collections import deque
+from collections.abc import Iterator, Mapping
+from pathlib import PurePosixPath
+from typing import Any
+
+from pghalab.lab.types import LabError
+from pghalab.text import truncate
+
+NO_LOGIN = '{"auths": {"registry.invalid": {}}}'
+"""Client settings without credentials; with no registry at all, the SDK would load the user's settings."""
+LAST_LINES = 20
+MAX_TEXT_CHARACTERS = 160
+"""Characters of an instruction or an error that are shown."""
+# Docker prints "Step 1/3 : FROM", Podman "STEP 1/3: FROM".
+_STEP = re.compile(r"(?:Step|STEP) (\d+)/(\d+) ?: (.*)")
+_CACHED = re.compile(r" ---> Using cache$|--> Using cache [0-9a-f]{64}$")
+_BUILT = re.compile(r"Successfully built ([0-9a-f]{12,64})")
+_NOISE = re.compile(
+    # Docker
+    r" ---> [0-9a-f]{12}$| ---> Running in |(Removing| ---> Removed) intermediate container "
+    r"|Successfully (built|tagged) "
+    # Podman
+    r"|--> [0-9a-f]{11,12}$|[0-9a-f]{64}$|COMMIT( |$)"
+)
+_ESCAPE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
+
+
+def pack(files: Mapping[str, bytes]) -> io.BytesIO:
+    """Pack files into a reproducible tar archive; files that begin with `#!` are executable."""
+    packed = io.BytesIO()
+    folders = {parent.as_posix() for name in files for parent in PurePosixPath(name).parents} - {"."}
+    with tarfile.open(fileobj=packed, mode="w", format=tarfile.USTAR_FORMAT) as archive:
+        for name in sorted(folders | set(files)):
+            entry = tarfile.TarInfo(name)
+            if name in files:
+                content = files[name]
+                entry.size = len(content)
+                entry.mode = 0o755 if content.startswith(b"#!") else 0o644
+                archive.addfile(entry, io.BytesIO(content))
+            else:
+                entry.type = tarfile.DIRTYPE
+                entry.mode = 0o755
+                archive.addfile(entry)
+    packed.seek(0)
+    return packed
+
+
+def build(api: Any, files: Mapping[str, bytes], **options: Any) -> Iterator[dict[str, Any]]:
+    """Build an image from these files and yield the engine's messages; blocks, and raises the SDK's exceptions.
+
+    The base image exists, so that no registry credentials are needed. By default the SDK would send all of the user's
+    credentials, and fail if a credential helper is missing.
+    """
+    with tempfile.NamedTemporaryFile("w", suffix=".json") as settings:
+        settings.write(NO_LOGIN)
+        settings.flush()
+        api.reload_config(settings.name)
+    yield from api.build(fileobj=pack(files), custom_context=True, rm=True, decode=True, **options)
+
+
+class BuildLog:
+    """Convert the engine's build messages to lines for the user; `extra` is the number of steps after the build."""
+
+    def __init__(self, extra: int = 0) -> None:
+        self.step = 0
+        self.steps = 0
+        self.instruction = ""
+        self.image_id = ""
+        """The ID of the built image; empty until the build has succeeded."""
+        self.cached = 0
+        """The number of cached steps."""
+        self._extra = extra
+        self._partial = ""
+        self._tail: deque[str] = deque(maxlen=LAST_LINES)
+
+    def feed(self, chunk: Mapping[str, Any]) -> list[str]:
+        """Return the lines that this chunk completes; raises LabError if it reports a failure."""
+        if "error" in chunk:
+            self._close()
+            raise self.failure(str(chunk["error"]))
+        aux = chunk.get("aux")
+        if isinstance(aux, Mapping) and aux.get("ID"):
+            self.image_id = str(aux["ID"])
+        output = self._partial + str(chunk.get("stream", ""))
+        *complete, self._partial = output.split("\n")
+        lines = [self._parse_line(line) for line in complete]
+        return [line for line in lines if line is not None]
+
+    def failure(self, error: str) -> LabError:
+        """Return an error with the failed step and the last lines of its output."""
+        where = f"step {self.step} of {self.steps + self._extra}" if self.step else "its first step"
+        last = "\n".join(f"  {line}" for line in self._tail)
+        cause = truncate(remove_overwritten_text(error), MAX_TEXT_CHARACTERS)
+        what = (
+            f"Building the image failed in {where}: {truncate(self.instruction, MAX_TEXT_CHARACTERS)}\n{last}\n{cause}"
+        )
+        return LabError(
+            what.replace("\n\n", "\n"),
+            todo="Fix the cause, then build again. The build resumes at this step.",
+        )
+
+    def _close(self) -> None:
+        rest = self._partial
+        self._partial = ""
+        self._parse_line(rest)
+
+    def _parse_line(self, raw: str) -> str | None:
+        line = remove_overwritten_text(raw).rstrip()
+        if match := _STEP.match(line):
+            self.step = int(match[1])
+            self.steps = int(match[2])
+            self.instruction = match[3]
+            self._tail.clear()
+            return f"step {self.step} of {self.steps + self._extra}: {truncate(self.instruction, MAX_TEXT_CHARACTERS)}"
+        if match := _BUILT.match(line):
+            self.image_id = self.image_id or match[1]
+        if _CACHED.match(line):
+            self.cached += 1
+            return "  from the cache"
+        if not line.strip() or _NOISE.match(line):
+            return None
+        self._tail.append(line)
+        return f"  {line}"
+
+
+def remove_overwritten_text(text: str) -> str:
+    """Remove escape sequences, and text that was overwritten after a carriage return."""
+    return _ESCAPE.sub("", text).rstrip("\r").rsplit("\r", 1)[-1]
