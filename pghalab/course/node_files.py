@@ -56,7 +56,8 @@ def pack_files(files: dict[str, Path], names: LabNames) -> str:
     """Return the files as text for `_EXTRACT`, with the names of this lab; raises LabError if they are too large."""
     packed = io.BytesIO()
     size = 0
-    with tarfile.open(fileobj=packed, mode="w:gz") as archive:
+    # The nodes are on this machine, so a smaller archive would not arrive sooner.
+    with tarfile.open(fileobj=packed, mode="w:gz", compresslevel=1) as archive:
         for name, path in files.items():
             if path.is_relative_to(IMAGE_FOLDER):
                 content = path.read_bytes()

@@ -72,8 +72,10 @@ class StepIndex:
             by_lesson.setdefault(self._course.lesson_of(self._hits[number].step.id).id, number)
         best = list(by_lesson.values())[:MAX_LESSONS]
         others = [number for number in ranked if number not in best]
-        excerpts = self._table.find_excerpts((pattern for term in terms for pattern in term.patterns), column=1)
-        hits = ((self._hits[number], excerpts[number]) for number in [*best, *others][:MAX_HITS])
+        shown = [*best, *others][:MAX_HITS]
+        patterns = (pattern for term in terms for pattern in term.patterns)
+        excerpts = self._table.find_excerpts(shown, patterns, column=1)
+        hits = ((self._hits[number], excerpts[number]) for number in shown)
         return [replace(hit, description=hit.description or excerpt) for hit, excerpt in hits]
 
     def _score(self, terms: Sequence[Term]) -> Counter[int]:

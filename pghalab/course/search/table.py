@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 
 from pghalab.text import clean
 
@@ -40,10 +40,12 @@ class TextTable:
                 scores[row] = max(score, scores.get(row, 0.0))
         return scores
 
-    def find_excerpts(self, patterns: Iterable[str], column: int) -> dict[int, str]:
-        """Return a few words of one column around the patterns, for each row that has one of them."""
-        query = "select rowid, snippet(texts, ?, '', '', '…', 16) from texts(?)"
-        return dict(self._database.execute(query, (column, " OR ".join(patterns))))
+    def find_excerpts(self, rows: Collection[int], patterns: Iterable[str], column: int) -> dict[int, str]:
+        """Return a few words of one column around the patterns, for each of some rows that has one of them."""
+        places = ", ".join("?" * len(rows))
+        # Without the plus sign, SQLite would repeat the search for each row.
+        query = f"select rowid, snippet(texts, ?, '', '', '…', 16) from texts(?) where +rowid in ({places})"
+        return dict(self._database.execute(query, (column, " OR ".join(patterns), *rows)))
 
 
 def _flatten(text: str) -> str:
