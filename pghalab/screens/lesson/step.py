@@ -12,7 +12,8 @@ from pghalab.screens.dialogs import Confirm, ConfirmChange, EditCommand
 from pghalab.screens.lesson.controller import LessonController
 from pghalab.screens.lesson.shells import ShellArea
 from pghalab.screens.own_cluster import offer_own_cluster
-from pghalab.session.repair import find_obstacle
+from pghalab.session.live_run import LiveRun
+from pghalab.session.steps.run_decision import decide_run
 
 
 class StepController(LessonController):
@@ -50,28 +51,27 @@ class StepController(LessonController):
         state = self._session.state
         step = self._step
         console = screen.console
-        lesson = screen.lesson
         if screen.focus_manager.reveal_step() or self._catch_up():
             return
         if state.statuses[step.id].prepared and offer_own_cluster(console, step, again=True):
             return
-        if self._session.describe_ending(lesson):
-            # The step would be refused while another lesson is unfinished.
-            console.prepare_lesson(lesson)
-        elif self._open_question():
-            screen.show_state()
-        elif step.kind.acts and find_obstacle(state):
-            console.prepare_lesson(lesson)
-        elif step.kind.acts and state.is_done(step.id):
-            self._start_worker(self._offer_repeat, "repeat")
-        elif step.kind.exercise and (cause := state.find_missing_cause(step)):
-            # Its checks would pass, and it would stay done when its fault appears.
-            title = state.text(cause.title)
-            screen.notify(f"There is nothing to solve yet. Do the step “{title}” first.", markup=False)
-        elif screen.step_view.concealed:
-            console.confirm("Show and run the solution? It repairs the lab.", "Run the solution", self._run)
-        else:
-            self._run()
+        runs = self._session.task_runner.runs
+        decision = decide_run(state, step, runs.get(step.id))
+        match decision.action:
+            case "prepare lesson":
+                console.prepare_lesson(screen.lesson)
+            case "confirm change":
+                self._confirm_change(runs[step.id])
+            case "confirm without":
+                self._confirm_without(runs[step.id])
+            case "offer repeat":
+                self._start_worker(self._offer_repeat, "repeat")
+            case "refuse":
+                screen.notify(decision.reason, markup=False)
+            case "run" if screen.step_view.concealed:
+                console.confirm("Show and run the solution? It repairs the lab.", "Run the solution", self._run)
+            case "run":
+                self._run()
 
     async def _offer_repeat(self) -> None:
         """Offer to run a finished step again, or to restart its lesson if that has put everything back."""
@@ -90,35 +90,26 @@ class StepController(LessonController):
         if self._session.restart_lesson(lesson):
             self._screen.go_to(lesson.steps[0].id)
 
-    def _open_question(self) -> bool:
-        """Open the question that the last run of the step left. Return whether there was one.
-
-        A run ends seconds after the key that started it, when the user may be typing elsewhere. So its question waits
-        in the lesson, and the step's card names the key that opens it.
-        """
+    def _confirm_change(self, run: LiveRun) -> None:
+        """Ask whether to apply a change of the configuration."""
         task_runner = self._session.task_runner
-        status = self._session.state.statuses[self._step.id]
-        run = task_runner.runs.get(self._step.id)
-        question = run.question(status) if run is not None else ""
-        if run is None or not question:
-            return False
-        if question == "change":
-            self._screen.console.push_screen(ConfirmChange(run.diff), lambda yes: task_runner.confirm(bool(yes)))
-        elif question == "again":
-            self._start_worker(self._offer_repeat, "repeat")
-        else:
-            nodes = run.without
-            names = " and ".join(run.without)
-            # Ask only once: the next run tries all nodes again.
-            run.without = ()
-            self._screen.console.confirm(
-                f"pghalab cannot check {names}, which may have rows that no other node has.\n\n"
-                f"If you start without {names}, those rows are lost, even if {names} comes back.",
-                f"Start without {names}",
-                lambda: self._run(without=nodes),
-                danger=True,
-            )
-        return True
+        self._screen.console.push_screen(ConfirmChange(run.diff), lambda yes: task_runner.confirm(bool(yes)))
+        self._screen.show_state()
+
+    def _confirm_without(self, run: LiveRun) -> None:
+        """Ask whether to start Patroni without the nodes that the run could not check."""
+        nodes = run.without
+        names = " and ".join(run.without)
+        # Ask only once: the next run tries all nodes again.
+        run.without = ()
+        self._screen.console.confirm(
+            f"pghalab cannot check {names}, which may have rows that no other node has.\n\n"
+            f"If you start without {names}, those rows are lost, even if {names} comes back.",
+            f"Start without {names}",
+            lambda: self._run(without=nodes),
+            danger=True,
+        )
+        self._screen.show_state()
 
     def run_on_free_subnet(self) -> None:
         """Create the nodes on the next free subnet."""
