@@ -7,7 +7,7 @@ import math
 from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import get_type_hints
+from typing import TYPE_CHECKING, get_type_hints
 
 from pghalab.advice import NIGHT_LAB
 from pghalab.course.definition import SEPARATOR, get_course_id, to_local_id
@@ -15,7 +15,9 @@ from pghalab.course.models import Lesson
 from pghalab.course.reading.selection import NIGHTS_FOLDER
 from pghalab.lab.host.files import UnusableFile, read_json, write_atomic
 from pghalab.lab.host.paths import lab_folder
-from pghalab.night.attempt import Attempt
+
+if TYPE_CHECKING:
+    from pghalab.night.attempt import Attempt
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,12 +13,9 @@ from textual.notifications import SeverityLevel
 
 from pghalab.course.models import Lesson, Step
 from pghalab.out import clear, say
-from pghalab.presenter import notes_server, settings
-from pghalab.presenter.audience import feed
-from pghalab.presenter.audience.feed import PageFeed
+from pghalab.presenter import settings
 from pghalab.presenter.audience.process import PageProcess
 from pghalab.presenter.audience.redaction import AudienceRedactor, machine_names
-from pghalab.presenter.notes_server import NotesServer
 from pghalab.presenter.play_process import PlayProcess
 from pghalab.presenter.playlist import Playlist, playlist_from
 from pghalab.presenter.typing_simulator import TypingSpeed
@@ -26,6 +23,8 @@ from pghalab.screens.base_app import BaseApp
 from pghalab.theme import PRESENTATION_THEMES
 
 if TYPE_CHECKING:
+    from pghalab.presenter.audience.feed import PageFeed
+    from pghalab.presenter.notes_server import NotesServer
     from pghalab.presenter.presentation import Presentation
     from pghalab.presenter.screens.redaction import RedactionFilter
 
@@ -58,18 +57,27 @@ class PresentingApp(BaseApp):
         """Runs `pghalab play` during a presentation."""
         return PlayProcess()
 
+    # These two serve the screens of other programs. Like the session that they show, they load after the first screen.
+
     @cached_property
     def notes_server(self) -> NotesServer:
         """Sends the presenter's notes to other terminals."""
+        from pghalab.presenter.notes_server import NotesServer
+
         return NotesServer(self.session.bus)
 
     @cached_property
     def page_feed(self) -> PageFeed:
         """Sends the audience's page to `pghalab serve`."""
+        from pghalab.presenter.audience.feed import PageFeed
+
         return PageFeed(self.session)
 
     def serve_programs(self) -> None:
         """Accept the programs that show the presenter's notes and the audience's page."""
+        from pghalab.presenter import notes_server
+        from pghalab.presenter.audience import feed
+
         self.session.ipc_server.add_handler(notes_server.NAME, self.notes_server.serve_client)
         self.session.ipc_server.add_handler(feed.NAME, self.page_feed.serve_client)
 
