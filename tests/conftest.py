@@ -1,19 +1,18 @@
 """Settings and fixtures for all tests."""
 
 import gc
+import logging
 import os
 import signal
-from functools import cache
 from pathlib import Path
 
 import pytest
 
-from pghalab.course.reading import course_folder
-from pghalab.course.reading.selection import LESSONS_FOLDER, NIGHTS_FOLDER
 from pghalab.lab.host.environment import prepare_grpc
+from tests.paths import ROOT
+from tests.shipped import cache_shipped_courses
 
-QUICK = {("tests", name) for name in ("unit", "ui", "ssh", "programs", "pages")}
-"""Folders whose tests start no lab."""
+LIVE = ROOT / "tests" / "live"
 MAX_NAME_CHARACTERS = 200
 MAX_LABS = 3
 """With more labs at once, two cores are so busy that the leases of Patroni expire."""
@@ -31,10 +30,15 @@ def pytest_configure():
     os.environ["TERM"] = "xterm-256color"
 
 
-def pytest_collection_finish():
-    """Collect garbage less often. It took a sixth of the processor time of the UI tests."""
-    gc.freeze()
+def pytest_sessionstart():
+    """Avoid the work that would take most of the processor time."""
     gc.set_threshold(100_000)
+    cache_shipped_courses()
+
+
+def pytest_collection_finish():
+    """Exclude the tests and their modules from garbage collection."""
+    gc.freeze()
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -45,16 +49,16 @@ def pytest_sessionfinish():
 
 
 def pytest_xdist_auto_num_workers(config):
-    """Return the number of processes: one a core for live tests, two for others.
+    """Return the number of processes: one for each core, and without live tests one more, because some tests wait.
 
     With more, labs wait for each other's disk and engine, and exceed their time limits.
     """
     if os.environ.get("PYTEST_XDIST_AUTO_NUM_WORKERS"):
         return None
     cores = os.cpu_count() or 1
-    without_live = any(Path(path).parts[-2:] == ("tests", "live") for path in config.getoption("ignore") or ())
-    quick = without_live or all(Path(word.split("::")[0]).parts[:2] in QUICK for word in config.args)
-    return 2 * cores if quick else min(MAX_LABS, max(2, cores))
+    paths = [Path(word.split("::")[0]).absolute() for word in config.args]
+    has_live_tests = any(path.is_relative_to(LIVE) or LIVE.is_relative_to(path) for path in paths)
+    return min(MAX_LABS, max(2, cores)) if has_live_tests else cores + 1
 
 
 def pytest_make_parametrize_id(val):
@@ -64,20 +68,18 @@ def pytest_make_parametrize_id(val):
     return f"{val[:MAX_NAME_CHARACTERS]!r}... {len(val)}"
 
 
-@pytest.fixture(autouse=True, scope="session")
-def _shipped_courses_are_parsed_once():
-    """Parse the built-in lessons and nights once in a process. Otherwise each command and console does it again."""
-    parse = course_folder._parse_folder
-    parse_once = cache(parse)
-
-    def parse_folder(folder, validate):
-        if folder in (LESSONS_FOLDER, NIGHTS_FOLDER):
-            return parse_once(folder, validate)
-        return parse(folder, validate)
-
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(course_folder, "_parse_folder", parse_folder)
-        yield
+@pytest.fixture(autouse=True)
+def _log_files_are_closed():
+    """Close the log files that a test has opened. Otherwise each later record would be written to all of them."""
+    root = logging.getLogger()
+    level = root.level
+    earlier = list(root.handlers)
+    yield
+    root.setLevel(level)
+    for handler in list(root.handlers):
+        if isinstance(handler, logging.FileHandler) and handler not in earlier:
+            root.removeHandler(handler)
+            handler.close()
 
 
 @pytest.fixture

@@ -12,7 +12,6 @@ from pghalab.actions import ACTIONS
 from pghalab.advice import REPLAY_LAB
 from pghalab.app import PghalabApp
 from pghalab.commands.console import console as open_console
-from pghalab.course.recording import SHIPPED, read_recording
 from pghalab.policy import ConsolePolicy
 from pghalab.presenter.playlist import playlist_from
 from pghalab.presenter.screens.presentation import PresentationScreen
@@ -26,6 +25,7 @@ from pghalab.screens.text_viewer import LogScreen
 from pghalab.widgets.banner import RecordedMark
 from pghalab.widgets.live_pane import EtcdPane
 from tests.fake_lab.updates import apply
+from tests.shipped import shipped_recording
 from tests.ui import views
 from tests.ui.console import Console, at_step, until
 from tests.unit.course.journal.test_export import ran
@@ -89,7 +89,7 @@ async def test_each_moment_shows_the_cluster_and_the_last_command(folder, monkey
 
 
 async def test_every_screen_of_the_recorded_course_is_marked():
-    recorded = read_recording(SHIPPED)
+    recorded = shipped_recording()
     steps = dict(recorded.steps)
     steps["leader-list"] = replace(steps["leader-list"], command="[bold]x[/] \x1b[2J", output="[/foo] \x1b]0;t\x07 end")
     position = PlaybackPosition(replace(recorded, steps=steps))

@@ -4,14 +4,14 @@ import re
 from textual.app import App
 from textual.widgets import Button, Static
 
-from pghalab.course.recording import SHIPPED, read_recording
 from pghalab.lab.types import LabError
 from pghalab.widgets.lesson import recorded_failover
 from pghalab.widgets.lesson.recorded_failover import STEP, RecordedFailover, draw, find_moments
+from tests.shipped import shipped_recording
 
 
 def test_outage_is_the_recorded_one():
-    recorded = read_recording(SHIPPED)
+    recorded = shipped_recording()
     moments = list(find_moments(recorded))
     measured = float(re.search(r"longest gap +([\d.]+) s", recorded.steps[STEP].output)[1])
     assert sum(not moment.accepts_writes for moment in moments) == round(measured) > 15

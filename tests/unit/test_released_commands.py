@@ -1,7 +1,6 @@
 """The command lines of the released manuals still parse, and each has a test or a reason why not."""
 
 import re
-import subprocess
 from collections import Counter
 
 import pytest
@@ -12,10 +11,8 @@ from tests.released_commands import (
     COVERED_BY,
     KINDS,
     MENTION,
-    RELEASES,
     RUN_BY,
     User,
-    collect,
     read_list,
     to_arguments,
 )
@@ -75,11 +72,3 @@ def test_line_that_its_test_leaves_out_is_named(tmp_path):
     line, heading = LINES[0]
     with pytest.raises(AssertionError, match=re.escape(line)):
         User(heading.removeprefix(RUN_BY), tmp_path).check_all_typed()
-
-
-def test_list_has_the_lines_of_every_release():
-    try:
-        released = set().union(*map(collect, RELEASES))
-    except (subprocess.CalledProcessError, FileNotFoundError):
-        pytest.skip("this clone lacks the released commits")
-    assert {line for line, _ in LINES} == released

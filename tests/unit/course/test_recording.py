@@ -33,7 +33,7 @@ from pghalab.replay.runner import describe_outdated
 from pghalab.text import clean
 from tests.fake_lab.updates import apply
 from tests.recorders.faults import find_faults
-from tests.shipped import shipped_course
+from tests.shipped import shipped_course, shipped_recording
 from tests.unit.course.journal.test_export import OWN, ran
 from tests.unit.moments import moment
 
@@ -42,7 +42,7 @@ COURSE = shipped_course()
 
 @pytest.fixture(scope="module")
 def shipped():
-    return read_recording(SHIPPED)
+    return shipped_recording()
 
 
 def test_shipped_recording_names_its_date_and_versions(shipped):

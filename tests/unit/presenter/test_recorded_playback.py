@@ -7,12 +7,12 @@ import json
 import pytest
 
 from pghalab.course.journal.journal import Versions
-from pghalab.course.recording import SHIPPED, RecordingHeader, read_recording, to_played, write_recording
+from pghalab.course.recording import RecordingHeader, to_played, write_recording
 from pghalab.course.run import Run
 from pghalab.presenter import recorded_playback
 from pghalab.presenter.notices import Notices
 from pghalab.presenter.recorded_playback import MAX_SECONDS, SLOW_SECONDS, RecordedPlayback
-from tests.shipped import shipped_course
+from tests.shipped import shipped_course, shipped_recording
 
 COURSE = shipped_course()
 BUILD = COURSE.step("image-build")
@@ -105,5 +105,5 @@ def test_missing_step_and_damaged_recording(elsewhere):
 
 
 def test_shipped_recording_has_the_image_build():
-    played = read_recording(SHIPPED).steps["image-build"]
+    played = shipped_recording().steps["image-build"]
     assert "step 2 of" in played.output and played.seconds > SLOW_SECONDS

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab.course.recording import SHIPPED, read_recording
+from pghalab.course.recording import read_recording
 from pghalab.course.steps import QuestionStep
 from pghalab.lab.types import LabError, User
 from pghalab.presenter.playlist import Playlist
@@ -24,6 +24,7 @@ from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from tests.fake_lab.board import FakeBoard
 from tests.fake_lab.recording import RECORDINGS
+from tests.shipped import shipped_recording
 from tests.unit.session.test_session import PublishedEvents
 from tests.waiting import until
 
@@ -64,7 +65,7 @@ async def seated(recorded):
 
 @pytest.fixture(scope="module")
 def recorded():
-    return read_recording(SHIPPED)
+    return shipped_recording()
 
 
 @pytest.fixture

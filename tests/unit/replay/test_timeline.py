@@ -1,22 +1,25 @@
 """A replay stays on one lab's cluster within a lesson, although its lessons were recorded on several labs."""
 
+import gzip
+import json
 from itertools import pairwise
 
 import pytest
 
-from pghalab.course.recording import SHIPPED, read_recording
+from pghalab.course.journal.cluster_history import ClusterTimeline
+from pghalab.course.recording import SHIPPED
 from pghalab.replay.lab import PlaybackPosition
 from pghalab.replay.runner import recorded_backend
 from tests.recorders.course import list_recordable
 from tests.recorders.joining import read_lessons
-from tests.shipped import shipped_course
+from tests.shipped import shipped_course, shipped_recording
 
 COURSE = shipped_course()
 
 
 @pytest.fixture(scope="module")
 def shipped():
-    return read_recording(SHIPPED)
+    return shipped_recording()
 
 
 @pytest.fixture
@@ -51,11 +54,15 @@ async def test_time_runs_forward_and_stays_within_the_lesson(runner, order):
         assert parts[lesson.id].begin <= shown[0] and shown[-1] < parts[lesson.id].end, lesson.id
 
 
-async def test_postgresql_timeline_never_jumps_within_a_lesson(runner, shipped):
+async def test_postgresql_timeline_never_jumps_within_a_lesson(runner):
+    # With the other sources, each moment would take several times as long.
+    lines = gzip.decompress(SHIPPED.read_bytes()).splitlines()
+    history = ClusterTimeline(line for line in lines if json.loads(line).get("source") == "patroni")
+    assert len(history.moments) > 100
     for lesson in list_recordable(COURSE):
         first, *_, last = take_lesson(runner, lesson)
-        moments = [first, *(at for at in shipped.timeline.moments if first < at < last), last]
-        views = (shipped.timeline.at(at).patroni.value for at in moments)
+        moments = [first, *(at for at in history.moments if first < at < last), last]
+        views = (history.at(at).patroni.value for at in moments)
         timelines = [
             member.timeline
             for view in filter(None, views)

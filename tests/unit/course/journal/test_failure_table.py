@@ -5,11 +5,11 @@ from pghalab.course.failures import list_failures
 from pghalab.course.figures import Figures
 from pghalab.course.journal.failure_table import to_failure_table
 from pghalab.course.journal.handout import to_handout
-from pghalab.course.recording import SHIPPED, read_recording
 from pghalab.lab.types import CommandResult
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from tests.fake_lab.backend import Bench
+from tests.shipped import shipped_recording
 from tests.unit.journal_entries import COURSE, ran, select
 from tests.waiting import until
 
@@ -65,7 +65,7 @@ def test_handout_has_the_measured_failures_in_front(journal):
 
 
 def test_recorded_course_measures_every_failure():
-    steps = read_recording(SHIPPED).steps
+    steps = shipped_recording().steps
     failures = list_failures(COURSE, lambda step: (Figures(), steps[step].output))
     assert len(failures) == len(COURSE.definition.failures)
     assert [failure.failure.name for failure in failures if not failure.is_measured] == []

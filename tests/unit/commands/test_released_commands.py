@@ -1,18 +1,34 @@
 """The command lines of the released manuals that need no lab have their documented effect."""
 
+import io
 import json
 import re
+from contextlib import chdir, redirect_stdout
 
 import pytest
 
+from pghalab import cli
 from tests.paths import ROOT
 from tests.released_commands import User
 from tests.shipped import shipped_course
 
 
+class InProcessUser(User):
+    """A user whose commands run in the process of the test, unless they are watched."""
+
+    def run(self, *words, status=0, stdin="", cwd=""):
+        with chdir(self.folder / cwd), redirect_stdout(io.StringIO()) as printed:
+            try:
+                returned = cli.main(list(words))
+            except SystemExit as end:
+                returned = end.code
+        assert returned == status, f"{' '.join(words)}: status {returned}\n{printed.getvalue()}"
+        return printed.getvalue()
+
+
 @pytest.fixture
-def user(request, tmp_path):
-    return User(request.node.name, tmp_path)
+def user(request, tmp_path, own_state):
+    return InProcessUser(request.node.name, tmp_path)
 
 
 def test_author_begins_a_course(user, tmp_path):
