@@ -1,7 +1,9 @@
-# `make lab` opens the console, `make test` runs the checks and tests. Each target sets up what it needs.
+# `make lab` opens the console, `make test` runs the checks and the quick tests. Each target sets up what it needs.
 #   make lab ARGS="run --all"     pass arguments to pghalab
 #   make test ARGS="-k quorum"    pass arguments to pytest
-#   make unit                     run only tests/unit, without engine and browser
+#   make unit                     run only tests/unit, without the checks
+#   make test-slow                run the tests of all screens, programs and web pages, and the tutorial on a real lab
+#                                 (ARGS="tests/pages" limits them)
 #   make prove                    prove each lesson, night and example course, and the rest of tests/live, on real labs
 #   make prove ARGS=backup        prove one of them (ARGS=--help lists the names)
 #   make prove ARGS=--continue    continue an interrupted run (ARGS=--failed repeats the failed proofs)
@@ -15,32 +17,33 @@
 
 PY := .venv/bin/python
 ARGS ?=
-# tests/conftest.py sets the number of processes.
-PYTEST := $(PY) -m pytest -n logical --maxprocesses 6 --dist loadgroup --no-loadscope-reorder --durations 20 --durations-min 10
 # Without cached bytecode, every start recompiles pghalab and is slow.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: lab unit test prove check soak bench record mutants lock clean
+.PHONY: lab unit test test-slow prove check soak bench record mutants lock clean
 
 lab:
 	@sh scripts/setup.sh run
 	@sh scripts/engine.sh "$$ARGS"
 	@$(PY) -m pghalab $(ARGS)
 
+# These install nothing outside the checkout, also as root.
+unit test: export PGHALAB_NO_INSTALL = 1
+
 unit:
 	@sh scripts/setup.sh dev
-	@$(PYTEST) tests/unit $(ARGS)
+	@$(PY) -m tests.run unit $(ARGS)
 
 test:
 	@sh scripts/setup.sh dev
+	@$(PY) -m tests.run quick $(ARGS)
+
+test-slow:
+	@sh scripts/setup.sh dev
 	@sh scripts/engine.sh
-ifeq ($(strip $(ARGS)),)
-	@PYTEST="$(PYTEST)" sh scripts/tests.sh
-else
 	@sh scripts/browser.sh
-	@$(MAKE) --no-print-directory check
-	@$(PYTEST) $(ARGS)
-endif
+	@sh scripts/shellcheck.sh
+	@$(PY) -m tests.run slow $(ARGS)
 
 prove:
 	@sh scripts/setup.sh dev
@@ -52,7 +55,7 @@ check:
 	@.venv/bin/ruff format --check .
 	@.venv/bin/ruff check .
 	@.venv/bin/mypy
-	@.venv/bin/lint-imports
+	@.venv/bin/lint-imports --no-logo
 	@sh scripts/shellcheck.sh
 	@$(PY) -m pghalab lint
 

@@ -110,6 +110,9 @@ fi
 # The lock file is complete. With --no-deps, pip does not look for newer packages, which have no hash here.
 install --no-compile --require-hashes --no-deps --no-build-isolation -r "$pins"
 install --no-build-isolation --no-deps --editable .
-# pip would compile on one core only. Files that do not compile are for other versions of Python.
-.venv/bin/python -m compileall -qq -j 0 .venv/lib || true
+# The console's first start would be slow without bytecode. Tests compile only the modules that they use.
+if [ "$kind" = run ]; then
+  # pip would compile on one core only. Files that do not compile are for other versions of Python.
+  .venv/bin/python -m compileall -qq -j 0 .venv/lib || true
+fi
 made_from "$lock" > ".venv/.ready-$kind"

@@ -1,8 +1,7 @@
-"""The results of tests, in a file with one line of JSON each. `python -m tests.results FILE` prints their summary."""
+"""The results of tests, in a file with one line of JSON each."""
 
 import json
 import subprocess
-import sys
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable
 from dataclasses import asdict, dataclass
@@ -85,9 +84,5 @@ def describe_skipped(results: Iterable[Result]) -> list[str]:
     for reason, files in files_by_reason.items():
         arguments = " ".join(sorted(set(files)))
         lines.append(f"SKIPPED {len(files)}: {reason}")
-        lines.append(f'  To run: make test ARGS="{arguments}"')
+        lines.append(f'  To run: make test-slow ARGS="{arguments}"')
     return lines
-
-
-if __name__ == "__main__":
-    print(*summarize(read_results(Path(sys.argv[1])).values()), sep="\n")

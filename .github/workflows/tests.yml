@@ -12,7 +12,7 @@ permissions:
   contents: read
 
 jobs:
-  unit:
+  quick:
     if: github.event_name != 'schedule'
     strategy:
       fail-fast: false
@@ -23,12 +23,10 @@ jobs:
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
-        with:
-          fetch-depth: 0 # Tests read the released commits.
       - uses: actions/setup-python@v6
         with:
           python-version: ${{ matrix.python }}
-      - run: make unit
+      - run: make test
         env:
           PYTHON: python${{ matrix.python }} # Otherwise, the set-up prefers the system's Python.
 
@@ -39,7 +37,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0
+          fetch-depth: 0 # A test reads the released commits.
       - run: .ci/run
 
   prove:

@@ -1,7 +1,7 @@
 """Fixtures of the tests in a real browser.
 
 Chromium drops its requests whenever this machine gets or loses an address, also those to 127.0.0.1. Every lab and every
-build of the image causes that, so `scripts/tests.sh` runs these tests alone.
+build of the image causes that, so `tests/run.py` runs these tests alone.
 """
 
 import pytest

@@ -6,7 +6,7 @@ from textwrap import dedent
 
 import pytest
 
-from tests import prove
+from tests import prove, run
 from tests.browser import chromium
 from tests.paths import ROOT
 from tests.results import read_results, summarize
@@ -43,6 +43,32 @@ def read_summary():
     return summarize(read_results(prove.RESULTS).values())
 
 
+@pytest.mark.parametrize(
+    ("checks", "source", "status", "counts"),
+    [
+        ("true", "def test_good(): ...", 0, "1 passed, 0 failed, 0 skipped, 0 not run"),
+        ("true", "def test_bad(): assert False", 1, "0 passed, 1 failed, 0 skipped, 0 not run"),
+        ("true", "", 1, "0 passed, 0 failed, 0 skipped, 0 not run"),
+        ("false", "def test_good(): ...", 1, "0 passed, 0 failed, 0 skipped, 0 not run"),
+    ],
+    ids=["passed", "failed", "no tests", "failed checks"],
+)
+def test_quick_run_ends_with_the_next_command_and_the_counts(
+    write_proofs, tmp_path, monkeypatch, capfd, checks, source, status, counts
+):
+    write_proofs(source)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(run, "CHECKS", [checks])
+    assert run.run_quick(run.Parts(tmp_path), ["-n0", SAMPLE]) == status
+    *earlier, command, last = capfd.readouterr().out.splitlines()
+    assert command.endswith(": make test-slow") and last == counts
+    assert any(line.startswith("FAILED: the part") for line in earlier) == bool(status)
+
+
+def test_slow_run_has_the_folders_that_the_quick_one_lacks():
+    assert run.list_slow_folders() == ["tests/programs", "tests/ui"]
+
+
 def test_each_proof_of_the_core_exists():
     assert sorted(prove.select_named(prove.collect_tests(), ["core"])) == sorted(prove.CORE.values())
 
@@ -77,7 +103,7 @@ def test_proof_that_has_not_run_or_was_skipped_has_not_passed(write_proofs):
     assert prove.main([]) == 1
     assert read_summary() == [
         "SKIPPED 1: Podman is missing",
-        f'  To run: make test ARGS="{SAMPLE}"',
+        f'  To run: make test-slow ARGS="{SAMPLE}"',
         "0 passed, 0 failed, 1 skipped, 0 not run",
     ]
 

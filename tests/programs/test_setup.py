@@ -220,6 +220,18 @@ esac""",
     )
 
 
+@on_debian
+@pytest.mark.skipif(shutil.which("make") is None, reason="make is not installed")
+@pytest.mark.parametrize(("target", "installs"), [("test", False), ("unit", False), ("test-slow", True)])
+def test_only_the_slow_tests_install_packages_as_root(laptop, target, installs):
+    laptop.program("bin/id", "echo 0")
+    laptop.program("bin/python3", 'case "$*" in *ensurepip*) exit 3 ;; *version_info*) echo python3.11-venv ;; esac')
+    command = [shutil.which("make"), "-f", str(ROOT / "Makefile"), target]
+    done = subprocess.run(command, cwd=laptop.folder, env={"PATH": str(laptop.bin)}, capture_output=True, text=True)
+    assert bool(laptop.called("apt-get install")) == installs
+    assert ("apt-get install python3.11-venv" in done.stderr) != installs
+
+
 @pytest.mark.parametrize(
     ("program", "text", "command"),
     [
