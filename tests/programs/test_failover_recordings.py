@@ -151,7 +151,7 @@ def list_causes(*arguments):
     return re.findall(r"Cause (.*?\.) ", re.sub(r"for \d+ s", "", explain(*arguments, is_full=True)))
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def plain_causes(logs):
     """The last recording has all nine failovers."""
     causes = list_causes(*logs.glob("diskfull/before/*/patroni/patroni.log"))
