@@ -119,3 +119,15 @@ def test_only_offers_the_failures_of_the_table(capsys):
     with pytest.raises(SystemExit):
         cli.parse_arguments(["drill", "--help"])
     assert f"onlythis:{','.join(DRILL_FAILURES)}--" in "".join(capsys.readouterr().out.split())
+
+
+@pytest.mark.parametrize(
+    ("option", "largest", "wrong"),
+    [("--answer-timeout", 50, ["0", "51"]), ("--max-outage", 999999, ["1000000", "1.5"])],
+)
+def test_numbers_have_limits(capsys, option, largest, wrong):
+    assert largest in vars(cli.parse_arguments(["drill", option, str(largest)])).values()
+    for value in wrong:
+        with pytest.raises(SystemExit):
+            cli.parse_arguments(["drill", option, value])
+        assert f"to {largest}" in capsys.readouterr().err

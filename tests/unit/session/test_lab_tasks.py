@@ -6,8 +6,10 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from pghalab.lab.types import CommandResult
+from pghalab.lab.settings import default_settings
+from pghalab.lab.types import CommandResult, LabError
 from pghalab.screens.menu_entries import find_entry, start_entry
+from pghalab.session.lab_tasks import export
 from pghalab.session.repair import find_repair
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.lab import FakeLab
@@ -99,3 +101,12 @@ async def test_activity_shows_a_slow_machine(bench):
         await bench.lab.speed.is_slow()
         assert session.run_prerequisites("pgha3")
         assert " · slow machine · " in session.task_runner.activity()
+
+
+async def test_export_writes_both_files_and_overwrites_none(tmp_path, own_state):
+    printed = []
+    await export(default_settings("pgha"), tmp_path, printed.append)
+    for name, line in zip(("pgha.yaml", "pgha.sh"), printed, strict=True):
+        assert "pgha5" in (tmp_path / name).read_text() and str(tmp_path / name) in line
+    with pytest.raises(LabError, match="exists"):
+        await export(default_settings("pgha"), tmp_path, printed.append)

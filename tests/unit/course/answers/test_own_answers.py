@@ -121,6 +121,7 @@ def test_mistake_in_the_text_is_reported(tmp_path, text, line, message):
     ("front", "message"),
     [
         ("lesson: rules\n", "needs `question`"),
+        (f"{FRONT}also: [\n", "not valid YAML"),
         (f"{FRONT}mesages: [a]\n", "unknown key `mesages` in the front matter; similar: messages"),
         (f"{FRONT}also: [404]\n", "`also` must have only texts"),
         (f"{FRONT}names: audit\n", "`names` must be a mapping"),
