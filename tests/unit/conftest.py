@@ -30,6 +30,14 @@ def sources() -> FakeSources:
     return FakeSources()
 
 
+@pytest.fixture(autouse=True, scope="session")
+def _users_state_is_hidden(tmp_path_factory):
+    """Keep the tests without a state folder of their own from the user's settings and log."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("PGHALAB_STATE_DIR", str(tmp_path_factory.mktemp("state")))
+        yield
+
+
 @pytest.fixture(autouse=True)
 def alone(no_engine: None) -> None:
     """Run every test without an engine."""
