@@ -67,6 +67,9 @@ def parse_arguments(argv: Sequence[str]) -> argparse.Namespace:
     """Return the arguments, with the `Command` or None as `command`; raises SystemExit for help and wrong usage."""
     main_parser = create_main_parser()
     arguments = main_parser.parse_args(argv, argparse.Namespace(command=None))
+    # `REMAINDER` includes the `--` that may end the options before the command.
+    if arguments.words[:1] == ["--"]:
+        del arguments.words[0]
     if not arguments.words:
         return arguments
     name, *words = arguments.words

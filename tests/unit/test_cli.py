@@ -140,6 +140,12 @@ def test_command_with_its_own_lab_option_keeps_the_earlier_name(name):
     assert cli.parse_arguments(["--lab", "demo", name]).lab == "demo"
 
 
+def test_two_dashes_may_precede_the_command():
+    arguments = cli.parse_arguments(["--lab", "demo", "--", "status", "--json"])
+    assert (arguments.command.name, arguments.lab, arguments.json) == ("status", "demo", True)
+    assert cli.parse_arguments(["--"]).command is None
+
+
 def test_options_after_two_dashes_belong_to_the_program_of_a_drill():
     arguments = cli.parse_arguments(["--course", "acme", "drill", "--json", "--", "worker", "--lab", "x", "--help"])
     assert (arguments.course, arguments.lab, arguments.json) == ("acme", "pgha", True)
