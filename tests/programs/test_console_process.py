@@ -8,6 +8,7 @@ import pytest
 
 from pghalab.classroom.consoles.console_process import ConsoleProcess, build_environment
 from tests.console_view import ConsoleView
+from tests.processes import is_alive
 
 APP = (sys.executable, str(Path(__file__).parents[1] / "fake_lab" / "browser_app.py"))
 
@@ -168,7 +169,7 @@ async def test_console_ends_with_its_server():
     server.kill()
     await server.wait()
     async with asyncio.timeout(30):
-        while Path(f"/proc/{pid}").exists() and " Z " not in Path(f"/proc/{pid}/stat").read_text():
+        while is_alive(pid):
             await asyncio.sleep(0.05)
 
 

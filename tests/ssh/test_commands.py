@@ -10,7 +10,6 @@ import shutil
 import signal
 import subprocess
 import tracemalloc
-from pathlib import Path
 
 import pytest
 
@@ -25,6 +24,7 @@ from pghalab.lab.ssh.remote_process import (
     orphans_line,
 )
 from pghalab.lab.types import CommandResult, LabError, Output
+from tests.processes import is_alive
 from tests.waiting import until
 
 MIB = 1024 * 1024
@@ -33,14 +33,6 @@ MIB = 1024 * 1024
 async def appears(path):
     await until(lambda: path.exists() and path.read_text().endswith("\n"), 60)
     return path.read_text()
-
-
-def alive(pid):
-    try:
-        stat = Path(f"/proc/{pid.strip()}/stat").read_text()
-    except (FileNotFoundError, ProcessLookupError):
-        return False
-    return stat.rsplit(")", 1)[1].split()[0] != "Z"
 
 
 async def test_run_gives_status_and_both_streams(node):
@@ -206,12 +198,12 @@ async def test_cancelling_ends_every_process(node, tmp_path, user):
     path = tmp_path / "pids"
     task = asyncio.create_task(node.run(STUBBORN.format(path=path), user=user, timeout=600))
     pids = (await appears(path)).split()
-    assert all(alive(pid) for pid in pids)
+    assert all(is_alive(pid) for pid in pids)
     task.cancel()
     with pytest.raises(asyncio.CancelledError):
         await task
     await node.close()
-    assert [pid for pid in pids if alive(pid)] == []
+    assert [pid for pid in pids if is_alive(pid)] == []
 
 
 async def test_abandoned_and_late_probes_end_by_themselves(node, machine, tmp_path):
@@ -236,7 +228,7 @@ async def test_closing_the_generator_ends_every_process(node):
     first = await anext(events)
     assert isinstance(first, Output)
     await events.aclose()
-    assert [pid for pid in first.text.split() if alive(pid)] == []
+    assert [pid for pid in first.text.split() if is_alive(pid)] == []
 
 
 async def test_timeout_ends_every_process(node):
@@ -244,7 +236,7 @@ async def test_timeout_ends_every_process(node):
     assert isinstance(events[0], Output)
     assert isinstance(events[-1], CommandResult)
     assert (events[-1].how, events[-1].exit_status) == ("timeout", None)
-    assert [pid for pid in events[0].text.split() if alive(pid)] == []
+    assert [pid for pid in events[0].text.split() if is_alive(pid)] == []
     with pytest.raises(LabError, match=r"did not finish within 0\.5 s: sleep 1000"):
         await node.run("sleep  1000", timeout=0.5)
 
@@ -254,7 +246,7 @@ async def test_endless_output_can_be_stopped(node):
     first = await anext(events)
     assert isinstance(first, Output)
     await events.aclose()
-    assert not alive(first.text.split()[0])
+    assert not is_alive(first.text.split()[0])
     assert (await node.run("echo still here")).stdout == "still here\n"
 
 
@@ -268,7 +260,7 @@ async def test_second_cancellation_does_not_stop_the_cleanup(node, tmp_path):
     with pytest.raises(asyncio.CancelledError):
         await task
     await node.close()
-    assert [pid for pid in pids if alive(pid)] == []
+    assert [pid for pid in pids if is_alive(pid)] == []
 
 
 async def test_command_cancelled_before_its_start_leaves_nothing(node, tmp_path):
@@ -281,7 +273,7 @@ async def test_command_cancelled_before_its_start_leaves_nothing(node, tmp_path)
         task.cancel()
         with contextlib.suppress(asyncio.CancelledError):
             await task
-        assert not path.exists() or not alive(path.read_text() or "0")
+        assert not path.exists() or not is_alive(path.read_text() or "0")
 
 
 async def test_command_is_ended_on_other_nodes_too(world, node):
@@ -322,7 +314,7 @@ async def test_psql_is_interrupted_before_it_is_terminated(node, machine, tmp_pa
 
 async def test_next_console_ends_orphaned_commands_only(world, machine, tmp_path):
     def begun(mark, command):
-        line = command_line(command, "root", f"{mark}.1")
+        line = command_line(command, "root", f"{mark}.{secrets.token_hex(6)}")
         # A login shell would read the profile of the user who runs the tests.
         env = os.environ | {"HOME": str(tmp_path)}
         return subprocess.Popen(["/bin/bash", "-c", line], start_new_session=True, env=env)
@@ -343,7 +335,7 @@ async def test_next_console_ends_orphaned_commands_only(world, machine, tmp_path
         assert await node.end_orphans() == ["sleep 301; true"]
         killed.wait(10)
         assert looks.poll() is None and own.poll() is None
-        assert Path(f"/proc/{pid.read_text().strip()}").exists()
+        assert is_alive(pid.read_text())
         assert await node.end_orphans() == []
     finally:
         for one in (killed, looks, own):
@@ -384,10 +376,10 @@ def test_process_that_ends_during_the_search_is_ignored(tmp_path):
 
 async def test_background_process_survives_its_command(node, tmp_path):
     result = await node.run(f"nohup sleep 1000 > {tmp_path}/log 2>&1 & echo $!")
-    assert alive(result.stdout)
+    assert is_alive(result.stdout)
     with pytest.raises(LabError):
         await node.run("sleep 1000", timeout=0.3)
-    assert alive(result.stdout)
+    assert is_alive(result.stdout)
     await node.run(f"kill {result.stdout}")
 
 
@@ -426,5 +418,5 @@ async def test_followed_processes_leave_commands_their_sessions_and_end_with_the
             pids.append(await anext(pieces))
         (result,) = [piece async for piece in node.stream("true", timeout=60)]
         assert result.exit_status == 0
-        assert all(map(alive, pids))
-    await until(lambda: not any(map(alive, pids)), 60)
+        assert all(map(is_alive, pids))
+    await until(lambda: not any(map(is_alive, pids)), 60)

@@ -5,7 +5,6 @@ import itertools
 import os
 import signal
 import sys
-from pathlib import Path
 
 import asyncssh
 import pytest
@@ -13,6 +12,7 @@ import pytest
 from pghalab.lab.ssh.connection import ConnectionTimeouts
 from pghalab.lab.ssh.node import SshNode
 from pghalab.lab.types import CommandResult, LabError, Output
+from tests.processes import is_alive
 from tests.waiting import until
 
 QUICK = ConnectionTimeouts(keepalive=0.2, unanswered=2, connect=3.0, backoff_first=0.05, backoff_last=0.2)
@@ -122,17 +122,17 @@ async def test_command_stopped_during_a_pause_ends_after_it(world, machine, seen
     events = node.stream("echo $$; exec sleep 1000")
     first = await anext(events)
     assert isinstance(first, Output)
-    process = Path(f"/proc/{first.text.strip()}")
+    pid = int(first.text)
     assert machine.proxy
     machine.proxy.freeze()
     await events.aclose()
-    assert process.exists()
+    assert is_alive(pid)
     changes_before = len(seen)
     machine.proxy.drop()
     machine.proxy.thaw()
     await seen.until("up", after=changes_before)
     async with asyncio.timeout(60):
-        while process.exists():
+        while is_alive(pid):
             await asyncio.sleep(0.05)
 
 
@@ -148,14 +148,14 @@ async def test_lost_command_is_ended_after_the_reconnect(world, machine, seen):
     events = node.stream("echo $$; exec sleep 1000", user="postgres")
     first = await anext(events)
     assert isinstance(first, Output)
-    process = Path(f"/proc/{first.text.strip()}")
+    pid = int(first.text)
     await frozen_until_lost(machine, events)
-    assert process.exists()
+    assert is_alive(pid)
     assert machine.proxy
     machine.proxy.drop()
     machine.proxy.thaw()
     async with asyncio.timeout(60):
-        while process.exists():
+        while is_alive(pid):
             await asyncio.sleep(0.05)
 
 
@@ -167,7 +167,7 @@ async def test_background_process_of_a_lost_command_survives(world, machine, see
     )
     first = await anext(events)
     assert isinstance(first, Output)
-    process = Path(f"/proc/{first.text.strip()}")
+    pid = int(first.text)
     try:
         await frozen_until_lost(machine, events)
         gate.touch()
@@ -184,9 +184,9 @@ async def test_background_process_of_a_lost_command_survives(world, machine, see
             while len(machine.environments) == commands_before or machine.running:
                 await asyncio.sleep(0.05)
         await node.close()
-        assert process.exists()
+        assert is_alive(pid)
     finally:
-        os.kill(int(process.name), signal.SIGKILL)
+        os.kill(pid, signal.SIGKILL)
 
 
 async def test_refused_key_is_reported(world, machine, seen):

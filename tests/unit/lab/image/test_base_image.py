@@ -22,6 +22,7 @@ from pghalab.lab.image import base_image
 from pghalab.lab.image.base_image import debian_mirror, read_sources
 from pghalab.lab.types import LabError
 from tests.host_tools import install_tools
+from tests.processes import is_alive
 
 
 class Api:
@@ -210,20 +211,13 @@ def test_debootstrap_ends_with_its_killed_parent():
     program = subprocess.Popen([sys.executable, "-c", code], stdout=subprocess.PIPE, text=True)
     assert program.stdout is not None
     child = int(program.stdout.readline())
-    assert runs(child)
+    assert is_alive(child)
     program.kill()
     program.wait()
     until = time.monotonic() + 30
-    while runs(child):
+    while is_alive(child):
         assert time.monotonic() < until, "it still runs"
         time.sleep(0.02)
-
-
-def runs(process):
-    try:
-        return ") Z " not in Path(f"/proc/{process}/stat").read_text()
-    except (FileNotFoundError, ProcessLookupError):
-        return False
 
 
 DEB822 = """\
