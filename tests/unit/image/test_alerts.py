@@ -11,7 +11,8 @@ PROGRAM = IMAGE_FOLDER / "rootfs/usr/local/bin/alerts"
 
 def run_alerts(folder, *arguments, **programs):
     """Run it with these shell scripts instead of the programs that ask the cluster; return its rows by value."""
-    for name in ("curl", "psql", "etcdctl", "jq", "ssh"):
+    programs["timeout"] = 'export TIME_LIMIT=$1; shift; exec "$@"'
+    for name in ("curl", "psql", "etcdctl", "jq", "ssh", "timeout"):
         (folder / name).write_text(f"#!/bin/sh\n{programs.get(name, 'exit 1')}\n")
         (folder / name).chmod(0o755)
     nodes = folder / "node.env"
@@ -54,7 +55,7 @@ def test_one_late_answer_is_no_alert(tmp_path):
 
 def test_each_request_to_a_server_has_a_time_limit(tmp_path):
     """A dead or frozen server would keep these programs waiting. They answer only if something can end them."""
-    limited = "ps -o comm= -p $PPID | grep -q timeout && echo 1"
+    limited = '[ -n "$TIME_LIMIT" ] && echo 1'
     etcd = 'case "$*" in *--command-timeout*) echo 1 is healthy ;; esac'
     _, rows = run_alerts(tmp_path, psql=limited, ssh=limited, etcdctl=etcd, jq="cut -c 1")
     assert rows["leaders"][0] == "3"
