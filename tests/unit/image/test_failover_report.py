@@ -46,6 +46,8 @@ def run(*arguments, **options):
 
 def unpack(name, folder):
     with tarfile.open(DATA / name) as archive:
+        # Python 3.12 and 3.13 warn without a filter, and releases before 3.11.4 have none.
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)
         archive.extractall(folder)
     return folder
 

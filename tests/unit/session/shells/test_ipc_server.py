@@ -172,11 +172,12 @@ async def test_socket_is_private_and_removed(tmp_path):
 
     for folder in (tmp_path, far):
         async with ipc.serve(folder, serve):
-            found = await connect(folder)
-            socket = Path(str(found[1].get_extra_info("peername")))
+            reader, writer = await connect(folder)
+            socket = Path(str(writer.get_extra_info("peername")))
             for inside in (folder / "door", socket.parent):
                 assert stat.S_IMODE(inside.stat().st_mode) == 0o700
-            found[1].close()
+            assert await is_closed(reader)
+            writer.close()
         assert not list((folder / "door").iterdir()) and not socket.exists()
         assert folder in socket.parents or not socket.parent.exists()
 
@@ -190,7 +191,9 @@ async def test_remains_of_a_killed_console_are_replaced(tmp_path):
     async with ipc.serve(tmp_path, serve):
         # The first server ends late. The socket already belongs to the second one, and stays.
         await first.__aexit__(None, None, None)
-        assert await ipc.connect(tmp_path) is not None
+        reader, writer = await connect(tmp_path)
+        assert await is_closed(reader)
+        writer.close()
 
 
 def has_command(tester):
