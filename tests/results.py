@@ -1,6 +1,7 @@
 """The results of tests, in a file with one line of JSON each."""
 
 import json
+import shutil
 import subprocess
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable
@@ -8,7 +9,7 @@ from dataclasses import asdict, dataclass
 from enum import StrEnum
 from pathlib import Path
 
-from tests.paths import ROOT
+from tests.paths import ROOT, list_quick_folders
 
 
 class Outcome(StrEnum):
@@ -35,7 +36,7 @@ class Result:
 
 def describe_commit() -> str:
     """Return the commit under test, with `-dirty` if files have changed since."""
-    if not (ROOT / ".git").exists():
+    if not (ROOT / ".git").exists() or shutil.which("git") is None:
         return "unknown"
     done = subprocess.run(["git", "describe", "--always", "--dirty"], cwd=ROOT, capture_output=True, text=True)
     return done.stdout.strip() or "unknown"
@@ -80,9 +81,11 @@ def describe_skipped(results: Iterable[Result]) -> list[str]:
     for result in results:
         if result.outcome is Outcome.SKIPPED:
             files_by_reason[result.reason].append(result.test.partition("::")[0])
+    quick_folders = tuple(f"{folder}/" for folder in list_quick_folders())
     lines = []
     for reason, files in files_by_reason.items():
+        target = "test" if all(file.startswith(quick_folders) for file in files) else "test-slow"
         arguments = " ".join(sorted(set(files)))
         lines.append(f"SKIPPED {len(files)}: {reason}")
-        lines.append(f'  To run: make test-slow ARGS="{arguments}"')
+        lines.append(f'  To run: make {target} ARGS="{arguments}"')
     return lines

@@ -10,11 +10,10 @@ import subprocess
 import sys
 import tempfile
 import time
-import tomllib
 from contextlib import contextmanager
 from pathlib import Path
 
-from tests.paths import ROOT
+from tests.paths import ROOT, list_quick_folders
 from tests.results import read_results, summarize
 
 PYTEST = [sys.executable, "-m", "pytest"]
@@ -74,10 +73,8 @@ def run_in_background(command, output):
 
 def list_slow_folders():
     """Return the folders of tests that `make test` leaves out, and that need neither a lab nor a browser."""
-    settings = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))
-    quick = settings["tool"]["pytest"]["ini_options"]["testpaths"]
     folders = {f"tests/{path.relative_to(ROOT / 'tests').parts[0]}" for path in ROOT.glob("tests/**/test_*.py")}
-    return sorted(folders - {*quick, PAGES, LIVE})
+    return sorted(folders - {*list_quick_folders(), PAGES, LIVE})
 
 
 def run_quick(parts, arguments):

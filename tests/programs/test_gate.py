@@ -9,7 +9,7 @@ import pytest
 from tests import prove, run
 from tests.browser import chromium
 from tests.paths import ROOT
-from tests.results import read_results, summarize
+from tests.results import Outcome, Result, describe_commit, read_results, summarize
 
 PREAMBLE = """
 import asyncio, contextlib, os, signal, threading
@@ -67,6 +67,16 @@ def test_quick_run_ends_with_the_next_command_and_the_counts(
 
 def test_slow_run_has_the_folders_that_the_quick_one_lacks():
     assert run.list_slow_folders() == ["tests/programs", "tests/ui"]
+
+
+def test_skipped_quick_test_is_repeated_with_the_quick_target():
+    skipped = Result("tests/unit/test_sample.py::test_window", Outcome.SKIPPED, "needs tmux")
+    assert summarize([skipped])[1] == '  To run: make test ARGS="tests/unit/test_sample.py"'
+
+
+def test_results_need_no_git(tmp_path, monkeypatch):
+    monkeypatch.setenv("PATH", str(tmp_path))
+    assert describe_commit() == "unknown"
 
 
 def test_each_proof_of_the_core_exists():
