@@ -293,7 +293,9 @@ async def test_output_is_followed_until_the_reader_scrolls(folder):
         checks = screen.query_one(ChecksView)
         console.lab.nodes["pgha1"].script = prints
         await pilot.press("r")
-        await until(pilot, lambda: 0 < checks.region.bottom <= view.content_region.bottom and "line 29" in output.text)
+        # Until the output is laid out, the checks are visible without any scrolling.
+        await until(pilot, lambda: "line 29" in output.text and output.size.height > 0)
+        await until(pilot, lambda: view.scroll_y > 0 and 0 < checks.region.bottom <= view.content_region.bottom)
         await pilot.press("g")
         resume.set()
         await until(pilot, lambda: output.text.endswith("the last line"))
