@@ -32,6 +32,7 @@ from tests.fake_lab.lab import FakeLab
 from tests.fake_lab.recording import RECORDINGS
 from tests.unit.commands.test_status import HEALTHY, WELL, WRITES
 from tests.unit.monitored_lab import MonitoredLab
+from tests.waiting import until
 
 CHECKS = (RECORDINGS / "writer.txt").read_text().split("\n\n")
 """The output of the command on pgha4 before, during and after the crash of lesson 18, and after `writer stop`."""
@@ -136,6 +137,29 @@ async def test_watch_publishes_each_status_until_the_last_writer_has_ended(monke
         while len(node.ran) < 2:
             await asyncio.sleep(0)
         assert seen.empty(), "there was none before, and there is none now"
+
+
+async def test_monitor_follows_a_writer_that_connects_later(monkeypatch):
+    monitored = MonitoredLab(monkeypatch, count=5)
+    monkeypatch.setattr(writers, "CHECK_AGAIN_AFTER_SECONDS", 0)
+    primary = postgres.ServerRole(True, "7")
+    monitored.postgres = {"pgha1": primary}
+
+    async def script(node, command):
+        if command == writers._FOLLOW and monitored.postgres["pgha1"].writer:
+            yield Output("stdout", CHECKS[0] + "\n\n")
+            await asyncio.Event().wait()
+        yield CommandResult("exited", 0, 0.0)
+
+    for node in monitored.lab.nodes.values():
+        node.script = script
+    async with monitored.watched():
+        # The first polls cause a check of their own.
+        await until(lambda: monitored.logins > 10)
+        assert monitored.last("writes") is None
+        monitored.postgres = {"pgha1": replace(primary, writer=True)}
+        await monitored.until(lambda: monitored.last("writes"))
+        assert monitored.last("writes").value == parse_statuses(CHECKS[0])
 
 
 async def test_last_status_is_kept_for_a_while_without_a_connection(monkeypatch):

@@ -25,6 +25,7 @@ from tests.shipped import shipped_course
 from tests.substitution import substitute
 from tests.ui import views
 from tests.unit.session.test_session import READ, START, opened
+from tests.waiting import until
 
 QUESTION = """id: quorum
 kind: question
@@ -824,6 +825,24 @@ async def test_jump_runs_the_prerequisites(bench):
         await tester.until(lambda: tester.session.state.is_done("start"))
         with pytest.raises(KeyError):
             tester.show.jump("nowhere")
+
+
+async def test_end_of_the_presentation_stops_a_jump(bench):
+    started = asyncio.Event()
+
+    async def hang(node, command):
+        yield Output("stdout", "starting\n")
+        started.set()
+        await asyncio.Event().wait()
+
+    async with presentation(bench, START, READ) as tester:
+        await tester.wait_for("say")
+        bench.lab.nodes["pgha1"].script = hang
+        tester.show.jump("read")
+        await until(started.is_set)
+        tester.show.close()
+        await until(lambda: not tester.session.task_runner.busy)
+        assert not tester.session.state.is_done("start")
 
 
 async def test_half_a_presentation_does_not_stop_the_next_one(bench):
