@@ -21,11 +21,19 @@ def parse_node_yaml(path: str, text: str) -> Any:
 
     Callers share the result and must not change it.
     """
-    return _parse(text, of_etcd=PurePosixPath(path).name.startswith("etcd"))
+    _, content = _parse(path, text)
+    return content
 
 
-@lru_cache(maxsize=16)
-def _parse(text: str, *, of_etcd: bool) -> Any:
+def compose_node_yaml(path: str, text: str) -> yaml.Node | None:
+    """Return the tree of a YAML file, which has the line of each value. Otherwise as `parse_node_yaml`."""
+    root, _ = _parse(path, text)
+    return root
+
+
+@lru_cache(maxsize=32)
+def _parse(path: str, text: str) -> tuple[yaml.Node | None, Any]:
+    of_etcd = PurePosixPath(path).name.startswith("etcd")
     # Patroni uses this parser. That of etcd also accepts tabs within a line, and ignores later documents.
     if of_etcd:
         text = re.sub(r"(?<=\S)[ \t]+", lambda spaces: " " * len(spaces[0]), text)
@@ -38,12 +46,14 @@ def _parse(text: str, *, of_etcd: bool) -> Any:
         else:
             root = None
         if root is None:
-            return None
+            return None, None
         _limit_values(root)
-        return loader.construct_document(root)
+        return root, loader.construct_document(root)
     except yaml.MarkedYAMLError as error:
         problem = str(error.problem)
-        line = error.problem_mark.line + 1 if error.problem_mark else 1
+        # An open quote is only noticed at the end of the file.
+        mark = error.context_mark if "quoted" in str(error.context) else error.problem_mark
+        line = mark.line + 1 if mark else 1
         raise YamlError("a tab instead of spaces" if "'\\t'" in problem else problem, line) from error
     except (yaml.YAMLError, ValueError, RecursionError) as error:
         raise YamlError(str(error).partition("\n")[0], 1) from error

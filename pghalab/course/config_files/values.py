@@ -1,0 +1,65 @@
+"""The values of a YAML file with their lines, in a form in which order, quotes and comments do not matter."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+import yaml
+
+from pghalab.course.checks.node_files import compose_node_yaml
+
+Key = tuple[str, ...]
+"""The names from the top of a file down to a value. An entry of a list is named by its text: `- basebackup`."""
+
+_SYNONYMS = {
+    **dict.fromkeys(("true", "True", "TRUE", "yes", "on"), "true"),
+    **dict.fromkeys(("false", "False", "FALSE", "no", "off"), "false"),
+    **dict.fromkeys(("null", "~"), ""),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Value:
+    """A value, or the heading of a section."""
+
+    text: str
+    """Empty for a section."""
+    lines: range
+    """The indexes of its key's line and of the lines below that key."""
+
+
+def read_values(path: str, text: str) -> dict[Key, Value]:
+    """Return all values and sections of a file, each section before its values; raises YamlError."""
+    root = compose_node_yaml(path, text)
+    return {} if root is None else dict(_walk(root, ()))
+
+
+def _walk(node: yaml.Node, parent: Key) -> Iterator[tuple[Key, Value]]:
+    # As in the programs, the last of two equal keys counts.
+    children = {name: (first, child) for name, first, child in _list_children(node)}
+    for name, (first, child) in children.items():
+        key = (*parent, name)
+        below = list(_walk(child, key))
+        if isinstance(child, yaml.ScalarNode):
+            text = _SYNONYMS.get(child.value, child.value)
+            # A text in a block ends at the start of the next line.
+            end = child.end_mark.line + bool(child.end_mark.column)
+        else:
+            text = ""
+            end = max((value.lines.stop for _, value in below), default=0)
+        yield key, Value(text, range(first, max(end, first + 1)))
+        yield from below
+
+
+def _list_children(node: yaml.Node) -> Iterator[tuple[str, int, yaml.Node]]:
+    """Yield the name, the first line and the content of each entry of a mapping or a list."""
+    if isinstance(node, yaml.MappingNode):
+        for key, child in node.value:
+            yield str(key.value), key.start_mark.line, child
+    elif isinstance(node, yaml.SequenceNode):
+        for entry in node.value:
+            if isinstance(entry, yaml.ScalarNode):
+                yield f"- {entry.value}", entry.start_mark.line, entry
+            for name, first, child in _list_children(entry):
+                yield f"- {name}", first, child
