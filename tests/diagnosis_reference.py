@@ -12,6 +12,7 @@ from pghalab.course.diagnostics import (
     patroni,
     patroni_yaml,
     postgres,
+    programs,
     settings,
     writes,
 )
@@ -20,6 +21,7 @@ PAGE = Path(__file__).parents[1] / "docs/course-reference.md"
 HEADING = "\n## Diagnoses\n"
 """The last section of the page. The text before it is not generated."""
 MODULES = {
+    "Errors of the programs": programs,
     "Nodes": machine,
     "Files and shells": nodes,
     "etcd": etcd,
@@ -38,8 +40,8 @@ def to_markdown():
     before, _ = PAGE.read_text(encoding="utf-8").split(HEADING)
     lines = [
         before + HEADING,
-        "pghalab detects these mistakes. The step of a [course](lessons.md#diagnoses) can name those that are likely "
-        "there: `diagnoses: [paused, disk-full]`. `pghalab doctor --lab` checks a lab for most of them. If "
+        "pghalab detects these mistakes. The step of a [course](lessons.md#diagnoses) can name some to check "
+        "first: `diagnoses: [paused, disk-full]`. `pghalab doctor --lab` checks a lab for most of them. If "
         "one follows from another, only the cause is reported.",
     ]
     for heading, module in MODULES.items():

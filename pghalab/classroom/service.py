@@ -297,9 +297,7 @@ class ClassService:
         problems = await self._clients[participant.lab].diagnose()
         if not problems:
             return "No problems found."
-        return "\n\n".join(
-            f"✗ {problem.text}" + (f"\n  {problem.todo}" if problem.todo else "") for problem in problems
-        )
+        return "\n\n".join("\n  ".join([f"✗ {problem.text}", *problem.todo.splitlines()]) for problem in problems)
 
     async def build_handout(self, participant: Participant) -> str:
         """Return a participant's handout as HTML; raises LabError."""

@@ -9,6 +9,7 @@ from typing import Final
 from pghalab.cluster.health import Assessment, assess_cluster, judge_health
 from pghalab.cluster.health.etcd import has_stopped, list_silent_members
 from pghalab.cluster.models import ClusterAlert, ClusterState, Severity
+from pghalab.text import join_words
 
 RANK: Final[dict[Severity, int]] = {"critical": 0, "warning": 1, "notice": 2}
 """Sort order: the most severe first."""
@@ -92,6 +93,11 @@ def _unseen_alerts(cluster: ClusterState, assessment: Assessment) -> list[Cluste
     texts = [f"{source}: {error.splitlines()[0]}" for source, error in errors.items() if error]
     answers = {verdict.answer for verdict in assessment.verdicts}
     if not texts and "no" not in answers and "unknown" in answers and judge_health(cluster) == "unknown":
+        silent = tuple(row.name for row in cluster.nodes.value or () if row.patroni in ("unknown", "no answer"))
+        if silent and cluster.patroni.value is not None and not cluster.patroni.value.members:
+            # The five questions are about a cluster, and there may be none yet.
+            text = f"it is unknown whether Patroni is running on {join_words(silent)}"
+            return [ClusterAlert("unseen", "notice", text, silent)]
         signs = [verdict.unknown[0] for verdict in assessment.verdicts if verdict.unknown]
         texts = [f"it is unknown {sign}" for sign in signs]
     return [ClusterAlert("unseen", "notice", text) for text in texts]

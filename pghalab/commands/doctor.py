@@ -74,7 +74,7 @@ def print_findings(findings: list[Finding]) -> None:
     for finding in findings:
         say(f"{'ok ' if finding.ok else 'NO '} {finding.check.ljust(width)}  {finding.found}")
         indent = " " * (width + 6)
-        if finding.todo:
-            say(f"{indent}{finding.todo}")
+        for line in finding.todo.splitlines():
+            say(f"{indent}{line}")
         if finding.command:
             say(f"{indent}  {finding.command}")

@@ -149,7 +149,10 @@ def format_tables(cluster: ClusterState) -> str:
 
 def format_diagnosis(diagnosis: LabDiagnosis) -> list[str]:
     """Return a line for each mistake, the most severe first, then for each failed check."""
-    mistakes = [f"why: {one_line(mistake.problem)}" for mistake in diagnosis.diagnoses]
+    mistakes = []
+    for mistake in diagnosis.diagnoses:
+        mistakes.append(f"why: {one_line(mistake.problem)}")
+        mistakes += [f"     {line}" for line in mistake.evidence]
     unchecked = [f"not checked: {one_line(reason)}" for reason in diagnosis.unchecked]
     return mistakes + unchecked
 

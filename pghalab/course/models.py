@@ -113,7 +113,7 @@ class Step:
     """The live panes that show its effect."""
     hints: tuple[str, ...] = ()
     diagnoses: tuple[str, ...] = ()
-    """Names of common mistakes, in the order in which they are checked; see `course/diagnostics`."""
+    """Names of the mistakes to check before the doctor's diagnosis; see `course/diagnostics`."""
     notes: str = ""
     """The presenter's notes."""
     pause: int | None = None
@@ -170,6 +170,8 @@ class Lesson:
     """The rule to remember, in a sentence."""
     end: str = ""
     """The id of the step that puts everything back; empty if the lesson's result stays, or if it changes nothing."""
+    causes: tuple[str, ...] | None = None
+    """Names of the mistakes that it makes on purpose; None if its author has not listed them."""
     moments: Mapping[str, str] = field(default_factory=dict)
     """For a night: patterns of commands, and what its debrief says about them."""
     marks: tuple[Finding, ...] = ()

@@ -139,7 +139,7 @@ class RecordedRunner(Runner):
         """Return no diagnoses."""
         return ()
 
-    async def diagnose_lab(self) -> LabDiagnosis:
+    async def diagnose_lab(self, *, reveals: bool = False) -> LabDiagnosis:
         """Return no findings."""
         return LabDiagnosis((), unchecked=(str(recording_error().what),))
 

@@ -16,6 +16,7 @@ from pghalab.screens.base import ActivityLine, ConsoleScreen, on_session_event
 from pghalab.session.events import ClusterSeen, LabErrorChanged, NoticesChanged, StatesChanged
 from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN
 from pghalab.widgets.common import KeyScroll
+from pghalab.widgets.diagnosis import render_advice
 from pghalab.widgets.keys import KeyLine, bindings
 from pghalab.widgets.outline import Choices
 from pghalab.widgets.text import paragraph, plain
@@ -142,7 +143,7 @@ def _describe_finding(finding: Finding) -> Content:
     sign = ("✓ ok  ", OK) if finding.ok else ("✗ no  ", BAD)
     parts = [Content.assemble(sign, plain(f"{finding.check:<14}", "bold"), _render_text(finding.found))]
     if finding.todo:
-        parts.append(Content.assemble("      ", _render_text(finding.todo)))
+        parts.append(render_advice(finding.todo, "      "))
     if finding.command:
         parts.append(
             Content.assemble("      $ ", plain(finding.command, f"bold {ACCENT}"), ("   Enter copies it", QUIET))

@@ -8,6 +8,8 @@ from contextlib import aclosing
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 
+from pghalab.course.checks.probe import build_file_command
+from pghalab.course.diagnostics.nodes import FOLDERS
 from pghalab.lab.ssh.tunnel import Connection, Tunnel, Tunnels
 from pghalab.lab.types import CommandOutput, CommandResult, CommandStream, LabError, LinkState, Output, User
 from tests.fake_lab.recording import SERVICES, Line, recording
@@ -16,6 +18,8 @@ from tests.fake_lab.shell import FakeTerminal
 MOMENT = recording("three")
 PS_HEAD = "    PID ELAPSED USER                             COMMAND\n"
 HOUR = 3600
+IMAGE_FOLDERS = frozenset(map(build_file_command, FOLDERS))
+"""The commands that read the folders which every new node has."""
 Piece = Output | CommandResult
 Script = Callable[["FakeNode", str], Sequence[Piece] | AsyncGenerator[Piece, None]]
 """Returns the output and the result of a command that a step runs."""
@@ -82,6 +86,8 @@ class FakeNode:
         for part, answer in self.answers.items():
             if part in command:
                 return CommandOutput(0, answer, "", 0.0) if isinstance(answer, str) else answer
+        if command in IMAGE_FOLDERS and not self.recorded:
+            return MOMENT.commands["pgha1"][command]
         return self.recorded.get(command, CommandOutput(0, "", "", 0.0))
 
     def _listing(self) -> str:

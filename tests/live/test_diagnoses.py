@@ -12,6 +12,7 @@ from dataclasses import replace
 import pytest
 
 from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.config_files.reference import read_config_files
 from pghalab.course.diagnostics import MISTAKES, Diagnosis
 from pghalab.course.diagnostics.base import detect_mistake
 from pghalab.course.running.failure_causes import diagnose_lab_once
@@ -195,6 +196,7 @@ async def test_mistakes_before_the_first_leader_are_diagnosed(make_settings):
         await tester.wait_until_gone(*BEFORE - {"writer-missing"})
         assert tester.reported == BEFORE
         await check_md5(tester.third)
+        await check_references(lab, tester.third)
     finally:
         await lab.close()
 
@@ -232,6 +234,16 @@ async def check_md5(node):
     assert "md5" in rules and "scram-sha-256" not in rules
     wrong = 'PGPASSWORD=wrong PGPASSFILE=/dev/null psql -h localhost -U postgres -c "select 1"'
     assert "password authentication failed" in (await node.run(wrong, user="postgres")).stderr
+
+
+async def check_references(lab, node):
+    """Check that the references are what the set-up scripts write, also with aliases."""
+    for option in ("-y", "-ye"):
+        done = await node.run(f"{{ /etcdSetup.sh {option} && /patroniSetup.sh; }} > /dev/null", user="postgres")
+        assert done.exit_status == 0, done.stderr
+        async with aclosing(ClusterProbe(lab)) as probe:
+            etcd, patroni = (file for file in await read_config_files(probe) if file.node is node)
+        assert etcd.text and (etcd.text, patroni.text) == (etcd.scripted, patroni.scripted)
 
 
 async def leader(tester):

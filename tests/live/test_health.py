@@ -10,8 +10,8 @@ from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.health import judge_health
 from pghalab.cluster.monitor import Monitor
 from pghalab.commands.status import examine_lab, exit_status
+from pghalab.course.checks.server_log import SERVER_LOGS
 from pghalab.course.diagnostics.lab_diagnosis import to_findings
-from pghalab.course.diagnostics.server_log import SERVER_LOGS
 from pghalab.course.templating import replace_node_names
 from pghalab.lab.polling import rest_after
 from tests.live.troubles import HEALTHY, RELOAD_SERVER, TROUBLES, sql, wait_for_sql

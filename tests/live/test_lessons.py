@@ -77,6 +77,7 @@ async def test_lesson_is_proven(group_lab, lesson, engine):
     printed = cluster.pghalab("run", "--prove", "--lesson", lesson.id, timeout=MAX_PROOF_SECONDS)
     print(printed)
     assert f"# {len(lesson.steps)} of {len(lesson.steps)} proven" in printed
+    assert "# difference:" not in printed
     assert await find_lost_files(engine, cluster.name) == []
     async with cluster.open_runner() as runner, asyncio.timeout(RECOVERY_SECONDS):
         assert_figures(runner, lesson.steps)

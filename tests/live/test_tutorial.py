@@ -45,6 +45,7 @@ async def test_tutorial_is_proven(lab, engine, tmp_path):
             proofs += 1
             print(to_tap(proofs, proof))
             assert proof.ok, proof.faults
+            assert "# difference:" not in to_tap(proofs, proof)
     assert proofs == len(course.steps)
     assert_figures(runner, course.steps)
     recorded = output_recorder.read_recorded_outputs(course, runner.journal, runner.names, lab.password)

@@ -28,6 +28,8 @@ from pghalab.widgets.live_pane import PaneColumn
 from pghalab.widgets.outline import Outline
 from tests.fake_lab.backend import Ran
 from tests.fake_lab.control import SYSTEM, at
+from tests.fake_lab.course import write_course
+from tests.fake_lab.files import edit_patroni_yaml, put_recorded_logs
 from tests.fake_lab.sources import cluster_of_three
 from tests.substitution import substitute
 from tests.ui import views
@@ -452,6 +454,22 @@ async def test_diagnosis_disappears_once_the_mistake_is_fixed(folder, lessons):
         assert "pgha1 is stopped. Run `pghalab up`" in shown(console)
         assert console.app.session.task_runner.run_lab_command("Start", lambda _, report: console.lab.start(report))
         await until(pilot, lambda: "pgha1 is stopped" not in shown(console) and "refused" not in shown(console))
+
+
+async def test_error_and_wrong_line_are_shown_while_the_step_waits(folder, tmp_path):
+    checks = "checks: [{patroni: {on: [pgha2], role: member}, within: 600}]"
+    step = f"id: join\nkind: command\nnode: pgha2\ncommand: start\n{checks}"
+    write_course(tmp_path / "own", step)
+    console = Console(folder, lessons=tmp_path / "own")
+    cluster_of_three(console.lab, console.sources)
+    console.sources.silent.add("pgha2")
+    edit_patroni_yaml(console.lab, "pgha2", "etcd3:", "etcd: # [b]`x`")
+    put_recorded_logs(console.lab.nodes["pgha2"], "patroni", "etcd-v2")
+    async with console.app.run_test(size=(120, 50)) as pilot:
+        await at_step(console, pilot, "join")
+        await pilot.press("r")
+        await until(pilot, lambda: "keeps logging an error" in shown(console) and "- etcd: # [b]`x`" in shown(console))
+        assert console.app.session.task_runner.runs["join"].active
 
 
 async def test_commands_name_the_current_leader(folder, lessons):

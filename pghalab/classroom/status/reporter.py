@@ -123,19 +123,22 @@ class StatusReporter:
         problems = []
         if state.current_step:
             problems = [
-                LabProblem(diagnosis.problem, diagnosis.todo)
+                LabProblem(diagnosis.problem, diagnosis.advice)
                 for diagnosis in await self._session.diagnose(state.current_step)
             ]
         if state.backend is not None:
-            survey = await state.backend.runner.diagnose_lab()
+            survey = await state.backend.runner.diagnose_lab(reveals=True)
             problems += [
                 LabProblem(alert.text)
                 for alert in survey.select_alerts(find_alerts(state.cluster))
                 if alert.severity != "notice"
             ]
-            problems += [LabProblem(diagnosis.problem, diagnosis.todo) for diagnosis in survey.diagnoses]
+            problems += [LabProblem(diagnosis.problem, diagnosis.advice) for diagnosis in survey.diagnoses]
             problems += [LabProblem(f"not checked: {reason}") for reason in survey.unchecked]
-        return tuple(dict.fromkeys(problems))
+            if problems:
+                problems += [LabProblem(lead.problem, lead.advice) for lead in survey.leads]
+        # The step and the lab may have the same problem. The lab's advice has what an exercise hides from the learner.
+        return tuple({problem.text: problem for problem in problems}.values())
 
     def _receive(self, message: Any) -> None:
         match message:

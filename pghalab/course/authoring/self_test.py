@@ -157,6 +157,8 @@ async def _test_step(runner: Runner, step: Step, reporter: Reporter, early: tupl
             faults.append(false_diagnoses)
         else:
             confirmed.append("no mistake")
+    for lead in await runner.diagnostician.find_differences(step):
+        remarks += (f"difference: {lead.problem}", *lead.evidence)
     change = await _run_again(runner, step)
     if change:
         faults.append(change)
@@ -184,7 +186,7 @@ def _describe_goals(
 async def _find_false_diagnoses(runner: Runner, step: Step) -> str:
     """Return the mistakes that are still reported some time after the step was done."""
     until = time.monotonic() + REPAIR_TIMEOUT_SECONDS
-    while diagnoses := await runner.diagnose(step.id):
+    while diagnoses := await runner.diagnostician.find_listed(step):
         if time.monotonic() > until:
             return "; ".join(
                 f"reports a mistake that was not made: {diagnosis.name}: {diagnosis.problem}" for diagnosis in diagnoses

@@ -13,6 +13,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any, TypeVar, cast
 
+from pghalab.cluster.http import ServiceNotRunning
 from pghalab.cluster.models import EtcdEndpoint, EtcdMember, EtcdView, build_etcd_view, select_own_cluster
 from pghalab.cluster.patroni import PREFIX
 from pghalab.course.checks.sources import ProbeSources
@@ -362,7 +363,10 @@ class ClusterProbe:
                 await self.processes(via)
             await self._require_service(node, service)
             with self._record_failure(node, service):
-                return await _ask_node(node, request(), self._create_deadline(TIMEOUT_SECONDS))
+                try:
+                    return await _ask_node(node, request(), self._create_deadline(TIMEOUT_SECONDS))
+                except ServiceNotRunning as error:
+                    raise ServiceNotRunning(f"{LABELS[service]} on {node.name} is not listening on its port") from error
 
         return await self._cached((service, node.name, *key), ask)
 

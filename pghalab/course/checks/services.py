@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import re
-import shlex
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import PurePosixPath
@@ -17,6 +15,7 @@ from pghalab.cluster.patroni import get_role
 from pghalab.cluster.tables import format_age
 from pghalab.course.checks.base import FLAG, ON, TEXT, CheckContext, CheckType, Param
 from pghalab.course.checks.probe import LABELS, ClusterProbe, Process
+from pghalab.course.checks.program_logs import LOGS, fetch_logs, find_last_error, read_exit, to_quote
 from pghalab.course.events import CheckResult
 from pghalab.lab.types import LabError, Node
 
@@ -39,25 +38,11 @@ _UNFINISHED = (
     "initdb failed",
 )
 """States in which Patroni is still creating its cluster and exits if that fails (patroni/ha.py: bootstrap)."""
-LOGS = {
-    "etcd": ("/var/log/etcd/etcd-standalone.log",),
-    "patroni": ("/var/log/patroni/patroni.log", "/var/log/patroni/patroni.out", "/var/lib/postgresql/patroni.log"),
-    "postgres": (),
-}
-"""The logs of each service, with the output of nohup; without a path, that is in the home of postgres."""
 _MEMORY = (
     "cd /sys/fs/cgroup && cat memory.events memory.max memory/memory.oom_control memory/memory.limit_in_bytes "
     "2> /dev/null; true"
 )
 """Prints the container's counter of killed processes and its limit, with cgroup v2 or v1."""
-_MAX_LOG_LINES = 40
-_SAME_RUN_SECONDS = 60
-"""Seconds by which a log must be older than another to belong to an earlier run."""
-_MAX_MESSAGE_CHARACTERS = 200
-_MARK = "==> pghalab"
-_ERROR = re.compile(r" (CRITICAL|FATAL|PANIC|ERROR): |^(nohup|bash|sh|\S*etcd): |^[A-Za-z_][\w.]*(Error|Exception)\b")
-_NOHUP_NOTICES = ("nohup: ignoring input", "nohup: appending output", "nohup: redirecting")
-"""nohup prints these at every start from a terminal."""
 
 
 async def service(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
@@ -73,15 +58,7 @@ async def service(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     async def check_node(node: Node) -> tuple[bool, str]:
         processes = [process for process in await ctx.probe.processes(node) if process.name == name]
         if not processes:
-            kills, last_errors = await asyncio.gather(
-                describe_oom_kills(ctx.probe, node), _read_last_errors(ctx.probe, node, logs)
-            )
-            findings = [f"{label} is not running on {node.name}"]
-            if kills:
-                findings.append(f"the node ran out of memory: {kills}")
-            if last_errors:
-                findings.append(last_errors)
-            return False, "; ".join(findings)
+            return False, await _describe_stop(ctx.probe, node, name, logs)
         oldest = max(processes, key=lambda process: process.age)
         if user and user not in {process.user for process in processes}:
             return False, f"{label} is running as {oldest.user} on {node.name}"
@@ -188,50 +165,19 @@ async def describe_oom_kills(probe: ClusterProbe, node: Node) -> str:
     return f"{text} (limit: {int(limit[0]) // 2**20} MB)" if limit else text
 
 
-async def _read_last_errors(probe: ClusterProbe, node: Node, paths: Sequence[str]) -> str:
-    """Return the most informative line of each log of the last run, with the log's age."""
-    if not paths:
-        return ""
-    quoted_paths = " ".join(shlex.quote(path) for path in dict.fromkeys(paths))
-    _, out = await probe.command(
-        node,
-        f'for f in {quoted_paths}; do [ -s "$f" ] && echo "{_MARK} $(($(date +%s) - $(stat -c %Y "$f"))) $f" && '
-        f'tail -n {_MAX_LOG_LINES} "$f" && echo; done; true',
-    )
-    logs: list[tuple[int, str, str]] = []
-    for part in out.split(_MARK)[1:]:
-        head, _, text = part.partition("\n")
-        age, _, path = head.strip().partition(" ")
-        line = find_last_error(text)
-        if line and age.lstrip("-").isdigit():
-            logs.append((max(0, int(age)), PurePosixPath(path).name, line))
-    newest = min((age for age, _, _ in logs), default=0)
-    return "; ".join(
-        f"{name}, {format_age(age)} ago: “{line}”" for age, name, line in logs if age <= newest + _SAME_RUN_SECONDS
-    )
-
-
-def find_last_error(text: str) -> str:
-    """Return the last error in a log, else its last line; for etcd's JSON the message and the error."""
-    lines = [line.strip() for line in text.splitlines() if line.strip() and not line.startswith(_NOHUP_NOTICES)]
-    if not lines:
-        return ""
-    entries = [_parse_log_line(line) for line in lines]
-    message = next((message for is_error, message in reversed(entries) if is_error), entries[-1][1])
-    return message if len(message) <= _MAX_MESSAGE_CHARACTERS else f"{message[: _MAX_MESSAGE_CHARACTERS - 1]}…"
-
-
-def _parse_log_line(line: str) -> tuple[bool, str]:
-    """Return whether a line of a log reports an error, and its text."""
-    if line.startswith("{"):
-        try:
-            entry = json.loads(line)
-        except (ValueError, RecursionError):
-            entry = {}
-        if isinstance(entry, dict) and "msg" in entry:
-            text = f"{entry['msg']}: {entry['error']}" if entry.get("error") else str(entry["msg"])
-            return entry.get("level") in ("error", "fatal", "panic", "dpanic"), text
-    return bool(_ERROR.search(line)), line
+async def _describe_stop(probe: ClusterProbe, node: Node, name: str, paths: Sequence[str]) -> str:
+    """Return the error with which a service has exited, or else what the kernel and its newest log show."""
+    if (ended := await read_exit(probe, node, name)) is not None:
+        return f"{LABELS[name]} on {node.name} {ended.describe()}"
+    kills, logs = await asyncio.gather(describe_oom_kills(probe, node), fetch_logs(probe, node, paths))
+    findings = [f"{LABELS[name]} is not running on {node.name}"]
+    if kills:
+        findings.append(f"the node ran out of memory: {kills}")
+    for log in logs:
+        if line := find_last_error(log.text):
+            findings.append(f"{PurePosixPath(log.path).name}, {format_age(log.age)} ago: “{to_quote(probe, line)}”")
+            break
+    return "; ".join(findings)
 
 
 async def job(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:

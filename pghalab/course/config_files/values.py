@@ -42,7 +42,7 @@ def _walk(node: yaml.Node, parent: Key) -> Iterator[tuple[Key, Value]]:
         key = (*parent, name)
         below = list(_walk(child, key))
         if isinstance(child, yaml.ScalarNode):
-            text = _SYNONYMS.get(child.value, child.value)
+            text = _SYNONYMS.get(child.value, str(child.value))
             # A text in a block ends at the start of the next line.
             end = child.end_mark.line + bool(child.end_mark.column)
         else:

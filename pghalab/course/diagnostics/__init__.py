@@ -1,12 +1,14 @@
 """Common mistakes, detected on the running lab, with the way to fix each.
 
-To add a mistake, add an entry to `MISTAKES` in one of these modules, and its name to the steps in which it happens.
+Most mistakes need no detector: `programs` quotes the error, and `leads` shows the line that differs. Add an entry to
+`MISTAKES` only for a mistake that needs advice of its own.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Mapping, Sequence
+from functools import partial
 
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics import (
@@ -17,11 +19,13 @@ from pghalab.course.diagnostics import (
     patroni,
     patroni_yaml,
     postgres,
+    programs,
     settings,
     writes,
 )
 from pghalab.course.diagnostics.base import Detection, Diagnosis, MistakeType, detect_mistake
 from pghalab.course.diagnostics.causes import find_effects, find_possible_causes, select_causes
+from pghalab.course.diagnostics.leads import Lead, add_evidence
 from pghalab.course.diagnostics.nodes import OUTDATED
 from pghalab.course.models import Step
 from pghalab.course.templating import LabNames
@@ -35,6 +39,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     **patroni_yaml.MISTAKES,
     **etcd.MISTAKES,
     **patroni.MISTAKES,
+    **programs.MISTAKES,
     **postgres.MISTAKES,
     **writes.MISTAKES,
     **dynamic_config.MISTAKES,
@@ -48,6 +53,7 @@ async def diagnose(
     nodes: Sequence[Node],
     names: LabNames,
     mistake_types: Mapping[str, MistakeType] = MISTAKES,
+    leads: Sequence[Lead] = (),
 ) -> tuple[Diagnosis, ...]:
     """Return the diagnoses of these mistakes in their order; `nodes` are the nodes of the current step.
 
@@ -67,7 +73,8 @@ async def diagnose(
         for detection in others
         if any(effect in detections for effect in find_effects(detection, [*detections, *others]))
     ]
-    return tuple(detection.describe(nodes, names, step=True) for detection in select_causes(detections))
+    describe = partial(Detection.describe, nodes=nodes, names=names, step=True)
+    return add_evidence(select_causes(detections), detections, leads, describe)
 
 
 def find_step_nodes(step: Step, probe: ClusterProbe, names: LabNames) -> list[Node]:

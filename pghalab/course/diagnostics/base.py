@@ -16,7 +16,8 @@ from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.models import Severity
 from pghalab.course.checks.node_files import parse_node_yaml
 from pghalab.course.checks.probe import ClusterProbe, Process
-from pghalab.course.checks.services import LOGS
+from pghalab.course.checks.program_logs import LOGS, Program
+from pghalab.course.config_files.reference import ETCD_YAML
 from pghalab.course.templating import LabNames
 from pghalab.course.yaml_lines import YamlError
 from pghalab.image.node_programs.paths import PGDATA
@@ -71,6 +72,19 @@ class Diagnosis:
     severity: Severity = "warning"
     explains: tuple[str, ...] = ()
     """The mistakes and the kinds of alerts that report the same problem, or one that follows from it."""
+    evidence: tuple[str, ...] = ()
+    """Lines to show as they are: the program's own error, or the lines in which its file differs."""
+    has_lead: bool = False
+    """Whether a file differs."""
+
+    @property
+    def advice(self) -> str:
+        """The evidence and the fix, in one or more lines."""
+        return "\n".join([*self.evidence, self.todo])
+
+    def to_text(self) -> str:
+        """Return the problem, with its advice indented below it."""
+        return "\n  ".join([self.problem, *self.advice.splitlines()])
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,19 +147,25 @@ class MistakeType:
     """
     lessons: tuple[str, ...] = ()
     """The lessons that do this on purpose."""
+    program: Program | None = None
+    """The program in whose file a wrong line can cause this. If that file differs, its correction is the advice."""
+    has_other_causes: bool = False
+    """Whether `todo` is then shown too, for the case that the file is not the cause."""
+    hinders_steps: bool = True
+    """False if it does not explain the failure of a step, unless the step lists it."""
 
 
-MISSING_ETCD_MEMBER = ("etcd-member", "etcd-waits", "patroni-no-majority", "quorum", "stopped")
+MISSING_ETCD_MEMBER = ("etcd-member", "etcd-error", "etcd-waits", "patroni-no-majority", "quorum", "stopped")
 """What follows if a node takes no part in etcd, even if its process is running."""
-NO_ETCD = ("etcd-ended", *MISSING_ETCD_MEMBER)
+NO_ETCD = ("etcd-ended", "etcd-exited", *MISSING_ETCD_MEMBER)
 """What follows if etcd does not run on a node."""
-NO_WAL = ("replica", "server-error")
+NO_WAL = ("replica", "server-error", "patroni-error")
 """What follows if a replica cannot stream."""
 UNREACHABLE_SERVER = ("hba-old", "member", "leader", "leader-silent", "no-writer", *NO_WAL)
 """What follows if the other nodes cannot reach a server."""
 NO_SERVER = ("patroni-led-last", *UNREACHABLE_SERVER)
 """What follows if a server is not working, even if its Patroni is running."""
-NO_PATRONI = ("patroni-ended", *NO_SERVER)
+NO_PATRONI = ("patroni-ended", "patroni-exited", *NO_SERVER)
 """What follows if Patroni or its server does not run on a node."""
 START_AGAIN = (
     "Press `B` in the console, or run `pghalab goto` with the number of your lesson. If a service stops again, the "
@@ -314,7 +334,6 @@ def _fill(text: str, symptom: Symptom, step_nodes: str, names: LabNames) -> str:
     )
 
 
-ETCD_YAML = "/pgha/config/etcd.yaml"
 TRACES = (ETCD_YAML, ETCD_MEMBER_DIR, PATRONI_MARKER_PATH, *LOGS["etcd"], *LOGS["patroni"])
 """Files that the services and their setup scripts leave behind."""
 

@@ -9,16 +9,15 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from datetime import datetime
-from functools import partial
 from ipaddress import AddressValueError, IPv4Address
 from urllib.parse import urlsplit
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR
 from pghalab.cluster.models import EtcdEndpoint, EtcdMember, EtcdView, find_largest_cluster
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
-from pghalab.course.checks.services import LOGS
+from pghalab.course.checks.program_logs import LOGS
+from pghalab.course.config_files.reference import ETCD_YAML
 from pghalab.course.diagnostics.base import (
-    ETCD_YAML,
     MISSING_ETCD_MEMBER,
     NO_ETCD,
     START_AGAIN,
@@ -36,6 +35,7 @@ from pghalab.course.diagnostics.base import (
     read_config,
     read_logs,
 )
+from pghalab.course.diagnostics.programs import exited_with
 from pghalab.lab.types import Node
 from pghalab.text import join_words
 
@@ -92,11 +92,11 @@ def _parse_time(line: str) -> float | None:
         return None
 
 
-async def stopped_with(probe: ClusterProbe, node: Node, words: str) -> str | None:
-    """Detect that etcd has stopped and gave this reason in its log."""
+async def was_removed(probe: ClusterProbe, node: Node) -> str | None:
+    """Detect that etcd has stopped because its member was removed, which it does not log as a fatal error."""
     if await find_process_user(probe, node, "etcd"):
         return None
-    return "" if words in await read_logs(probe, node, LOG) else None
+    return "" if "has been permanently removed" in await read_logs(probe, node, LOG) else None
 
 
 _REPLACE_MEMBER = (
@@ -111,7 +111,7 @@ _NEW_CLUSTER = (
 
 async def lost_data(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect members without data. The repair depends on whether the others are still a majority."""
-    find = on_nodes(partial(stopped_with, words="has already been bootstrapped"), all_nodes)
+    find = on_nodes(exited_with("etcd", "has already been bootstrapped"), all_nodes)
     return _add_repair(context, await find(context), _REPLACE_MEMBER)
 
 
@@ -147,14 +147,6 @@ def _add_repair(context: DiagnosisContext, lost: Sequence[Symptom], with_majorit
     size = len(context.all_nodes)
     has_majority = 2 * (size - sum(len(symptom.nodes) for symptom in lost)) > size
     return [replace(symptom, command=with_majority if has_majority else _NEW_CLUSTER) for symptom in lost]
-
-
-async def started_without_file(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect that etcd was started with the name of a file that does not exist; the detail is that name."""
-    if await find_process_user(probe, node, "etcd"):
-        return None
-    missing = re.search(r"failed to verify flags.*open (\S+): no such file", await read_logs(probe, node, LOG))
-    return missing[1] if missing else None
 
 
 async def forces_new_cluster(probe: ClusterProbe, node: Node) -> str | None:
@@ -294,6 +286,8 @@ MISTAKES: Mapping[str, MistakeType] = {
         "etcd on {nodes} has lost its data, but the cluster still lists it as a member.",
         "{command}",
         explains=NO_ETCD,
+        program="etcd",
+        has_other_causes=True,
     ),
     "etcd-damaged": MistakeType(
         damaged_members,
@@ -308,7 +302,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         severity="critical",
     ),
     "etcd-removed": MistakeType(
-        on_nodes(partial(stopped_with, words="has been permanently removed"), all_nodes),
+        on_nodes(was_removed, all_nodes),
         "etcd on {nodes} was removed from the cluster.",
         f"Delete {ETCD_MEMBER_DIR} there. On a running member, add the node again "
         "(etcdctl member add NAME --peer-urls=URL). Then start etcd with `initial-cluster-state: existing`, as in "
@@ -316,7 +310,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         explains=NO_ETCD,
     ),
     "etcd-file-name": MistakeType(
-        on_nodes(started_without_file, all_nodes),
+        on_nodes(exited_with("etcd", r"failed to verify flags: open (\S+): no such file"), all_nodes),
         "etcd stopped on {nodes}, because there is no file {detail}.",
         f"Run this there as postgres: {START_ETCD}",
         explains=NO_ETCD,
@@ -328,6 +322,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         todo_in_step="Run `sudo systemctl start etcd` there. Or press `B` in the console. If it stops again, "
         "`journalctl -u etcd` shows why.",
         explains=MISSING_ETCD_MEMBER,
+        program="etcd",
     ),
     "etcd-waits": MistakeType(
         no_quorum,
@@ -342,7 +337,9 @@ MISTAKES: Mapping[str, MistakeType] = {
         "etcd on {nodes} is running in a separate cluster ({detail}), created from old data.",
         f"Stop etcd there, delete {ETCD_MEMBER_DIR}, and start etcd again.",
         severity="critical",
-        explains=("etcd-member",),
+        explains=("etcd-member", "etcd-error"),
+        program="etcd",
+        has_other_causes=True,
     ),
     "etcd-not-joined": MistakeType(
         not_joined,
@@ -350,7 +347,9 @@ MISTAKES: Mapping[str, MistakeType] = {
         "Compare `initial-cluster` in its etcd.yaml with that of another node. Correct it, then replace the member as "
         "in lesson 16.",
         scope=no_nodes,
-        explains=("etcd-member",),
+        explains=("etcd-member", "etcd-error"),
+        program="etcd",
+        has_other_causes=True,
     ),
     "etcd-elsewhere": MistakeType(
         other_network,
@@ -365,7 +364,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "The etcd database is full (alarm NOSPACE). All members are running, but refuse writes.",
         f"Free space and clear the alarm. Run this as postgres on any node: {FREE_SPACE}",
         severity="critical",
-        explains=("etcd-alarm",),
+        explains=("etcd-alarm", "etcd-error", "patroni-error"),
     ),
     "etcd-unstarted": MistakeType(
         member_unstarted,

@@ -6,6 +6,7 @@ import asyncio
 import json
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any
 
 from pghalab.advice import complete_commands
@@ -15,19 +16,19 @@ from pghalab.cluster.http import ServiceNotRunning
 from pghalab.cluster.member_config import PID_FILE
 from pghalab.cluster.models import ClusterAlert
 from pghalab.course.checks.probe import LABELS, ClusterProbe, is_conclusive
+from pghalab.course.config_files import reference
 from pghalab.course.diagnostics import MISTAKES
-from pghalab.course.diagnostics.base import ETCD_YAML, TRACES, Detection, Diagnosis, detect_mistake, nodes_with_patroni
+from pghalab.course.diagnostics.base import TRACES, Detection, Diagnosis, detect_mistake, nodes_with_patroni
 from pghalab.course.diagnostics.causes import find_unexplained, select_causes
+from pghalab.course.diagnostics.leads import DifferenceFilter, add_evidence, describe_other_leads, find_leads, show_all
 from pghalab.course.diagnostics.nodes import (
     CREATE_ROLES,
     ETCD_CONF,
     FOLDERS,
     HOSTS,
-    PATRONI_VARS,
     PG_VERSION_FILE,
     PROFILE,
 )
-from pghalab.course.diagnostics.patroni_yaml import PATRONI_YAML
 from pghalab.course.diagnostics.postgres import HBA_FILE
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import Finding, LabError, Node
@@ -38,10 +39,8 @@ TIMEOUT_SECONDS = 8.0
 
 _FILES = (
     *FOLDERS,
-    ETCD_YAML,
+    *reference.FILES,
     ETCD_CONF,
-    PATRONI_VARS,
-    PATRONI_YAML,
     CREATE_ROLES,
     PG_VERSION_FILE,
     PATRONI_MARKER_PATH,
@@ -69,6 +68,8 @@ class LabDiagnosis:
     """The nodes that were checked."""
     all_diagnoses: tuple[Diagnosis, ...] = ()
     """All detected mistakes, also those that follow from others."""
+    leads: tuple[Diagnosis, ...] = ()
+    """The files that differ from their reference, apart from those in `diagnoses`. Show them only beside a problem."""
 
     def select_alerts(self, alerts: Sequence[ClusterAlert]) -> list[ClusterAlert]:
         """Return the alerts that no diagnosis explains."""
@@ -94,7 +95,7 @@ class LabDiagnosis:
             {
                 "name": diagnosis.name,
                 "says": diagnosis.problem,
-                "todo": diagnosis.todo,
+                "todo": diagnosis.advice,
                 "nodes": list(diagnosis.nodes),
                 "severity": diagnosis.severity,
             }
@@ -103,10 +104,17 @@ class LabDiagnosis:
         return {"found": diagnoses, "unseen": list(self.unchecked), "looked": list(self.nodes)}
 
 
-async def diagnose_lab(probe: ClusterProbe, names: LabNames, lessons: Collection[str] = ()) -> LabDiagnosis:
+async def diagnose_lab(
+    probe: ClusterProbe,
+    names: LabNames,
+    lessons: Collection[str] = (),
+    shows: DifferenceFilter = show_all,
+    step_nodes: Sequence[Node] = (),
+) -> LabDiagnosis:
     """Check every node for every mistake in parallel, for a few seconds at most.
 
-    `lessons` are the ids of the open lessons. What they do on purpose is not reported.
+    `lessons` are the ids of the open lessons. What they do on purpose is not reported. With `step_nodes`, the advice
+    is that for an open step about these nodes.
     """
     nodes = list(probe.lab.nodes.values())
     answers = await asyncio.gather(*(probe.inspect(node, _FILES, TRACES) for node in nodes), return_exceptions=True)
@@ -131,15 +139,17 @@ async def diagnose_lab(probe: ClusterProbe, names: LabNames, lessons: Collection
     faulty: list[str] = []
     tasks = {name: asyncio.ensure_future(_detect_in_scope(name, probe, faulty)) for name in mistakes}
     keys = asyncio.ensure_future(_describe_unread_keys(probe))
+    comparing = asyncio.ensure_future(find_leads(probe, shows))
     try:
-        await asyncio.wait([*tasks.values(), keys], timeout=TIMEOUT_SECONDS)
+        await asyncio.wait([*tasks.values(), keys, comparing], timeout=TIMEOUT_SECONDS)
         late = [name for name, task in tasks.items() if not task.done()]
         detections = [detection for task in tasks.values() if task.done() for detection in task.result()]
         unread_keys = keys.result() if keys.done() else ""
+        leads = comparing.result() if comparing.done() else []
     finally:
-        for task in (*tasks.values(), keys):
+        for task in (*tasks.values(), keys, comparing):
             task.cancel()
-        await asyncio.gather(*tasks.values(), keys, return_exceptions=True)
+        await asyncio.gather(*tasks.values(), keys, comparing, return_exceptions=True)
     unchecked += _describe_failures(probe, detections)
     if unread_keys and not any(detection.name == "patroni-no-majority" for detection in detections):
         unchecked.append(unread_keys)
@@ -150,11 +160,13 @@ async def diagnose_lab(probe: ClusterProbe, names: LabNames, lessons: Collection
             f"{len(late)} of {len(tasks)} checks did not finish within {TIMEOUT_SECONDS:g} s: {', '.join(late)}"
         )
     causes = sorted(select_causes(detections), key=lambda cause: RANK[cause.mistake.severity])
+    describe = partial(Detection.describe, nodes=step_nodes or nodes, names=names, step=bool(step_nodes))
     return LabDiagnosis(
-        tuple(cause.describe(nodes, names, step=False) for cause in causes),
+        add_evidence(causes, detections, leads, describe),
         tuple(unchecked),
         tuple(node.name for node in checked),
-        tuple(effect.describe(nodes, names, step=False) for effect in detections),
+        tuple(map(describe, detections)),
+        describe_other_leads(causes, leads),
     )
 
 
@@ -211,7 +223,7 @@ def to_findings(lab_diagnosis: LabDiagnosis, alerts: Sequence[ClusterAlert]) -> 
     ranked = []
     by_fix: dict[str, list[Diagnosis]] = {}
     for diagnosis in lab_diagnosis.rank_by(alerts).diagnoses:
-        by_fix.setdefault(diagnosis.todo, []).append(diagnosis)
+        by_fix.setdefault(diagnosis.advice, []).append(diagnosis)
     for todo, group in by_fix.items():
         severity = min((diagnosis.severity for diagnosis in group), key=RANK.__getitem__)
         problem = " ".join(diagnosis.problem for diagnosis in group)
@@ -219,9 +231,13 @@ def to_findings(lab_diagnosis: LabDiagnosis, alerts: Sequence[ClusterAlert]) -> 
     ranked += [
         (RANK[alert.severity], Finding("lab", alert.severity == "notice" and alert.kind != "unseen", alert.text))
         for alert in lab_diagnosis.select_alerts(alerts)
+        # The diagnosis has listed the processes of its nodes, so it knows whether Patroni is running there.
+        if not (alert.kind == "unseen" and alert.nodes and {*alert.nodes} <= {*lab_diagnosis.nodes})
     ]
     findings = [finding for _, finding in sorted(ranked, key=lambda entry: entry[0])]
     findings += map(to_unchecked_finding, lab_diagnosis.unchecked)
+    if not all(finding.ok for finding in findings):
+        findings += [Finding("lab", True, lead.problem, lead.advice) for lead in lab_diagnosis.leads]
     if findings:
         return findings
     if not lab_diagnosis.nodes:

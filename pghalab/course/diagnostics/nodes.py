@@ -10,9 +10,9 @@ from typing import Literal
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.course.checks.node_files import get_value
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.checks.services import LOGS
+from pghalab.course.checks.program_logs import LOGS
+from pghalab.course.config_files.reference import ETCD_YAML, PATRONI_VARS, PATRONI_YAML
 from pghalab.course.diagnostics.base import (
-    ETCD_YAML,
     NO_ETCD,
     NO_PATRONI,
     START_AGAIN,
@@ -34,7 +34,7 @@ from pghalab.course.diagnostics.base import (
     once_quorum_existed,
     read_config,
 )
-from pghalab.course.diagnostics.patroni_yaml import PATRONI_YAML, WRITE_PATRONI_YAML
+from pghalab.course.diagnostics.patroni_yaml import WRITE_PATRONI_YAML, written_for_other_node
 from pghalab.course.diagnostics.postgres import KEEP_DATABASE
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import ContainerState, Node
@@ -106,7 +106,6 @@ async def _read_hosts(probe: ClusterProbe, node: Node) -> list[tuple[str, str]]:
 
 
 ETCD_CONF = "/pgha/config/etcd.conf"
-PATRONI_VARS = "/pgha/config/patroniVars"
 CREATE_ROLES = "/pgha/config/createRoles.sh"
 LOG_FOLDERS = ("/var/log/etcd", "/var/log/patroni")
 FOLDERS = ("/pgha/config", "/pgha/data/etcd", *LOG_FOLDERS)
@@ -154,13 +153,6 @@ async def etcd_yaml_lacks_members(probe: ClusterProbe, node: Node) -> str | None
     names = [entry.partition("=")[0].strip() for entry in listing.split(",") if entry.strip()]
     node_count = len(probe.lab.nodes)
     return f"{len(names)} of {node_count}" if config and len(names) < node_count else None
-
-
-async def etcd_yaml_of_other_node(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect that etcd.yaml was written for another node."""
-    config = await read_config(probe, node, ETCD_YAML)
-    name = str(config.get("name", ""))
-    return name if name in probe.lab.nodes and name != node.name else None
 
 
 async def has_wrong_owner(probe: ClusterProbe, node: Node, path: str) -> str | None:
@@ -328,6 +320,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "The etcd aliases are in /etc/hosts on {nodes}, but not on {detail}.",
         "Add them as root on each of these nodes. The container engine rewrites the file whenever a node starts.",
         severity="notice",
+        hinders_steps=False,
     ),
     "folders-missing": MistakeType(
         on_nodes(folders_missing),
@@ -353,6 +346,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "Other users can read the logs on {nodes}: {detail}.",
         "Run this as root on {nodes}: chmod 700 /var/log/etcd /var/log/patroni",
         severity="notice",
+        hinders_steps=False,
     ),
     "etcd-plain-only": MistakeType(
         on_nodes(only_etcd_conf_written),
@@ -373,18 +367,22 @@ MISTAKES: Mapping[str, MistakeType] = {
         "etcd cannot read etcd.yaml on {nodes}: {detail}.",
         f"Correct that, or write the file again. {WRITE_ETCD_FILES}",
         explains=NO_ETCD,
+        program="etcd",
     ),
     "etcd-yaml-short": MistakeType(
         on_nodes(etcd_yaml_lacks_members),
         "etcd.yaml on {nodes} lists only {detail} members, because NODELIST was incomplete.",
         WRITE_ETCD_FILES,
-        explains=("etcd-member", "etcd-not-joined", "etcd-stranger", "etcd-unstarted", "vars-short"),
+        explains=("etcd-member", "etcd-error", "etcd-not-joined", "etcd-stranger", "etcd-unstarted", "vars-short"),
+        program="etcd",
+        has_other_causes=True,
     ),
     "etcd-yaml-other": MistakeType(
-        on_nodes(etcd_yaml_of_other_node),
+        on_nodes(partial(written_for_other_node, path=ETCD_YAML)),
         "etcd.yaml on {nodes} is the file of {detail}.",
         f"Write the file again on the node itself. {WRITE_ETCD_FILES}",
         explains=("etcd-not-joined", "vars-other", *NO_ETCD),
+        program="etcd",
     ),
     "etcd-yaml-owner": MistakeType(
         on_nodes(partial(has_wrong_owner, path=ETCD_YAML)),
@@ -454,6 +452,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "Add the line from lesson 7 (step etcd-endpoints). It is lost whenever the containers are recreated.",
         severity="notice",
         scope=_first_node,
+        hinders_steps=False,
     ),
     "endpoints-port": MistakeType(
         on_nodes(endpoints_use_peer_port, all_nodes),

@@ -8,9 +8,11 @@ from dataclasses import replace
 from functools import partial
 
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
-from pghalab.cluster.patroni import get_role, get_state
+from pghalab.cluster.patroni import get_state
 from pghalab.course.checks.patroni_start_order import decide_start_order, read_situation
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
+from pghalab.course.checks.program_logs import GAVE_UP
+from pghalab.course.checks.server_log import SERVER_LOGS, find_fatal_error
 from pghalab.course.diagnostics.base import (
     NO_PATRONI,
     NO_SERVER,
@@ -39,7 +41,7 @@ from pghalab.course.diagnostics.postgres import (
     describe_changed_rows,
     writes_beside_leader,
 )
-from pghalab.course.diagnostics.server_log import SERVER_LOGS, find_fatal_error
+from pghalab.course.diagnostics.programs import exited_with, is_working
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import LabError, Node
 from pghalab.text import join_words
@@ -68,7 +70,6 @@ _DIVERGED = (
 """Errors of a replica whose timeline has diverged from its leader's."""
 _KEYS_OF_CLUSTER = {"config", "status", "history"}
 """Keys in etcd of which at least one exists after a cluster was created."""
-_GAVE_UP = "Failed to bootstrap cluster"
 _DELETE_KEYS = "delete its keys (etcdctl del --prefix /pgha/pgha_patroni_cluster/), "
 _REINIT = f"{AS_POSTGRES}: {PATRONICTL} reinit pgha_patroni_cluster {{members}}"
 
@@ -78,12 +79,7 @@ async def patroni_as_root(probe: ClusterProbe, node: Node) -> str | None:
     user = await find_process_user(probe, node, "patroni")
     if user and user != "postgres":
         return user
-    return "root" if "cannot be run as root" in await _read_final_logs(probe, node) else None
-
-
-async def other_system(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect that the data directory belongs to another cluster."""
-    return "" if "system ID mismatch" in await _read_final_logs(probe, node) else None
+    return await exited_with("patroni", "cannot be run as (root)")(probe, node)
 
 
 async def no_password(probe: ClusterProbe, node: Node) -> str | None:
@@ -145,7 +141,7 @@ async def cluster_unfinished(context: DiagnosisContext) -> Sequence[Symptom]:
     if _is_unfinished(keys):
         return [Symptom((), "its `initialize` key is still in etcd, and Patroni is not running")]
     # Patroni usually deletes the key before it exits.
-    ended = [node.name for node in context.data_nodes if _GAVE_UP in await read_logs(probe, node, *LOGS)]
+    ended = [node.name for node in context.data_nodes if GAVE_UP in await read_logs(probe, node, *LOGS)]
     return [Symptom(tuple(ended), f"it gave up on {join_words(ended)}")] if ended else []
 
 
@@ -259,11 +255,6 @@ async def last_error(probe: ClusterProbe, node: Node) -> str | None:
     return find_fatal_error(log.rpartition(_STREAMED)[2]) or None
 
 
-async def _read_final_logs(probe: ClusterProbe, node: Node) -> str:
-    """Return the end of Patroni's logs if it is not running, else an empty string."""
-    return "" if await find_process_user(probe, node, "patroni") else await read_logs(probe, node, *LOGS)
-
-
 async def _has_logged(probe: ClusterProbe, node: Node, pattern: str) -> str | None:
     """Detect a pattern at the end of a node's logs, unless the node leads or streams."""
     if await _is_replicating(probe, node):
@@ -276,7 +267,7 @@ async def _has_logged(probe: ClusterProbe, node: Node, pattern: str) -> str | No
 async def _is_replicating(probe: ClusterProbe, node: Node) -> bool:
     """Return whether the node's server is the leader or a streaming replica; raises LabError if that is unknown."""
     try:
-        status = await probe.patroni(node)
+        await probe.patroni(node)
     except LabError as error:
         # The server keeps streaming while Patroni is stopped or paused.
         _, output = await probe.command(node, _IS_STREAMING)
@@ -284,14 +275,7 @@ async def _is_replicating(probe: ClusterProbe, node: Node) -> bool:
         if is_streaming or is_conclusive(error):
             return is_streaming
         raise
-    return status.get("replication_state") == "streaming" or (
-        get_role(status) == "leader" and status.get("state") == "running"
-    )
-
-
-async def started_without_file(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect that Patroni was started with the name of a file that does not exist."""
-    return "" if "Config is empty" in await _read_final_logs(probe, node) else None
+    return await is_working(probe, node, "patroni")
 
 
 MISTAKES: Mapping[str, MistakeType] = {
@@ -303,7 +287,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         explains=("server-not-starting", *NO_PATRONI),
     ),
     "patroni-file-name": MistakeType(
-        on_nodes(started_without_file, data_nodes),
+        on_nodes(exited_with("patroni", "Config is empty"), data_nodes),
         "Patroni on {nodes} found no configuration, because the file name in the command is wrong.",
         f"Run this there as postgres: {START_PATRONI}",
         explains=NO_PATRONI,
@@ -319,13 +303,14 @@ MISTAKES: Mapping[str, MistakeType] = {
     "patroni-given-up": MistakeType(
         cluster_unfinished,
         "Patroni started to create a cluster but did not finish: {detail}.",
-        "The end of /var/log/patroni/patroni.out shows the cause. After fixing it, empty the data directory, run "
+        "`journalctl -u patroni` shows the cause. After fixing it, empty the data directory, run "
         "this as postgres, and start Patroni: etcdctl del /pgha/pgha_patroni_cluster/initialize",
         severity="critical",
         explains=("data-unprepared", *NO_PATRONI),
+        program="patroni",
     ),
     "patroni-other-system": MistakeType(
-        on_nodes(other_system, data_nodes),
+        on_nodes(exited_with("patroni", "system ID mismatch"), data_nodes),
         "Patroni stopped on {nodes}, because the data directory belongs to another cluster.",
         f"{KEEP_DATABASE} Otherwise run the step that empties the directory (it asks first). Then start Patroni there: "
         "it copies the leader's data.",
@@ -338,6 +323,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         todo_in_step="Run `sudo systemctl start patroni` there{command}. Or press `B` in the console. "
         "If it stops again, `journalctl -u patroni` shows why.",
         explains=NO_SERVER,
+        program="patroni",
     ),
     "patroni-led-last": MistakeType(
         last_leader_stopped,
@@ -352,6 +338,8 @@ MISTAKES: Mapping[str, MistakeType] = {
         f"Stop Patroni there, {_DELETE_KEYS}empty the data directory, and start Patroni again.",
         severity="critical",
         explains=("replicator-password", "replicator-rule"),
+        program="patroni",
+        has_other_causes=True,
     ),
     "patroni-no-password": MistakeType(
         on_nodes(no_password, data_nodes),
@@ -359,18 +347,24 @@ MISTAKES: Mapping[str, MistakeType] = {
         f"Stop Patroni and PostgreSQL there. {KEEP_DATABASE} Then {{detail}}empty the data directory and start "
         "Patroni.",
         explains=("superuser-password", "patroni-other-system", *NO_PATRONI),
+        program="patroni",
+        has_other_causes=True,
     ),
     "replicator-password": MistakeType(
         replicator_rejected,
         "The leader rejected the password of replicator from {nodes}.{detail}",
         "{command}",
         explains=NO_WAL,
+        program="patroni",
+        has_other_causes=True,
     ),
     "replicator-rule": MistakeType(
         on_nodes(partial(_has_logged, pattern=f"{_AT}no pg_hba.conf entry for replication connection"), data_nodes),
         "The leader has no pg_hba rule for replicator from {nodes}.",
         f"Run the step of lesson 12 that sets the rules, or add the rule yourself. {EDIT_CONFIG}",
         explains=NO_WAL,
+        program="patroni",
+        has_other_causes=True,
     ),
     "replica-behind": MistakeType(
         on_nodes(
@@ -392,7 +386,8 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(last_error, data_nodes),
         "The last fatal error of PostgreSQL on {nodes}: {detail}.",
         f"Correct its cause there. The lines before it are in {PGDATA}/log.",
-        explains=("replica",),
+        explains=("replica", "patroni-error"),
+        program="patroni",
     ),
     "nobody-writes": MistakeType(
         no_writer,
@@ -412,5 +407,8 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(superuser_password, data_nodes),
         "PostgreSQL on {nodes} rejects the password of postgres that this lab was created with.",
         "Set that password again, in psql on the leader: alter role postgres password '…'",
+        program="patroni",
+        has_other_causes=True,
+        explains=("patroni-error",),
     ),
 }

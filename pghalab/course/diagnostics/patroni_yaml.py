@@ -10,6 +10,7 @@ from typing import Any
 from pghalab.cluster.patroni import NAMESPACE, SCOPE, forbids_failover
 from pghalab.course.checks.node_files import get_value
 from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.config_files.reference import PATRONI_YAML
 from pghalab.course.diagnostics.base import (
     NO_PATRONI,
     NO_WAL,
@@ -24,7 +25,6 @@ from pghalab.course.diagnostics.base import (
 from pghalab.lab.types import Node
 from pghalab.text import join_words
 
-PATRONI_YAML = "/pgha/config/patroni.yaml"
 WRITE_PATRONI_YAML = "Run this as postgres on {nodes}: /patroniSetup.sh"
 PATRONICTL = f"patronictl -c {PATRONI_YAML}"
 START_PATRONI = f"nohup patroni {PATRONI_YAML} > /var/log/patroni/patroni.out 2>&1 &"
@@ -34,9 +34,9 @@ _ADDRESSES = (("restapi", "connect_address"), ("postgresql", "connect_address"))
 _WATCHDOG = "/dev/watchdog"
 
 
-async def written_for_other_node(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect that patroni.yaml was written for another node."""
-    name = str((await read_config(probe, node, PATRONI_YAML)).get("name", node.name))
+async def written_for_other_node(probe: ClusterProbe, node: Node, path: str = PATRONI_YAML) -> str | None:
+    """Detect that a file was written for another node."""
+    name = str((await read_config(probe, node, path)).get("name", node.name))
     return name if name in probe.lab.nodes and name != node.name else None
 
 
@@ -122,13 +122,15 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(partial(config_unreadable, path=PATRONI_YAML), data_nodes),
         "Patroni cannot read patroni.yaml on {nodes}: {detail}.",
         f"Correct that, or write the file again. {WRITE_PATRONI_YAML}",
-        explains=("patroni-file-name", "patroni-ended"),
+        explains=("patroni-file-name", "patroni-ended", "patroni-exited"),
+        program="patroni",
     ),
     "patroni-yaml-other": MistakeType(
         on_nodes(written_for_other_node, data_nodes),
         "patroni.yaml on {nodes} is the file of {detail}.",
         WRITE_PATRONI_YAML,
         explains=("patroni-yaml-address", *NO_PATRONI),
+        program="patroni",
     ),
     "patroni-yaml-cluster": MistakeType(
         on_nodes(describe_other_cluster, data_nodes),
@@ -137,12 +139,14 @@ MISTAKES: Mapping[str, MistakeType] = {
         f"Then run `/patroniSetup.sh` there as postgres, and restart Patroni: {RESTART_PATRONI}",
         severity="critical",
         explains=("other-cluster", "two-writers", *NO_PATRONI),
+        program="patroni",
     ),
     "patroni-yaml-address": MistakeType(
         on_nodes(has_wrong_address, data_nodes),
         "The other servers cannot find {nodes}: in its patroni.yaml, {detail}.",
         f"Write its own name there. Then run this as postgres: {PATRONICTL} reload {SCOPE} {{members}}",
         explains=("rest-api", "successor", *NO_WAL),
+        program="patroni",
     ),
     "watchdog-missing": MistakeType(
         on_nodes(lacks_watchdog, data_nodes),
@@ -150,7 +154,9 @@ MISTAKES: Mapping[str, MistakeType] = {
         "Load a watchdog driver and give postgres the right to write to the device. Or set `mode: automatic` under "
         f"`watchdog`, and restart Patroni there: {RESTART_PATRONI}",
         severity="critical",
-        explains=("leader", "no-writer", "no-candidate"),
+        explains=("leader", "no-writer", "no-candidate", "patroni-error", "patroni-exited"),
+        program="patroni",
+        has_other_causes=True,
     ),
     "replica-ring": MistakeType(
         replicas_in_ring,

@@ -13,6 +13,7 @@ from pghalab.cluster.postgres import ARCHIVING, find_archive_problem
 from pghalab.cluster.writers import find_writer_node
 from pghalab.course.checks.postgres import find_unused_slot, normalise_rule
 from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.checks.server_log import SERVER_LOGS, find_fatal_error
 from pghalab.course.diagnostics.base import (
     NO_SERVER,
     NO_WAL,
@@ -31,7 +32,6 @@ from pghalab.course.diagnostics.base import (
     read_logs,
 )
 from pghalab.course.diagnostics.patroni_yaml import PATRONICTL, RESTART_PATRONI, describe_other_cluster
-from pghalab.course.diagnostics.server_log import SERVER_LOGS, find_fatal_error
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import LabError, Node
 from pghalab.text import join_words
@@ -363,6 +363,8 @@ MISTAKES: Mapping[str, MistakeType] = {
         "PostgreSQL does not start on {nodes}: {detail}",
         "Patroni starts the server as soon as the cause is corrected. {command}",
         explains=("superuser-password", *NO_SERVER),
+        program="patroni",
+        has_other_causes=True,
     ),
     "server-hangs": MistakeType(
         server_hangs,
@@ -390,7 +392,8 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "hba-error": MistakeType(
         on_nodes(rule_in_error, data_nodes),
-        "PostgreSQL on {nodes} cannot read a pg_hba rule ({detail}). The previous rules stay active.",
+        "PostgreSQL on {nodes} cannot read a pg_hba rule ({detail}). The previous rules stay active, but the "
+        "next restart fails.",
         f"Correct the rule. Patroni then updates every node. {EDIT_CONFIG}",
         explains=("application-refused", "replicator-rule"),
     ),

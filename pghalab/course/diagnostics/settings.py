@@ -7,8 +7,8 @@ from functools import partial
 
 from pghalab.course.checks.node_files import get_value
 from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.config_files.reference import ETCD_YAML, PATRONI_YAML
 from pghalab.course.diagnostics.base import (
-    ETCD_YAML,
     UNKNOWN,
     DiagnosisContext,
     MistakeType,
@@ -20,7 +20,7 @@ from pghalab.course.diagnostics.base import (
     read_config,
 )
 from pghalab.course.diagnostics.dynamic_config import get_parameters
-from pghalab.course.diagnostics.patroni_yaml import PATRONI_YAML, PATRONICTL
+from pghalab.course.diagnostics.patroni_yaml import PATRONICTL
 from pghalab.course.diagnostics.postgres import AS_POSTGRES, EDIT_CONFIG
 from pghalab.lab.types import Node
 from pghalab.text import join_words

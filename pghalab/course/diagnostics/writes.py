@@ -167,6 +167,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         f"Then restart Patroni there, which can change the leader: {RESTART_PATRONI}",
         scope=nodes_with_patroni,
         explains=("refusal", "login", "successor"),
+        program="patroni",
     ),
     "connections-used": MistakeType(
         on_nodes(connections_used, data_nodes),

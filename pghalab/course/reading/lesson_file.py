@@ -86,6 +86,7 @@ _LESSON_KEYS = (
     "begins_with",
     "end",
     "remember",
+    "causes",
     "moments",
     "marks",
     "still_broken",
@@ -206,6 +207,7 @@ def _build_lesson(path: Path, front: LocatedMapping) -> Lesson:
         part=str(front.data.get("part") or ""),
         begins_with=cast(ClusterCondition | None, begins_with),
         remember=remember.strip(),
+        causes=_read_names(front, "causes", "a name") if "causes" in front.data else None,
     )
 
 

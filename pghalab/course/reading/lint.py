@@ -36,7 +36,6 @@ from pghalab.lab.types import LabError
 MAX_COMMAND_SECONDS = 1800.0
 """Seconds."""
 MAX_CHECK_SECONDS = 600.0
-MIN_DIAGNOSES_PER_STEP = 2
 LONG_LESSON = 6
 NOTED_STEPS = 3
 """A lesson with at least `LONG_LESSON` steps needs presenter's notes in at least `NOTED_STEPS` of them."""
@@ -96,7 +95,6 @@ def lint(course: Course) -> list[Problem]:
             messages += _check_notes(lesson)
             messages += _check_plain_commands(lesson)
             messages += [(step.line, message) for step in lesson.steps for message in check_file_change(step)]
-            messages += [(step.line, message) for step in lesson.steps for message in _check_diagnoses(step)]
         problems += (Problem(lesson.path, line, definition.to_author_names(message)) for line, message in messages)
     return sorted(problems, key=lambda problem: (str(problem.path), problem.line))
 
@@ -152,6 +150,9 @@ def find_faults(lesson: Lesson, definition: CourseDefinition) -> Iterator[tuple[
     mistakes = (*MISTAKES, *definition.diagnoses)
     if not lesson.credit:
         yield 1, "the front matter needs `credit` with the source of the lesson's text"
+    for name in lesson.causes or ():
+        if name not in mistakes:
+            yield 1, f"`causes`: unknown diagnosis `{name}`{suggest(name, sorted(mistakes))}"
     for finding in (*lesson.marks, *lesson.still_broken):
         yield from ((finding.check.line, message) for message in _check_spec(finding.check, nodes))
     values: list[str] = []
@@ -352,13 +353,6 @@ def _explain_unused(rule: Rule, lines: list[str], columns: set[str]) -> str:
     missing = sorted(rule.types - types)
     where = f" in lines with `{rule.text}`" if rule.text else ""
     return f"`match`: no value{where} has the type `{missing[0]}`" if missing else ""
-
-
-def _check_diagnoses(step: Step) -> Iterator[str]:
-    """Check that a step with a lasting effect lists common mistakes."""
-    lasting = any(spec.name != "output" for spec in step.checks)
-    if step.kind.target.command and lasting and len(step.diagnoses) < MIN_DIAGNOSES_PER_STEP:
-        yield f"step `{step.id}` needs `diagnoses` with at least {MIN_DIAGNOSES_PER_STEP} common mistakes"
 
 
 def _check_definition(definition: CourseDefinition) -> Iterator[tuple[int, str]]:

@@ -1,21 +1,29 @@
-"""Find out why a preparation makes no progress, while it continues to wait."""
+"""Find out why a preparation or a step makes no progress, while it continues to wait."""
 
 from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import AsyncIterator, Callable
+import time
+from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import asynccontextmanager
 from typing import Final
 
 from pghalab.course.diagnostics.base import Diagnosis
+from pghalab.course.models import Step
 from pghalab.course.running.runner import Runner
-from pghalab.course.running.waiting import STOPS_CLUSTER, select_obstacle
+from pghalab.course.running.waiting import STOPS_CLUSTER, explains_stop, select_obstacle
 
 log = logging.getLogger(__name__)
 
 STALL_SECONDS: Final = 8.0
 """Seconds without progress before each diagnosis. A quick preparation needs none."""
+ERROR_INTERVAL: Final = 3.0
+"""Seconds between two readings of the programs' logs while a step is waiting."""
+LASTING_SECONDS: Final = 12.0
+"""Seconds after which an error is not a stage of a normal start. Patroni removes those in its next loop."""
+SILENT_SECONDS: Final = 15.0
+"""Seconds after which a waiting step shows the files that differ, even if no program has logged an error."""
 
 
 @asynccontextmanager
@@ -45,13 +53,47 @@ async def watch_causes(
                 shown = cause
                 show(shown)
 
-    task = asyncio.create_task(watch(), name="the search for causes")
+    try:
+        async with search_in_background(watch()):
+            yield
+    finally:
+        show(None)
+
+
+async def follow_errors(
+    runner: Runner, step: Step, is_waiting: Callable[[], bool], show: Callable[[Diagnosis], object]
+) -> None:
+    """Call `show` once with each error of etcd, Patroni or PostgreSQL for which a step is waiting, until cancelled."""
+    shown: set[tuple[str, tuple[str, ...]]] = set()
+    first_seen: dict[tuple[str, tuple[str, ...]], float] = {}
+    since = time.monotonic()
+    while True:
+        await asyncio.sleep(ERROR_INTERVAL)
+        if not is_waiting():
+            since = time.monotonic()
+            continue
+        diagnoses = await runner.diagnostician.find_program_errors(step)
+        is_stalled = bool(shown) or time.monotonic() - since >= SILENT_SECONDS
+        if is_stalled and not any(diagnosis.has_lead for diagnosis in diagnoses):
+            diagnoses += await runner.diagnostician.find_differences(step)
+        current = {(diagnosis.name, diagnosis.nodes): diagnosis for diagnosis in diagnoses}
+        now = time.monotonic()
+        first_seen = {key: first_seen.get(key, now) for key in current}
+        for key, diagnosis in current.items():
+            is_lasting = now - first_seen[key] >= LASTING_SECONDS or diagnosis.has_lead or explains_stop(diagnosis)
+            if is_lasting and key not in shown and is_waiting():
+                shown.add(key)
+                show(diagnosis)
+
+
+@asynccontextmanager
+async def search_in_background(search: Coroutine[None, None, None]) -> AsyncIterator[None]:
+    """Run an endless search during a block. A defect in the search is logged, and does not fail the block."""
+    task = asyncio.create_task(search, name="the search for causes")
     try:
         yield
     finally:
         task.cancel()
         await asyncio.wait([task])
-        # A defect in the search must not fail the preparation.
         if not task.cancelled():
             log.error("the search for causes failed", exc_info=task.exception())
-        show(None)

@@ -11,8 +11,7 @@ from contextlib import aclosing
 from hashlib import sha256
 
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.diagnostics.base import ETCD_YAML
-from pghalab.course.diagnostics.patroni_yaml import PATRONI_YAML
+from pghalab.course.config_files.reference import ETCD_YAML, PATRONI_YAML
 from pghalab.course.models import Course
 from pghalab.course.progress.lesson_progress import has_ended
 from pghalab.course.progress.progress import Progress

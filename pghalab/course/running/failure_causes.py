@@ -24,8 +24,13 @@ UNPREPARED = "left-out"
 
 async def find_causes(runner: Runner, step_id: str) -> tuple[Diagnosis, ...]:
     """Return the likely causes of a step's failure: common mistakes, what its lesson lacks, or a left-out step."""
-    if mistakes := await runner.diagnose(step_id):
-        return mistakes
+    mistakes = await runner.diagnose(step_id)
+    if any(mistake.severity != "notice" for mistake in mistakes):
+        return (*mistakes, *await _find_left_out_step(runner, runner.course.step(step_id)))
+    return (*await _find_missing_preparation(runner, step_id), *mistakes)
+
+
+async def _find_missing_preparation(runner: Runner, step_id: str) -> tuple[Diagnosis, ...]:
     lesson = runner.course.lesson_of(step_id)
     condition = find_condition(runner.course, lesson)
     # Once a lesson has begun, its own steps change the cluster.

@@ -78,7 +78,7 @@ def to_junit(course: Course, steps: Sequence[Step], reports: Sequence[StepReport
                 message = "; ".join(report.faults) or report.run.reason
                 failure = ElementTree.SubElement(case, "failure", message=clean(message))
                 lines = [explain(result) for result in report.failed_checks]
-                lines += [f"{diagnosis.problem} {diagnosis.todo}" for diagnosis in report.diagnoses]
+                lines += [diagnosis.to_text() for diagnosis in report.diagnoses]
                 if report.run.log:
                     lines.append(f"log: {report.run.log}")
                 failure.text = clean("\n".join(lines))

@@ -6,6 +6,7 @@ import time
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import dataclass
+from textwrap import indent
 from typing import TextIO
 
 from pghalab.codec import tagged
@@ -26,6 +27,7 @@ from pghalab.course.output_diff.models import Comparison, summarize
 from pghalab.course.progress.lesson_progress import list_needed_steps
 from pghalab.course.run import Run
 from pghalab.course.running.activity import ActivityBar
+from pghalab.course.running.cause_watch import follow_errors, search_in_background
 from pghalab.course.running.failure_causes import find_causes, find_causes_while_preparing
 from pghalab.course.running.preparation import Preparation, needs_lab
 from pghalab.course.running.restart import restart_cluster
@@ -87,6 +89,11 @@ class Reporter:
     def print_line(self, line: str) -> None:
         """Handle a message that belongs to no step, such as which service was started."""
 
+    def show_cause(self, cause: Diagnosis | None) -> None:
+        """Print why the lab is not ready, and how to fix that. None means that the cause has ended."""
+        if cause is not None:
+            self.print_line(f"why: {one_line(cause.problem)}\n{indent(cause.advice, '    ')}")
+
 
 @dataclass(slots=True)
 class JsonReporter(Reporter):
@@ -139,10 +146,9 @@ class TextReporter(ActivityBar, Reporter):
         return ", ".join(self._titles.values()) or "Waiting for the lab"
 
     def show_cause(self, cause: Diagnosis | None) -> None:
-        """Print why the lab is not ready, and how to fix that. None means that the cause has ended."""
+        """Print the cause, and keep it beside the bar."""
         self._cause = cause
-        if cause is not None:
-            self.print_line(f"why: {one_line(cause.problem)}\n    {one_line(cause.todo)}")
+        super().show_cause(cause)
 
     def on_event(self, event: RunEvent) -> None:
         """Show the running step next to the bar."""
@@ -167,15 +173,18 @@ class TextReporter(ActivityBar, Reporter):
         ended = f"{_OUTCOME_LABELS[report.outcome]:<10} {report.run.duration:7.1f} s"
         title = one_line(report.title or report.step.title)
         self.print_line(f"{place}  {ended}  {report.step.id}  {title}")
-        if report.run.reason:
+        # If a program has exited, the failed checks only follow from that.
+        is_explained = any(report.run.reason in (cause.problem, *cause.evidence) for cause in report.diagnoses)
+        if report.run.reason and not is_explained:
             self.print_line(f"    {report.run.reason}")
         if report.comparison is not None:
             self.print_line(f"    output: {summarize(report.comparison)}")
         if not report.ok:
-            for result in report.failed_checks:
-                self.print_line(f"    check failed: {explain(result)}")
+            if not is_explained:
+                for result in report.failed_checks:
+                    self.print_line(f"    check failed: {explain(result)}")
             for diagnosis in report.diagnoses:
-                self.print_line(f"    {diagnosis.problem} {diagnosis.todo}")
+                self.print_line(indent(diagnosis.to_text(), "    "))
             if report.run.log is not None:
                 self.print_line(f"    log: {report.run.log}")
         if counts and not again:
@@ -197,7 +206,13 @@ async def run_step(
     output = HeadTailBuffer()
     comparison = None
     running = runner.run(step.id, without=without, again=again, concurrent=concurrent, free_subnet=free_subnet)
-    async with aclosing(running) as events:
+
+    def is_waiting() -> bool:
+        # A preparation has a search of its own.
+        return bool(run.results) and not concurrent and not isinstance(reporter, SilentReporter)
+
+    search = search_in_background(follow_errors(runner, step, is_waiting, reporter.show_cause))
+    async with search, aclosing(running) as events:
         async for event in events:
             run.apply(event)
             if isinstance(event, Printed):
@@ -207,6 +222,8 @@ async def run_step(
                 if comparison is not None:
                     runner.journal.record_comparison(step.id, comparison)
             reporter.on_event(event)
+    if not concurrent:
+        reporter.show_cause(None)
     run.output = clean(output.text())
     report = StepReport(step, run, runner.names.adapt_text(step.title), comparison=comparison)
     if not report.ok and concurrent:

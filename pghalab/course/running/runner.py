@@ -12,9 +12,8 @@ from pathlib import Path
 from typing import Any
 
 from pghalab.course.checks.sources import ProbeSources
-from pghalab.course.diagnostics import MISTAKES, Diagnosis, diagnose, find_step_nodes
-from pghalab.course.diagnostics.from_course import create_mistakes
-from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab
+from pghalab.course.diagnostics import Diagnosis
+from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
 from pghalab.course.events import (
     CheckResult,
     CommandEnded,
@@ -41,7 +40,9 @@ from pghalab.course.reading.loader import load_course
 from pghalab.course.run import Run
 from pghalab.course.running.cluster_identity import ClusterIdentity
 from pghalab.course.running.conditions import CONDITIONS
+from pghalab.course.running.diagnostician import Diagnostician
 from pghalab.course.running.evaluator import StepEvaluator, list_failures
+from pghalab.course.running.reference_update import update_references
 from pghalab.course.running.service_start import list_stopped, start_services
 from pghalab.course.running.start_order_guard import StartOrderGuard
 from pghalab.course.running.step_execution import Confirm, StepExecution, fetch_target, fill_target
@@ -72,7 +73,7 @@ class Runner:
         self._finished_runs = 0
         self.evaluator = StepEvaluator(course, lab, progress, sources)
         self.identity = ClusterIdentity(self.evaluator, self.tracker)
-        self._mistakes = {**create_mistakes(course.definition), **MISTAKES}
+        self.diagnostician = Diagnostician(self.evaluator)
         self._node_files = NodeFiles(course, lab)
         self._start_order = StartOrderGuard(course, self.evaluator)
 
@@ -140,13 +141,16 @@ class Runner:
                 break
         record = self.progress.record(step.id)
         passes = all(result.ok for result in results) if step.checks else step.kind.is_completed(record)
-        if passes and not record.done:
+        is_new = passes and not record.done
+        if is_new:
             if step.kind.acts:
                 self.journal.append(StepSeen(step.id, "done", results))
             self.progress.mark_done(step.id, prepared=step.id in self.tracker.preparing)
             self.progress.save()
         status = StepStatus("done" if record.done else "todo", results, record.at, record.prepared)
         self.statuses.update({step.id: status})
+        if is_new:
+            await update_references(self.evaluator, step)
         return status
 
     async def find_missing(self, condition: ClusterCondition) -> str:
@@ -189,26 +193,12 @@ class Runner:
             await self._node_files.copy(self.names)
 
     async def diagnose(self, step_id: str) -> tuple[Diagnosis, ...]:
-        """Return the common mistakes of a step that are present now."""
-        step = self.course.step(step_id)
-        async with aclosing(self.evaluator.new_probe()) as probe:
-            nodes = find_step_nodes(step, probe, self.names)
-            return await diagnose(step.diagnoses, probe, nodes, self.names, self._mistakes)
+        """Return the mistakes that may explain why a step is not done."""
+        return await self.diagnostician.diagnose_step(self.course.step(step_id))
 
-    async def diagnose_lab(self) -> LabDiagnosis:
-        """Check the lab for all known mistakes."""
-        async with aclosing(self.evaluator.new_probe()) as probe:
-            return await diagnose_lab(probe, self.names, self._find_open_lessons())
-
-    def _find_open_lessons(self) -> set[str]:
-        """Return the ids of the unfinished lesson and of the one that was last on the screen."""
-        unfinished = self.find_unfinished_lesson()
-        last = self.progress.shown or self.progress.last
-        return {
-            lesson.id
-            for lesson in self.course.lessons
-            if lesson is unfinished or any(step.id == last for step in lesson.steps)
-        }
+    async def diagnose_lab(self, *, reveals: bool = False) -> LabDiagnosis:
+        """Check the lab for all known mistakes. With `reveals`, an open exercise hides no difference."""
+        return await self.diagnostician.diagnose_lab(reveals=reveals)
 
     def fill_target(self, step: Step, members: Mapping[str, str]) -> CommandTarget:
         """Return the step's command and its node; unknown placeholders stay in the text."""

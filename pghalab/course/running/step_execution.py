@@ -44,6 +44,8 @@ from pghalab.course.running.evaluator import (
 )
 from pghalab.course.running.hand_work import Results
 from pghalab.course.running.needed_commands import keep_needed_commands
+from pghalab.course.running.program_exit import CHECK_EXIT_EVERY, describe_awaited_exit
+from pghalab.course.running.reference_update import update_references
 from pghalab.course.running.slow_machine import describe_time_limit
 from pghalab.course.running.start_order_guard import StartOrderGuard
 from pghalab.course.steps import EVERY_NODE, ActionStep, CommandStep, CommandTarget, EditStep
@@ -417,6 +419,9 @@ class StepExecution:
         answer_deadline = Deadline(CONNECT_TIMEOUT_SECONDS, self.lab.speed, waited=waited)
         most_passed = 0
         attempt = 0
+        exit_checked = time.monotonic() - waited
+        command_began = exit_checked - self.run.seconds
+        exit_error = ""
         while True:
             began = time.monotonic()
             links = self._evaluator.links()
@@ -436,6 +441,7 @@ class StepExecution:
             # Do not wait for nodes that refuse the connection or are stopped: they do not recover by themselves.
             settled = (
                 (is_over and not waits_for_answers)
+                or bool(exit_error)
                 or (output_decides and _has_wrong_output(self.step, groups))
                 or any(self._get_link(result) == "refused" for result in current)
                 or await self._is_node_stopped(current)
@@ -448,10 +454,14 @@ class StepExecution:
                 break
             await rest_after(began, INTERVALS[min(attempt, len(INTERVALS) - 1)])
             attempt += 1
+            if time.monotonic() - exit_checked >= CHECK_EXIT_EVERY:
+                exit_checked = time.monotonic()
+                exit_error = await describe_awaited_exit(self._evaluator, self.step, groups, command_began)
         if failed := list_failures(results, links):
             limit = max(pending, key=lambda deadline: deadline.seconds) if is_over else None
-            yield self.end("failed", self._describe_failed_checks(failed, failure, limit), code="checks")
+            yield self.end("failed", exit_error or self._describe_failed_checks(failed, failure, limit), code="checks")
             return
+        await update_references(self._evaluator, self.step)
         yield self.end("done", f"{failure}, but all checks pass" if failure else self._describe_expected_failure())
 
     async def _has_service_ended(self, groups: Results) -> bool:

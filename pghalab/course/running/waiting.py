@@ -46,6 +46,8 @@ _STAGES: Final = (
     "patroni-no-majority",
     "nobody-writes",
     "server-error",
+    "etcd-error",
+    "patroni-error",
 )
 """The mistakes that a normal start or build passes through."""
 STOPS_LEADER: Final = frozenset(
@@ -77,12 +79,15 @@ class UnmetCondition:
 
 def describe_causes(causes: Sequence[Diagnosis]) -> str:
     """Return the problem and the fix of each cause, for a lab whose services were just started."""
-    return " ".join(f"{cause.problem.removesuffix('.')}. {cause.todo}" for cause in map(without_restart, causes))
+    causes = list(map(without_restart, causes))
+    if any(cause.evidence for cause in causes):
+        return "\n".join(cause.to_text() for cause in causes)
+    return " ".join(f"{cause.problem.removesuffix('.')}. {cause.todo}" for cause in causes)
 
 
 def without_restart(diagnosis: Diagnosis) -> Diagnosis:
     """Return a diagnosis that does not advise starting the services, because that has just been tried."""
-    if diagnosis.name not in _STOPPED:
+    if diagnosis.name not in _STOPPED or diagnosis.has_lead:
         return diagnosis
     return replace(diagnosis, todo=_STOPPED_AGAIN.format(diagnosis.name.removesuffix("-ended")))
 
@@ -99,7 +104,8 @@ def is_lasting(diagnosis: Diagnosis) -> bool:
 
 def select_obstacle(lab: LabDiagnosis, effects: frozenset[str] = STOPS_CLUSTER) -> Diagnosis | None:
     """Return the most severe mistake that has one of these effects, and is no stage of a normal start."""
-    causes = [cause for cause in lab.diagnoses if cause.severity != "notice" and cause.name not in _STAGES]
+    problems = [cause for cause in lab.diagnoses if cause.severity != "notice"]
+    causes = [cause for cause in problems if cause.has_lead or cause.name not in _STAGES]
     return next((cause for cause in causes if effects & {*cause.explains}), None)
 
 

@@ -2,21 +2,31 @@
 
 from __future__ import annotations
 
+import asyncio
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
 from textual.worker import Worker
 
+from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.events import Outcome
+from pghalab.course.models import Step
+from pghalab.course.running.cause_watch import follow_errors
 from pghalab.screens.lesson.controller import LessonController
 from pghalab.session.live_run import LiveRun
 from pghalab.session.shells.command_tracker import TYPED_ELSEWHERE
+from pghalab.widgets.keys import format_keys
 
 if TYPE_CHECKING:
     from pghalab.screens.lesson.screen import LessonScreen
 
 DIAGNOSE_FROM = 2
 """The number of the hint that also starts a diagnosis. The first hint is a nudge, the last one is the command."""
+ERROR_SECONDS = 20.0
+"""Seconds for which a program's error is shown above a shell."""
+EVIDENCE_LINES = 3
+"""The lines of the likeliest difference."""
 
 
 class HintController(LessonController):
@@ -26,6 +36,7 @@ class HintController(LessonController):
         super().__init__(screen)
         self._diagnosed_run: tuple[LiveRun, Outcome | None] | None = None
         self._diagnosis: Worker[None] | None = None
+        self._watch: Worker[None] | None = None
         self._asked = False
         """Whether the user asked for the last diagnosis. Then an empty result is reported too."""
         self._repeat = False
@@ -57,6 +68,41 @@ class HintController(LessonController):
             if previous != self._diagnosed_run:
                 self.diagnose()
 
+    def watch_programs(self) -> None:
+        """Show an error of etcd, Patroni or PostgreSQL while the step is waiting for the effect of a command."""
+        step = self._screen.step
+        if step.kind.acts and not self._session.state.recorded:
+            work = partial(self._watch_programs, step)
+            self._watch = self._screen.run_worker(work, exclusive=True, group="watch programs", exit_on_error=False)
+
+    async def _watch_programs(self, step: Step) -> None:
+        state = self._session.state
+        if state.backend is None:
+            return
+
+        def is_waiting() -> bool:
+            run = self._session.task_runner.runs.get(step.id)
+            is_acting = run is not None and run.active and not run.results
+            is_open = step is self._screen.step and self._screen.is_active and not state.is_done(step.id)
+            return is_open and not is_acting and not state.in_exercise
+
+        with suppress(TimeoutError):
+            async with asyncio.timeout(step.kind.timeout + step.max_wait()):
+                await follow_errors(state.backend.runner, step, is_waiting, self._show_error)
+
+    def _show_error(self, error: Diagnosis) -> None:
+        screen = self._screen
+        if screen.step_view.concealed:
+            # In an exercise, the learner gets the program's words, and draws the conclusion.
+            text = error.evidence[0] if error.evidence and not error.has_lead else error.problem
+            screen.notify(text, severity="error", timeout=ERROR_SECONDS, markup=False)
+            return
+        self.diagnose()
+        if screen.focus_manager.is_page_covered:
+            keys = format_keys(screen, "{typing.go-on} shows more.")
+            text = "\n".join([error.problem, *error.evidence[:EVIDENCE_LINES], keys])
+            screen.notify(text, severity="error", timeout=ERROR_SECONDS, markup=False)
+
     def diagnose(self, *, asked: bool = False) -> None:
         """Show which of the step's common mistakes are present. If `asked`, report also that there are none."""
         if self._screen.step.kind.acts:
@@ -82,7 +128,7 @@ class HintController(LessonController):
         self._repeat = True
         while self._repeat and step is self._screen.step:
             self._repeat = False
-            all_diagnoses = await session.diagnose(step.id)
+            all_diagnoses = () if session.state.is_done(step.id) else await session.diagnose(step.id)
             # A command in the wrong shell has a notice of its own.
             diagnoses = [diagnosis for diagnosis in all_diagnoses if diagnosis.name != TYPED_ELSEWHERE]
             is_done = session.state.is_done(step.id)

@@ -364,6 +364,11 @@ class LessonScreen(PaneScreen):
         self.step_view.note_command()
         self.show_state()
         self.hint_controller.repeat_diagnosis()
+        self.hint_controller.watch_programs()
+
+    @on_session_event(TaskStarted)
+    def _task_started(self) -> None:
+        self.hint_controller.watch_programs()
 
     @on_session_event(RunFinished)
     def _run_finished(self, message: SessionMessage[RunFinished]) -> None:

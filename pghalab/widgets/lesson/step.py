@@ -24,6 +24,7 @@ from pghalab.session.steps.step_command import StepCommand
 from pghalab.text import clean
 from pghalab.theme import ACCENT, BAD, QUIET, WARN, state_symbol
 from pghalab.widgets.common import KeyScroll, StableStatic, replace_children
+from pghalab.widgets.diagnosis import render_advice
 from pghalab.widgets.key_links import build_key_button, link_keys
 from pghalab.widgets.keys import format_keys, keys
 from pghalab.widgets.lesson.checks import ChecksView, describe_status
@@ -441,7 +442,7 @@ class StepView(KeyScroll, can_focus=True):
         for diagnosis in diagnoses:
             lines.append(Content.assemble(("✗ ", BAD), plain(diagnosis.problem)))
             if not self.concealed:
-                lines.append(plain(f"  {diagnosis.todo}", QUIET))
+                lines.append(render_advice(diagnosis.advice, "  "))
         for view in self.query_children(".diagnoses").results(Static):
             view.update(Content("\n").join(lines))
             view.display = bool(lines)

@@ -14,6 +14,7 @@ from pghalab.course.diagnostics.base import read_logs
 from pghalab.course.diagnostics.typed_commands import find_in_output
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandOutput, LabError
+from tests.fake_lab.files import put_logs
 from tests.fake_lab.sources import cluster_of_three
 from tests.live.mistakes import BEFORE, IN_TROUBLES, ON_CLUSTER, ON_LEADER, WITHOUT_SERVICES
 from tests.shipped import shipped_course
@@ -446,7 +447,7 @@ async def test_command_on_another_node_is_about_all_servers(lab, sources):
     lab.nodes["pgha4"].lines["writer"] = "/opt/patroni/bin/python3 /usr/local/bin/writer run"
     async with aclosing(ClusterProbe(lab, sources)) as probe:
         nodes = find_step_nodes(step, probe, LabNames())
-        found = await diagnose(step.diagnoses, probe, nodes, LabNames())
+        found = await diagnose(["patroni-ended"], probe, nodes, LabNames())
     assert [one.problem for one in found] == ["Patroni is not running on pgha2."]
     assert found[0].todo.startswith("Run `sudo systemctl start patroni` there.")
 
@@ -725,11 +726,9 @@ async def test_second_writer_of_another_scope_is_no_maintenance_mode(lab, source
 
 async def test_configuration_file_with_another_name(lab, sources):
     node = lab.nodes["pgha2"]
-    node.answers["etcd-standalone.log"] = (
-        '{"level":"info","msg":"Running: "}\n'
-        '{"level":"warn","msg":"failed to verify flags","error":"open /pgha/config/etcd.yml: no such file"}\n'
-    )
-    node.answers["patroni.out"] = "Config is empty.\n"
+    error = '{"level":"warn","msg":"failed to verify flags","error":"open /pgha/config/etcd.yml: no such file"}'
+    put_logs(node, "etcd", (0, error))
+    put_logs(node, "patroni", (0, "Config is empty."))
     assert await problems(lab, sources, "etcd-file-name", "patroni-file-name") == [], "they run"
     del node.processes["etcd"], node.processes["patroni"]
     etcd, patroni = await problems(lab, sources, "etcd-file-name", "patroni-file-name")

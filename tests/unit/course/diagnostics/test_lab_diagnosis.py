@@ -11,15 +11,17 @@ import pytest
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.models import ClusterAlert
 from pghalab.course.checks.probe import MAX_FILE_BYTES, ClusterProbe
+from pghalab.course.config_files.reference import ETCD_YAML, PATRONI_VARS
 from pghalab.course.diagnostics import lab_diagnosis as module
-from pghalab.course.diagnostics.base import ETCD_YAML, TRACES, Diagnosis, detect_mistake
+from pghalab.course.diagnostics.base import TRACES, Diagnosis, detect_mistake
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab, to_findings
-from pghalab.course.diagnostics.nodes import ETCD_CONF, FOLDERS, PATRONI_VARS
+from pghalab.course.diagnostics.nodes import ETCD_CONF, FOLDERS
 from pghalab.course.journal import Journal
 from pghalab.course.progress.progress import Progress
 from pghalab.course.running.runner import Runner
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandOutput, LabError
+from tests.fake_lab.files import put_logs
 from tests.fake_lab.lab import lab_of
 from tests.fake_lab.node import FakeNode
 from tests.fake_lab.sources import FakeSources, cluster_of_three
@@ -246,7 +248,7 @@ async def test_inspect_reads_files_with_any_content(tmp_path):
 async def test_advice_for_lost_etcd_data_depends_on_the_majority(lab, sources, lost, advice):
     for node in list(lab.nodes.values())[-lost:]:
         node.processes.pop("etcd")
-        node.answers[f"ls -1tr {LOG}"] = '{"msg":"member 1 has already been bootstrapped"}\n'
+        put_logs(node, "etcd", (0, '{"level":"fatal","msg":"member 1 has already been bootstrapped"}'))
     found = (await seen(lab, sources)).diagnoses
     (diagnosis,) = (one for one in found if one.name == "etcd-bootstrapped")
     assert len(diagnosis.nodes) == lost and advice in diagnosis.todo

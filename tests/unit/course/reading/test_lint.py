@@ -37,7 +37,6 @@ def test_course_has_no_problems():
         (COMMAND + "no_check: x\nsilent: true\nexpect: a", "has both `expect` and `silent`"),
         (COMMAND + "no_check: x\nsilent: true\nmatch: [free order]", "has `match` but no `expect`"),
         (COMMAND + "no_check: x\nexpect: a\nmatch: [typed number]", "`match`: no value has the type `number`"),
-        (COMMAND + "silent: true\nchecks: [{containers: {}}]\ndiagnoses: [etcd-root]", "needs `diagnoses`"),
         (COMMAND + "checks: [{containers: {}, goal: '{{leader}} leads'}]", "`goal` must not contain `{{leader}}`"),
         (COMMAND + "checks: [{containers: {}, goal: '{{old}} is dead'}]", "`goal`: unknown placeholder `{{old}}`"),
         (COMMAND + "no_check: x\npage: false", "`page: false` needs a step of `kind: lab` without text"),

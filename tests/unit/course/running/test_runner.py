@@ -119,7 +119,7 @@ async def test_checks_repeat_until_they_pass(make, lab, monkeypatch):
 
     async def later(command, **options):
         nonlocal looks
-        if command.startswith("ps ") and "start etcd" in node.ran:
+        if command.startswith("ps ") and "\n" not in command and "start etcd" in node.ran:
             looks += 1
             if looks == 3:
                 node.processes["etcd"] = "postgres"
@@ -459,7 +459,7 @@ async def test_listed_processes_are_published(tmp_path):
     told = []
     made.evaluator.on_processes = lambda node, processes: told.append((node, frozenset(processes)))
     lab.nodes["pgha1"].processes["etcd"] = "postgres"
-    await made.evaluate("one")
+    await made.check(["one"])
     assert told == [("pgha1", frozenset({"tini", "sshd", "etcd"}))]
 
 

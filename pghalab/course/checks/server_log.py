@@ -7,8 +7,8 @@ import re
 from pghalab.image.node_programs.paths import PGDATA
 
 SERVER_LOGS = f"{PGDATA}/log/postgresql-*.log"
-_FATAL = re.compile(r"^(?!.*\buser=[^,]).*?\b(?:FATAL|PANIC):  (?!terminating |the database system is )(.*)$")
-"""An error of the server itself. Errors of its clients name their user."""
+_FATAL = re.compile(r"^(?!pg_\w+: |.*\buser=[^,]).*?\b(?:FATAL|PANIC):  (?!terminating |the database system is )(.*)$")
+"""An error of the server itself. Errors of its clients name their user, or begin with the client's name."""
 _OF_REPLICATION = re.compile(r"could not [^:]*(?:primary|WAL stream)")
 _SUPPLEMENT = re.compile(r"\b(DETAIL|HINT|CONTEXT):  (.*)$")
 

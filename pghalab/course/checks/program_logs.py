@@ -1,0 +1,267 @@
+"""Find the decisive line in the logs of etcd and Patroni: why one has exited, or the error that it repeats."""
+
+from __future__ import annotations
+
+import json
+import math
+import re
+import shlex
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime
+from typing import Final, Literal
+
+from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.checks.server_log import SERVER_LOGS, find_fatal_error
+from pghalab.image.node_programs.paths import PGDATA
+from pghalab.lab.types import Node
+from pghalab.redact import Secrets
+from pghalab.text import one_line, truncate
+
+Program = Literal["etcd", "patroni"]
+PROGRAMS: Final[tuple[Program, ...]] = ("etcd", "patroni")
+LOGS = {
+    "etcd": ("/var/log/etcd/etcd-standalone.log",),
+    "patroni": ("/var/log/patroni/patroni.log", "/var/log/patroni/patroni.out", "/var/lib/postgresql/patroni.log"),
+    "postgres": (),
+}
+"""The logs of each service, with the output of nohup; without a path, that is in the home of postgres."""
+GAVE_UP = "Failed to bootstrap cluster"
+"""Patroni's last words after any error in creating a cluster."""
+MAX_LOG_BYTES = 50_000
+MAX_QUOTE_CHARACTERS = 240
+_SAME_MOMENT_SECONDS = 3
+"""Seconds by which the last lines of two logs can differ when a program exits."""
+_RECENT_SECONDS = 25
+"""Seconds in which Patroni runs its loop twice."""
+_MIN_REPEAT_SECONDS = 2
+_MAX_START_SECONDS = 60
+_MARK = "==> pghalab "
+_SERVER_LOGS = f"{SERVER_LOGS} {SERVER_LOGS.replace(PGDATA, f'{PGDATA}.failed')}"
+"""Patroni renames the data directory if it fails to create the cluster."""
+_FIRST_LINE = re.compile(r"Running: $|Patroni global thread_pool_size")
+_PATRONI_LINE = re.compile(r"(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}) ([A-Z]+): (.*)")
+_OUTERMOST_FRAME = re.compile(r'File "[^"]*bin/patroni", line')
+_CANNOT_RUN = re.compile(
+    r"(?:nohup|bash|sh|panic|\S*etcd): |patroni: error: |Config is empty|.* does not contain a dict"
+)
+_TOOL_ERROR = re.compile(r"(?:\S*/)?(?:initdb|pg_\w+|psql): (?!hint|warning|detail|removing)")
+_NOHUP_NOTICES = ("nohup: ignoring input", "nohup: appending output", "nohup: redirecting")
+"""nohup prints these at every start from a terminal."""
+_PEER_IS_AWAY = re.compile(r"connection re|timed out|timeout|deadline|EOF|no route|no leader|canceled|not permitted")
+"""What an etcd member logs as long as others are stopped."""
+_NO_LOGIN = "Error communicating with PostgreSQL"
+_REFUSED_LOGIN = re.compile(r"host=(?:127\.0\.0\.1|::1) FATAL:  (?!the database system is )(.*)")
+
+
+@dataclass(frozen=True, slots=True)
+class Log:
+    """The end of a log file."""
+
+    path: str
+    age: int
+    """Seconds since its last change."""
+    text: str
+
+
+@dataclass(frozen=True, slots=True)
+class Exit:
+    """The error with which a program has ended."""
+
+    error: str
+    age: int
+    seconds: int | None = None
+    """For how long it had been logging; None if that is unknown, or if it did not fail at its start."""
+
+    def describe(self) -> str:
+        """Return the rest of a sentence that begins with the program."""
+        return f"exited: {self.error}" if self.seconds is None else f"exited after {self.seconds} s: {self.error}"
+
+
+@dataclass(frozen=True, slots=True)
+class _Entry:
+    text: str
+    level: Literal["info", "error", "fatal"] = "info"
+    at: float | None = None
+
+
+async def fetch_logs(probe: ClusterProbe, node: Node, paths: Sequence[str], patterns: str = "") -> list[Log]:
+    """Return the logs that exist, the newest first. The shell expands `patterns`."""
+    if not paths and not patterns:
+        return []
+    output = await probe.read(
+        node,
+        f'for f in {shlex.join(dict.fromkeys(paths))} {patterns}; do [ -f "$f" ] && '
+        f'echo "{_MARK}$(($(date +%s) - $(stat -c %Y "$f"))) $f" && tail -c {MAX_LOG_BYTES} "$f" && echo; done; true',
+    )
+    logs = []
+    for part in output.split(_MARK)[1:]:
+        head, _, text = part.partition("\n")
+        age, _, path = head.partition(" ")
+        if re.fullmatch("-?[0-9]{1,12}", age):
+            logs.append(Log(path, max(0, int(age)), text))
+    return sorted(logs, key=lambda log: log.age)
+
+
+async def read_exit(probe: ClusterProbe, node: Node, program: str) -> Exit | None:
+    """Return the error that ended a program's last start. None if it is running, was stopped, or never ran."""
+    if any(process.name == program for process in await probe.processes(node)):
+        return None
+    logs = await fetch_logs(probe, node, LOGS[program])
+    ended = _find_exit(logs)
+    if ended is None:
+        return None
+    error = ended.error
+    if GAVE_UP in error:
+        server_log = await _read_server_log(probe, node, ended.age + _SAME_MOMENT_SECONDS)
+        error = _find_bootstrap_error(logs, server_log) or error
+    return replace(ended, error=to_quote(probe, error))
+
+
+async def read_repeated_error(probe: ClusterProbe, node: Node, program: Program) -> str:
+    """Return the error that a running program keeps logging; empty if there is none."""
+    logs = await fetch_logs(probe, node, LOGS[program])
+    errors = [error for log in logs for error in _list_repeated_errors(log)]
+    if program == "etcd":
+        errors = [error for error in errors if not _PEER_IS_AWAY.search(error)]
+    if not errors:
+        return ""
+    # Patroni only reports that a program or a login has failed. The reason is in another log.
+    if _NO_LOGIN in errors[0]:
+        reasons = _REFUSED_LOGIN.findall(await _read_server_log(probe, node, _RECENT_SECONDS))
+    else:
+        reasons = _list_tool_errors([log for log in logs if log.age <= _RECENT_SECONDS])
+    return to_quote(probe, reasons[-1] if reasons else errors[0])
+
+
+def find_last_error(text: str) -> str:
+    """Return the last error in a log, else its last line."""
+    entries = _parse_last_start(text)
+    errors = [entry for entry in entries if entry.level != "info"]
+    return (errors or entries)[-1].text if entries else ""
+
+
+def to_quote(probe: ClusterProbe, line: str) -> str:
+    """Return a line of a log for a message: short, and without passwords."""
+    return truncate(one_line(Secrets([probe.lab.password]).redact(line)), MAX_QUOTE_CHARACTERS)
+
+
+async def _read_server_log(probe: ClusterProbe, node: Node, max_age: int) -> str:
+    logs = await fetch_logs(probe, node, (), _SERVER_LOGS)
+    return logs[0].text if logs and logs[0].age <= max_age else ""
+
+
+def _find_exit(logs: Sequence[Log]) -> Exit | None:
+    # An older log belongs to an earlier start.
+    current = [log for log in logs if log.age <= logs[0].age + _SAME_MOMENT_SECONDS]
+    for log in current:
+        entries = _parse_last_start(log.text)
+        # A program that has logged much more has survived the error.
+        timed = [index for index, entry in enumerate(entries) if entry.at is not None]
+        final = entries[timed[-5] :] if len(timed) >= 5 else entries
+        if fatal := [entry for entry in final if entry.level == "fatal"]:
+            # Patroni opens its log only after it has read its file.
+            has_logged = "= Config(" not in log.text and not _CANNOT_RUN.match(fatal[-1].text)
+            return Exit(fatal[-1].text, log.age, _measure_start(current) if has_logged else None)
+    return None
+
+
+def _measure_start(logs: Sequence[Log]) -> int | None:
+    for log in logs:
+        entries = _parse_last_start(log.text)
+        times = [entry.at for entry in entries if entry.at is not None]
+        if times and _FIRST_LINE.match(entries[0].text) and times[-1] - times[0] < _MAX_START_SECONDS:
+            return max(1, math.ceil(times[-1] - times[0]))
+    return None
+
+
+def _find_bootstrap_error(logs: Sequence[Log], server_log: str) -> str:
+    """Return the error of initdb, else that of the new server, else that of Patroni."""
+    current = [log for log in logs if log.age <= logs[0].age + _MAX_START_SECONDS]
+    if tool_errors := _list_tool_errors(current):
+        return tool_errors[0]
+    if server_error := find_fatal_error("\n".join([*(log.text for log in current), server_log])):
+        return server_error
+    errors = [entry.text for log in current for entry in _parse_last_start(log.text) if entry.level == "error"]
+    return errors[-1] if errors else ""
+
+
+def _list_tool_errors(logs: Sequence[Log]) -> list[str]:
+    return [entry.text for log in logs for entry in _parse_last_start(log.text) if _TOOL_ERROR.match(entry.text)]
+
+
+def _list_repeated_errors(log: Log) -> list[str]:
+    """Return the errors that came again in the last seconds, with no quiet loop since. The most frequent is first."""
+    timed = [(entry.at, entry) for entry in _parse_last_start(log.text) if entry.at is not None]
+    first_times: dict[str, float] = {}
+    repeats: Counter[str] = Counter()
+    for at, entry in timed:
+        if "no action." in entry.text:
+            first_times.clear()
+            repeats.clear()
+        elif entry.level == "error" and timed[-1][0] - at + log.age <= _RECENT_SECONDS:
+            first_time = first_times.setdefault(entry.text, at)
+            if at - first_time >= _MIN_REPEAT_SECONDS:
+                repeats[entry.text] += 1
+    return sorted(repeats, key=lambda text: (-repeats[text], text))
+
+
+def _parse_last_start(text: str) -> list[_Entry]:
+    """Return the entries since the program last started. A traceback counts as its last line."""
+    entries: list[_Entry] = []
+    traceback = ""
+    for line in text.splitlines():
+        if not line.strip() or line.startswith((*_NOHUP_NOTICES, "During handling of", "The above exception")):
+            continue
+        if line.startswith("Traceback (most") or (traceback and line[0].isspace()):
+            traceback += line
+            continue
+        if not traceback:
+            entry = _parse_line(line.strip())
+        elif _OUTERMOST_FRAME.search(traceback):
+            entry = _Entry(line, "fatal")
+        elif entries and entries[-1].level == "error":
+            entry = replace(entries.pop(), text=line)
+        else:
+            entry = _Entry(line, "error")
+        traceback = ""
+        if _FIRST_LINE.match(entry.text):
+            entries.clear()
+        entries.append(entry)
+    return entries
+
+
+def _parse_line(line: str) -> _Entry:
+    if match := _PATRONI_LINE.match(line):
+        moment, level, text = match.groups()
+        if level == "CRITICAL":
+            return _Entry(text, "fatal", _parse_time(moment))
+        is_error = level == "ERROR" or text.startswith(_NO_LOGIN)
+        return _Entry(text, "error" if is_error else "info", _parse_time(moment))
+    if line.startswith("{"):
+        return _parse_etcd_line(line)
+    if _CANNOT_RUN.match(line):
+        return _Entry(line, "fatal")
+    return _Entry(line, "error" if re.search(" (?:FATAL|PANIC|ERROR): ", line) else "info")
+
+
+def _parse_etcd_line(line: str) -> _Entry:
+    try:
+        fields = json.loads(line)
+        text = f"{fields['msg']}: {fields['error']}" if fields.get("error") else str(fields["msg"])
+    except (ValueError, KeyError, RecursionError):
+        return _Entry(line)
+    at = _parse_time(str(fields.get("ts")))
+    # etcd logs a mistake in its file as a warning, and exits.
+    if fields.get("level") in ("fatal", "panic", "dpanic") or fields["msg"] == "failed to verify flags":
+        return _Entry(text, "fatal", at)
+    is_error = fields.get("level") == "error" or (fields.get("level") == "warn" and "error" in fields)
+    return _Entry(text, "error" if is_error else "info", at)
+
+
+def _parse_time(text: str) -> float | None:
+    try:
+        return datetime.fromisoformat(text).timestamp()
+    except ValueError:
+        return None

@@ -1,0 +1,135 @@
+"""Rank the differences of a file, and show them as a compiler shows a line."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from difflib import get_close_matches
+
+from pghalab.course.config_files.comparison import Difference
+from pghalab.course.config_files.reference import ConfigFile
+from pghalab.redact import MARK, Secrets
+from pghalab.text import clean, format_count, shorten
+
+MAX_DIFFERENCES = 5
+MAX_LINES = 8
+"""Lines of one version."""
+MAX_LINE_CHARACTERS = 240
+_LONG_LINE_CHARACTERS = 60
+_PARTS = re.compile(r"(?P<head>[\s#-]*(?P<key>[\w-]*):?\s*)(?P<value>.*)", re.DOTALL)
+_MIN_WORD_CHARACTERS = 4
+
+
+def is_named(difference: Difference, error: str) -> bool:
+    """Return whether a program's error points to a difference: it quotes the key, or has the wrong value."""
+    if difference.is_invalid:
+        return True
+    if difference.key and re.search(rf"(?:['\"]|--){re.escape(difference.key[-1])}(?![\w-])", error):
+        return True
+    own = _list_words(difference.own) - _list_words(difference.expected)
+    return bool(difference.expected) and any(re.search(rf"(?<!\w){re.escape(word)}(?!\w)", error) for word in own)
+
+
+def _list_words(lines: Sequence[str]) -> set[str]:
+    """Return the parts of the values that are long enough to recognise."""
+    values = " ".join(line.split(": ", 1)[-1] for line in lines if not line.rstrip().endswith(":"))
+    words = {word.rstrip("/") for word in re.split(r"https?://|[\s,='\"]", values)}
+    return {word for word in words if len(word) >= _MIN_WORD_CHARACTERS}
+
+
+def rank(differences: Sequence[Difference], error: str) -> list[Difference]:
+    """Return the likeliest difference first. Added keys, and sections that rarely stop a program, come last."""
+
+    def weigh(difference: Difference) -> tuple[bool, bool, bool]:
+        is_minor = difference.key[:1] in (("bootstrap",), ("log",), ("tags",))
+        return not is_named(difference, error), is_minor, not difference.expected
+
+    return sorted(differences, key=weigh)
+
+
+def format_differences(file: ConfigFile, differences: Sequence[Difference], password: str) -> list[str]:
+    """Return the lines that show each difference with its place and both versions, without passwords."""
+    texts = f"{file.text}\n{file.reference}".splitlines()
+    secrets = Secrets([password, *(_split(line)["value"].strip("'\" ") for line in texts if _is_password(line))])
+    label = "last working" if file.saved else "the lesson's"
+    lines = []
+    for difference in differences[:MAX_DIFFERENCES]:
+        is_secret = _may_have_password(difference, differences)
+        own = [_hide(line, secrets, is_secret=is_secret) for line in difference.own]
+        expected = [_hide(line, secrets, is_secret=False) for line in difference.expected]
+        if len(own) == len(expected) == 1:
+            own[0], expected[0] = _shorten(own[0], expected[0])
+        width = max(min(len(version[0]), _LONG_LINE_CHARACTERS) for version in (own, expected) if version)
+        lines.append(f"{file.path}, {_describe_place(difference)}")
+        lines += _format_version("-", own, width, "yours")
+        lines += _format_version("+", expected, width, label)
+    if len(differences) > MAX_DIFFERENCES:
+        lines.append(f"… and {format_count(len(differences) - MAX_DIFFERENCES, 'more difference')}")
+    return lines
+
+
+def _describe_place(difference: Difference) -> str:
+    if difference.own:
+        return f"line {difference.line}"
+    *section, name = difference.key
+    missing = f"an entry of {'.'.join(section)}" if name.startswith("- ") else ".".join(difference.key)
+    place = f"after line {difference.line}" if difference.line else "at the top"
+    return clean(f"{place}: {missing} is missing")
+
+
+def _format_version(sign: str, texts: Sequence[str], width: int, label: str) -> list[str]:
+    lines = [f"{sign} {shorten(text, MAX_LINE_CHARACTERS)}" for text in texts[:MAX_LINES]]
+    if lines:
+        lines[0] = f"{lines[0]:<{width + 2}}   {label}"
+    if len(texts) > MAX_LINES:
+        lines.append(f"{sign} … {format_count(len(texts) - MAX_LINES, 'more line')}")
+    return lines
+
+
+def _split(line: str) -> re.Match[str]:
+    parts = _PARTS.fullmatch(line)
+    assert parts is not None
+    return parts
+
+
+def _is_password(line: str) -> bool:
+    """Return whether a line has a password, also under a misspelt key."""
+    return bool(get_close_matches(_split(line)["key"].lower(), ("password",), cutoff=0.65))
+
+
+def _may_have_password(difference: Difference, differences: Sequence[Difference]) -> bool:
+    """Return whether the user's lines are in the place of a password, whatever they look like."""
+    if difference.expected:
+        return _is_password(difference.expected[0])
+    lacks_password = any(_is_password(line) for other in differences for line in other.expected)
+    return lacks_password or "authentication" in difference.key
+
+
+def _hide(line: str, secrets: Secrets, *, is_secret: bool) -> str:
+    parts = _split(line)
+    has_key = ":" in parts["head"] or _is_password(line)
+    if is_secret and not has_key:
+        line = line[: parts.start("key")] + MARK
+    elif (is_secret or _is_password(line)) and parts["value"]:
+        line = parts["head"] + MARK
+    # These look like spaces, but YAML does not accept them as such.
+    return clean(secrets.redact(line).replace("\t", "<tab>").replace("\u00a0", "<no-break space>"))
+
+
+def _shorten(own: str, expected: str) -> tuple[str, str]:
+    """Return two long lines without the entries between commas with which both begin or end."""
+    if max(len(own), len(expected)) <= _LONG_LINE_CHARACTERS:
+        return own, expected
+    versions = (own.split(","), expected.split(","))
+    start = ""
+    end = ""
+    while min(map(len, versions)) > 1:
+        if versions[0][-1] == versions[1][-1]:
+            versions = (versions[0][:-1], versions[1][:-1])
+            end = ",…"
+        elif versions[0][0] == versions[1][0]:
+            versions = (versions[0][1:], versions[1][1:])
+            start = f"{_split(own)['head']}…,"
+        else:
+            break
+    return start + ",".join(versions[0]) + end, start + ",".join(versions[1]) + end

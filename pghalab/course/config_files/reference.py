@@ -1,0 +1,95 @@
+"""Read a node's file together with its reference.
+
+The reference is what the set-up scripts write, until another file has worked. That file is saved on the node's volume,
+so snapshots contain it, and a clone gets it with its own addresses.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Final
+
+from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.checks.program_logs import PROGRAMS, Program
+from pghalab.course.config_files.setup_scripts import render_etcd_yaml, render_patroni_yaml
+from pghalab.lab.types import LabError, Node
+
+ETCD_YAML: Final = "/pgha/config/etcd.yaml"
+PATRONI_YAML: Final = "/pgha/config/patroni.yaml"
+PATRONI_VARS: Final = "/pgha/config/patroniVars"
+PATHS: Final[Mapping[Program, str]] = {"etcd": ETCD_YAML, "patroni": PATRONI_YAML}
+SAVED_FOLDER: Final = "/pgha/.last-working"
+SAVED_PATHS: Final[Mapping[Program, str]] = {
+    "etcd": f"{SAVED_FOLDER}/etcd.yaml",
+    "patroni": f"{SAVED_FOLDER}/patroni.yaml",
+}
+FILES: Final = (*PATHS.values(), *SAVED_PATHS.values(), PATRONI_VARS)
+"""What `read_config_files` reads on each node."""
+_CLOCK_ERROR_SECONDS: Final = 0.05
+
+
+@dataclass(frozen=True, slots=True)
+class ConfigFile:
+    """The file of a program on a node. A text is None if there is no such file."""
+
+    node: Node
+    program: Program
+    text: str | None
+    scripted: str | None
+    """What the set-up script writes, if the node was set up with it."""
+    saved: str | None
+    """The last file that has worked, if that is another one."""
+
+    @property
+    def path(self) -> str:
+        """Its path on the node."""
+        return PATHS[self.program]
+
+    @property
+    def reference(self) -> str | None:
+        """The text with which it is compared."""
+        return self.saved or self.scripted
+
+
+async def read_config_files(probe: ClusterProbe) -> list[ConfigFile]:
+    """Return both files of each node that answers."""
+    groups = await asyncio.gather(*(_read_node(probe, node) for node in probe.lab.nodes.values()))
+    return [file for group in groups for file in group]
+
+
+async def _read_node(probe: ClusterProbe, node: Node) -> list[ConfigFile]:
+    texts = {}
+    # The checks and the doctor report a node that does not answer.
+    with suppress(LabError):
+        await probe.inspect(node, FILES)
+        files = {path: await probe.file(node, path) for path in FILES}
+        texts = {path: file.text for path, file in files.items() if file is not None and file.type == "file"}
+    scripted = {}
+    if PATRONI_VARS in texts:
+        aliases = bool(re.search(r"\betcd1:2379", texts[PATRONI_VARS]))
+        scripted["etcd"] = render_etcd_yaml(probe.lab, node, aliases=aliases)
+        if node in probe.data_nodes():
+            scripted["patroni"] = render_patroni_yaml(probe.lab, node, aliases=aliases)
+    return [
+        ConfigFile(node, program, texts.get(PATHS[program]), scripted.get(program), texts.get(SAVED_PATHS[program]))
+        for program in PROGRAMS
+    ]
+
+
+async def is_running_with(probe: ClusterProbe, file: ConfigFile) -> bool:
+    """Return whether the program is running, and was started after the last change of its file; raises LabError."""
+    # The ages that `ps` prints have only whole seconds. /proc has the start in hundredths of a second since boot.
+    _, output = await probe.command(
+        file.node,
+        f"pid=$(pgrep -o -x {file.program}) && "
+        f"echo $(cut -d' ' -f22 /proc/$pid/stat) $(cut -d' ' -f1 /proc/uptime) "
+        f"$(date +%s.%N) $(stat -c %.3Y {file.path})",
+    )
+    if not re.fullmatch(r"(?:[0-9]+(?:\.[0-9]+)?\s){4}", output):
+        return False
+    ticks, uptime, now, changed = map(float, output.split())
+    return changed <= now - uptime + ticks / 100 + _CLOCK_ERROR_SECONDS

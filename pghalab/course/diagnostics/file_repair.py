@@ -1,0 +1,156 @@
+"""What else is needed after a wrong line is corrected: a restart, or new data in place of what the line has created.
+
+No advice here deletes a file. Data is moved aside, and Patroni's keys are deleted only if no other server has any data.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+
+from pghalab.advice import complete_commands
+from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR
+from pghalab.cluster.patroni import PREFIX
+from pghalab.course.checks.node_files import get_value
+from pghalab.course.checks.patroni_start_order import MemberData, Situation, decide_start_order, read_situation
+from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.config_files.comparison import Difference
+from pghalab.course.config_files.reference import ConfigFile, is_running_with
+from pghalab.course.config_files.values import Key
+from pghalab.course.diagnostics.base import cluster_config, find_process_user
+from pghalab.course.diagnostics.programs import is_working
+from pghalab.image.node_programs.paths import PGDATA
+
+_IN_ETCD_DATA: Sequence[Key] = (("initial-cluster",), ("initial-cluster-token",), ("initial-advertise-peer-urls",))
+_IN_DATABASE: Sequence[Key] = (("bootstrap",), ("postgresql", "authentication"))
+"""The settings that a first start writes into its data. Later starts do not change them."""
+_MOVE_ASIDE = "mv -T --backup=t"
+"""An earlier folder of that name gets a number."""
+
+
+async def describe_repair(probe: ClusterProbe, file: ConfigFile, differences: Sequence[Difference]) -> str:
+    """Return what to do once the file is corrected, each command in a line of its own; raises LabError."""
+    if await is_working(probe, file.node, file.program) and not await is_running_with(probe, file):
+        if file.program == "etcd":
+            return "etcd needs no restart, because it has not read the change."
+        return _describe(file, "Then", "sudo systemctl reload patroni")
+    if file.program == "etcd":
+        return await _repair_etcd(probe, file, differences)
+    return await _repair_patroni(probe, file, differences)
+
+
+async def _repair_etcd(probe: ClusterProbe, file: ConfigFile, differences: Sequence[Difference]) -> str:
+    if not await find_process_user(probe, file.node, "etcd"):
+        return _describe(file, "Then", "sudo systemctl start etcd")
+    if await probe.file(file.node, ETCD_MEMBER_DIR) is None and (folder := await _find_etcd_data(probe, file)):
+        move = f"mv {shlex.quote(folder)} {ETCD_MEMBER_DIR}"
+        return _describe_while_stopped(file, "etcd has put its data in another folder. To move it,", move)
+    if _concern(differences, _IN_ETCD_DATA) and await _has_created(probe, file, ETCD_MEMBER_DIR):
+        view = await probe.etcd_view()
+        ids = {row.node: row.cluster_id for row in view.endpoints}
+        own_id = ids.pop(file.node.name)
+        if own_id and own_id not in ids.values() and not view.unsure:
+            move = f"{_MOVE_ASIDE} {ETCD_MEMBER_DIR} /pgha/data/etcd.old"
+            return _describe_while_stopped(file, "etcd has created a cluster of its own. To move its data aside,", move)
+    return _describe(file, "Then", "sudo systemctl restart etcd")
+
+
+async def _find_etcd_data(probe: ClusterProbe, file: ConfigFile) -> str:
+    """Return the folder `member` that the running etcd has opened."""
+    _, output = await probe.command(file.node, "readlink /proc/$(pgrep -o -x etcd)/fd/*", user="postgres")
+    return next((path.removesuffix("/snap/db") for path in output.splitlines() if path.endswith("/snap/db")), "")
+
+
+async def _repair_patroni(probe: ClusterProbe, file: ConfigFile, differences: Sequence[Difference]) -> str:
+    name = file.node.name
+    runs = await find_process_user(probe, file.node, "patroni")
+    start = "sudo systemctl restart patroni" if runs else "sudo systemctl start patroni"
+    if file.node not in probe.data_nodes():
+        return _describe(file, "Then", start)
+    situation = await read_situation(probe)
+    others = [member for member in situation.members if member.name != name]
+    move = f"{_MOVE_ASIDE} {PGDATA} {PGDATA}.old"
+    has_data = await probe.file(file.node, f"{PGDATA}/PG_VERSION") is not None
+    if await _has_created_cluster(probe, file, differences, situation, has_data=has_data):
+        return _describe_new_cluster(file, others, [move] if has_data else [])
+    only_bootstrap = all(difference.key[:1] == ("bootstrap",) for difference in differences)
+    if only_bootstrap and await is_working(probe, file.node, "patroni"):
+        return await _repair_created_cluster(probe, file, differences, situation)
+    if _concern(differences, [("scope",), ("namespace",)]) and await is_running_with(probe, file):
+        if situation.leader not in ("", name):
+            reason = "This server has left the cluster. To move its data aside and copy the leader's,"
+            return _describe_while_stopped(file, reason, move)
+        if any(member.data != "empty" for member in others):
+            reason = "This server may have rows that the others lack. To save them first,"
+            return _describe(file, reason, "pg_dumpall -f /pgha/saved.sql", start)
+    if not runs and decide_start_order(situation, name).verdict in ("first", "refuse"):
+        return complete_commands(
+            "Then press `B` in the console, or run `pghalab goto` with the number of your lesson. "
+            "Both start the last leader first."
+        )
+    if situation.leader == name and await probe.streaming():
+        return _describe(file, "Patroni then needs a restart, which can change the leader. For that,", start)
+    return _describe(file, "Then", start)
+
+
+async def _has_created_cluster(
+    probe: ClusterProbe, file: ConfigFile, differences: Sequence[Difference], situation: Situation, *, has_data: bool
+) -> bool:
+    """Return whether the wrong lines are part of a new cluster that no other server has joined."""
+    is_alone = all(member.data == "empty" for member in situation.members if member.name != file.node.name)
+    if not (is_alone and situation.etcd_answers and "initialize" in await probe.dcs()):
+        return False
+    if has_data:
+        return _concern(differences, _IN_DATABASE) and await _has_created(probe, file, f"{PGDATA}/PG_VERSION")
+    return _concern(differences, [("postgresql", "data_dir")])
+
+
+async def _repair_created_cluster(
+    probe: ClusterProbe, file: ConfigFile, differences: Sequence[Difference], situation: Situation
+) -> str:
+    """Return how a cluster that replicas have joined gets what its section `bootstrap` lacked."""
+    reason = "Patroni reads `bootstrap` only when it creates a cluster"
+    keys = [difference.key for difference in differences if difference.expected]
+    rules = [key[2].removeprefix("- ") for key in keys if key[:-1] == ("bootstrap", "pg_hba")]
+    if not rules or get_value(await cluster_config(probe), "postgresql", "pg_hba"):
+        return f"{reason}. To change this cluster, use `patronictl edit-config`."
+    servers = [member.name for member in situation.members if member.data != "empty"]
+    append = f"'cat >> {PGDATA}/pg_hba.conf; pg_ctl reload'"
+    commands = [f"echo {shlex.quote(rule)} | ssh {name} {append}" for rule in rules for name in servers]
+    return _describe(file, f"{reason}. If this one lacks the rule,", *commands)
+
+
+def _describe_new_cluster(file: ConfigFile, others: Sequence[MemberData], moves: Sequence[str]) -> str:
+    # A waiting Patroni would create the cluster itself as soon as the keys are gone.
+    waiting = [member.name for member in others if member.patroni_runs]
+    commands = [f"ssh {name} sudo systemctl stop patroni" for name in waiting]
+    commands += [
+        "sudo systemctl stop patroni",
+        *moves,
+        f"etcdctl del --prefix {PREFIX}",
+        "sudo systemctl start patroni",
+    ]
+    if waiting:
+        commands.append("until pg_isready; do sleep 1; done")
+    commands += [f"ssh {name} sudo systemctl start patroni" for name in waiting]
+    reason = "The cluster was created with this file. To create an empty one and keep the old data,"
+    return _describe(file, reason, *commands)
+
+
+def _concern(differences: Sequence[Difference], sections: Sequence[Key]) -> bool:
+    return any(difference.key[: len(section)] == section for difference in differences for section in sections)
+
+
+async def _has_created(probe: ClusterProbe, file: ConfigFile, path: str) -> bool:
+    """Return whether data was created after the last change of the file."""
+    _, output = await probe.command(file.node, f"find {path} -maxdepth 0 -newer {file.path}")
+    return output.strip() == path
+
+
+def _describe_while_stopped(file: ConfigFile, reason: str, command: str) -> str:
+    unit = file.program
+    return _describe(file, reason, f"sudo systemctl stop {unit}", command, f"sudo systemctl start {unit}")
+
+
+def _describe(file: ConfigFile, opening: str, *commands: str) -> str:
+    return "\n  ".join([f"{opening} run this as postgres on {file.node.name}:", *commands])

@@ -1,0 +1,95 @@
+"""etcd or Patroni has exited with an error, or keeps logging one, whatever the mistake is."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from functools import partial
+
+from pghalab.cluster.patroni import get_role
+from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.checks.program_logs import Program, read_exit, read_repeated_error
+from pghalab.course.config_files.reference import PATHS
+from pghalab.course.diagnostics.base import (
+    MISSING_ETCD_MEMBER,
+    NO_SERVER,
+    UNKNOWN,
+    MistakeType,
+    NodeDetector,
+    all_nodes,
+    ask,
+    find_process_user,
+    on_nodes,
+)
+from pghalab.lab.types import Node
+
+
+def exited_with(program: Program, pattern: str) -> NodeDetector:
+    """Return a detector for an exit that has advice of its own; the detail is the pattern's group, if it has one."""
+
+    async def detect(probe: ClusterProbe, node: Node) -> str | None:
+        ended = await read_exit(probe, node, program)
+        match = None if ended is None else re.search(pattern, ended.error)
+        return None if match is None else "".join(match.groups())
+
+    return detect
+
+
+async def has_exited(probe: ClusterProbe, node: Node, program: Program) -> str | None:
+    """Detect that a program has exited with an error. Without its file, it no longer belongs on the node."""
+    if await find_process_user(probe, node, program) or await probe.file(node, PATHS[program]) is None:
+        return None
+    ended = await read_exit(probe, node, program)
+    return None if ended is None else ended.describe()
+
+
+async def repeats_error(probe: ClusterProbe, node: Node, program: Program) -> str | None:
+    """Detect that a program is running, is not doing its work, and keeps logging the same error."""
+    if not await find_process_user(probe, node, program) or await is_working(probe, node, program):
+        return None
+    return await read_repeated_error(probe, node, program) or None
+
+
+async def is_working(probe: ClusterProbe, node: Node, program: Program) -> bool:
+    """Return whether etcd reports that it has a leader, or Patroni that its server is leading or streaming."""
+    if program == "etcd":
+        endpoint = await ask(probe.endpoint(node))
+        return endpoint is not UNKNOWN and bool(endpoint.follows)
+    status = await ask(probe.patroni(node))
+    if status is UNKNOWN:
+        return False
+    leads = get_role(status) == "leader" and status.get("state") == "running"
+    return leads or status.get("replication_state") == "streaming"
+
+
+MISTAKES: Mapping[str, MistakeType] = {
+    "etcd-exited": MistakeType(
+        on_nodes(partial(has_exited, program="etcd"), all_nodes),
+        "etcd on {nodes} {detail}",
+        "`journalctl -u etcd` there shows more. Once the cause is corrected, run: sudo systemctl start etcd",
+        explains=("etcd-ended", *MISSING_ETCD_MEMBER),
+        program="etcd",
+    ),
+    "etcd-error": MistakeType(
+        on_nodes(partial(repeats_error, program="etcd"), all_nodes),
+        "etcd on {nodes} keeps logging an error: {detail}",
+        "`journalctl -u etcd` there shows more. After a change of etcd.yaml, run: sudo systemctl restart etcd",
+        explains=("etcd-member",),
+        program="etcd",
+    ),
+    "patroni-exited": MistakeType(
+        on_nodes(partial(has_exited, program="patroni"), all_nodes),
+        "Patroni on {nodes} {detail}",
+        "`journalctl -u patroni` there shows more. Once the cause is corrected, start Patroni again, first on the "
+        "last leader: sudo systemctl start patroni",
+        explains=("patroni-ended", *NO_SERVER),
+        program="patroni",
+    ),
+    "patroni-error": MistakeType(
+        on_nodes(partial(repeats_error, program="patroni"), all_nodes),
+        "Patroni on {nodes} keeps logging an error: {detail}",
+        "`journalctl -u patroni` there shows more. After a change of patroni.yaml, run: sudo systemctl restart patroni",
+        explains=("member", "replica"),
+        program="patroni",
+    ),
+}

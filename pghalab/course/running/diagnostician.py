@@ -1,0 +1,86 @@
+"""Diagnose a lab with regard to the open lesson."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from contextlib import aclosing
+from typing import Final
+
+from pghalab.course.diagnostics import MISTAKES, Diagnosis, diagnose, find_step_nodes, programs
+from pghalab.course.diagnostics.from_course import create_mistakes
+from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab
+from pghalab.course.diagnostics.leads import DifferenceFilter, describe_other_leads, find_leads
+from pghalab.course.models import Lesson, Step
+from pghalab.course.progress.lesson_progress import find_unfinished_lesson
+from pghalab.course.running.evaluator import StepEvaluator
+from pghalab.course.running.intended_changes import create_difference_filter, list_intended_mistakes
+
+_PROGRAM_ERRORS: Final = (*programs.MISTAKES, "server-not-starting", "server-error")
+
+
+class Diagnostician:
+    """Finds the mistakes in a lab, for the doctor or for a step."""
+
+    def __init__(self, evaluator: StepEvaluator) -> None:
+        self._evaluator = evaluator
+        self._course = evaluator.course
+        self._progress = evaluator.progress
+        self._mistakes = {**create_mistakes(self._course.definition), **MISTAKES}
+
+    async def diagnose_lab(self, step: Step | None = None, *, reveals: bool = False) -> LabDiagnosis:
+        """Check the lab for all known mistakes. With `reveals`, an open exercise hides no difference."""
+        names = self._evaluator.names
+        lessons = [lesson.id for lesson in self._list_open_lessons(step)]
+        async with aclosing(self._evaluator.new_probe()) as probe:
+            nodes = () if step is None else find_step_nodes(step, probe, names)
+            return await diagnose_lab(probe, names, lessons, self._create_filter(step, reveals=reveals), nodes)
+
+    async def diagnose_step(self, step: Step) -> tuple[Diagnosis, ...]:
+        """Return why a step may have failed: the mistakes that it lists, or else those that the doctor finds."""
+        listed = await self.find_listed(step)
+        if any(diagnosis.name in self._mistakes and diagnosis.severity != "notice" for diagnosis in listed):
+            return listed
+        lab = await self.diagnose_lab(step)
+        unlisted = [diagnosis for diagnosis in lab.diagnoses if diagnosis.name not in step.diagnoses]
+        hindering = [diagnosis for diagnosis in unlisted if MISTAKES[diagnosis.name].hinders_steps]
+        return (*listed, *self._select_unintended(step, hindering), *lab.leads)
+
+    async def find_listed(self, step: Step) -> tuple[Diagnosis, ...]:
+        """Return the mistakes in a step's `diagnoses` that are present, or their causes."""
+        return await self._find(step, step.diagnoses)
+
+    async def find_program_errors(self, step: Step) -> tuple[Diagnosis, ...]:
+        """Return the programs that have exited or keep logging an error. This is cheap enough to repeat."""
+        diagnoses = [diagnosis for diagnosis in await self._find(step, _PROGRAM_ERRORS) if diagnosis.name in MISTAKES]
+        return self._select_unintended(step, diagnoses)
+
+    async def find_differences(self, step: Step) -> tuple[Diagnosis, ...]:
+        """Return the files that differ from their reference."""
+        async with aclosing(self._evaluator.new_probe()) as probe:
+            return describe_other_leads((), await find_leads(probe, self._create_filter(step)))
+
+    async def _find(self, step: Step, mistakes: Sequence[str]) -> tuple[Diagnosis, ...]:
+        names = self._evaluator.names
+        async with aclosing(self._evaluator.new_probe()) as probe:
+            leads = await find_leads(probe, self._create_filter(step)) if mistakes else []
+            return await diagnose(mistakes, probe, find_step_nodes(step, probe, names), names, self._mistakes, leads)
+
+    def _select_unintended(self, step: Step, diagnoses: Iterable[Diagnosis]) -> tuple[Diagnosis, ...]:
+        lesson = self._course.lesson_of(step.id)
+        intended = {*list_intended_mistakes(lesson, step)}
+        intended |= {name for name, mistake in MISTAKES.items() if lesson.id in mistake.lessons}
+        return tuple(diagnosis for diagnosis in diagnoses if diagnosis.has_lead or diagnosis.name not in intended)
+
+    def _create_filter(self, step: Step | None, *, reveals: bool = False) -> DifferenceFilter:
+        lessons = self._list_open_lessons(step)
+        return create_difference_filter(self._progress, lessons, self._evaluator.names, reveals=reveals)
+
+    def _list_open_lessons(self, step: Step | None) -> list[Lesson]:
+        """Return the unfinished lesson, and that of a step: by default, of the one that was last on the screen."""
+        unfinished = find_unfinished_lesson(self._progress, self._course)
+        current = self._progress.shown or self._progress.last if step is None else step.id
+        return [
+            lesson
+            for lesson in self._course.lessons
+            if lesson is unfinished or any(other.id == current for other in lesson.steps)
+        ]

@@ -1,0 +1,37 @@
+"""Notice that a program for which a step is waiting has exited."""
+
+from __future__ import annotations
+
+import time
+from contextlib import aclosing
+from typing import Final
+
+from pghalab.course.checks.probe import LABELS
+from pghalab.course.checks.program_logs import read_exit
+from pghalab.course.diagnostics.base import UNKNOWN, ask
+from pghalab.course.models import Step
+from pghalab.course.running.evaluator import StepEvaluator
+from pghalab.course.running.hand_work import Results
+
+CHECK_EXIT_EVERY: Final = 2.0
+"""Seconds. After that, a program that the command has started in the background is listed among the processes."""
+_PROGRAMS_BY_CHECK: Final = {"patroni": "patroni", "cluster": "patroni", "etcd": "etcd", "etcd_member": "etcd"}
+
+
+async def describe_awaited_exit(evaluator: StepEvaluator, step: Step, groups: Results, began: float) -> str:
+    """Return the error of a program that a failing check needs, if it has exited since `began` (`time.monotonic`)."""
+    nodes = evaluator.lab.nodes
+    awaited = {(evaluator.names.adapt_text(name), "patroni") for name in step.kind.starts_patroni_on}
+    for spec, group in zip(step.checks, groups, strict=True):
+        program = spec.params["name"] if spec.name == "service" else _PROGRAMS_BY_CHECK.get(spec.name)
+        for result in group:
+            if program and result.verdict == "fails":
+                # A disruption may end a program on purpose, and then wait for the rest of the cluster.
+                others = () if step.disrupts else nodes
+                awaited |= {(name, program) for name in ([result.node] if result.node else others)}
+    async with aclosing(evaluator.new_probe()) as probe:
+        for name, program in sorted(awaited):
+            ended = await ask(read_exit(probe, nodes[name], program)) if name in nodes else None
+            if ended is not UNKNOWN and ended is not None and ended.age <= time.monotonic() - began + 1:
+                return f"{LABELS[program]} on {name} {ended.describe()}"
+    return ""

@@ -1,0 +1,96 @@
+"""Make a changed etcd.yaml or patroni.yaml the reference, once a step has passed and the program works with it."""
+
+from __future__ import annotations
+
+import logging
+import re
+from contextlib import aclosing
+
+from pghalab.cluster.health import assess_cluster, judge_health
+from pghalab.cluster.models import ClusterState
+from pghalab.cluster.monitor import Monitor
+from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.config_files.reference import (
+    SAVED_FOLDER,
+    SAVED_PATHS,
+    ConfigFile,
+    is_running_with,
+    read_config_files,
+)
+from pghalab.course.diagnostics.base import config_unreadable
+from pghalab.course.diagnostics.programs import is_working
+from pghalab.course.models import Step
+from pghalab.course.progress.lesson_progress import list_needed_steps
+from pghalab.course.running.evaluator import StepEvaluator
+from pghalab.course.running.intended_changes import checks_file
+from pghalab.lab.types import LabError
+
+_RELOAD = re.compile(r"patronictl.* reload|reload patroni|-HUP")
+_WRITE_SECONDS = 5.0
+_log = logging.getLogger(__name__)
+
+
+async def update_references(evaluator: StepEvaluator, step: Step) -> None:
+    """Save the files that have proven to work after a step has passed. If that fails, the next step tries again."""
+    lesson = evaluator.course.lesson_of(step.id)
+    # During a failure, a file may be wrong on purpose, and a node may not answer.
+    in_failure = any(other.disrupts for other in (step, *list_needed_steps(evaluator.progress, lesson)))
+    if in_failure or not step.kind.target.node or evaluator.progress.read_only:
+        return
+    try:
+        async with aclosing(evaluator.new_probe()) as probe:
+            await _update(probe, step, is_end=step.id == lesson.end)
+    except LabError as error:
+        _log.warning("cannot update the references after %s: %s", step.id, error)
+
+
+async def _update(probe: ClusterProbe, step: Step, *, is_end: bool) -> None:
+    in_use = []
+    for file in await read_config_files(probe):
+        if file.text == file.reference:
+            continue
+        if file.text in (None, file.scripted) and is_end:
+            await _forget(file)
+        elif file.text is not None and await _is_in_use(probe, file, step, is_end=is_end):
+            in_use.append(file)
+    if not in_use:
+        return
+    cluster = await Monitor(probe.lab, cluster=ClusterState(data_nodes=len(probe.data_nodes()))).poll_once()
+    for file in in_use:
+        if file.text == file.scripted:
+            await _forget(file)
+        elif await _serves_others(probe, file, cluster):
+            await _save(file)
+
+
+async def _is_in_use(probe: ClusterProbe, file: ConfigFile, step: Step, *, is_end: bool) -> bool:
+    """Return whether the program works, and has read the file or has got it back at the end of a lesson."""
+    if not await is_working(probe, file.node, file.program) or await config_unreadable(probe, file.node, file.path):
+        return False
+    is_reloaded = file.program == "patroni" and bool(_RELOAD.search(step.kind.target.command))
+    return is_reloaded or (is_end and checks_file(step, file.path)) or await is_running_with(probe, file)
+
+
+async def _serves_others(probe: ClusterProbe, file: ConfigFile, cluster: ClusterState) -> bool:
+    """Return whether the other nodes work with this one. A wrong address or password shows only there."""
+    if file.program == "etcd":
+        return assess_cluster(cluster).etcd.answer == "yes"
+    if file.node not in probe.data_nodes():
+        return True
+    return judge_health(cluster) == "healthy" and len(await probe.streaming()) == len(probe.data_nodes()) - 1
+
+
+async def _save(file: ConfigFile) -> None:
+    path = SAVED_PATHS[file.program]
+    await _run(file, f"umask 077; mkdir -p {SAVED_FOLDER} && cat > {path}.$$ && mv -T {path}.$$ {path}", file.text)
+
+
+async def _forget(file: ConfigFile) -> None:
+    if file.saved is not None:
+        await _run(file, f"rm -f {SAVED_PATHS[file.program]}")
+
+
+async def _run(file: ConfigFile, command: str, text: str | None = None) -> None:
+    result = await file.node.run(command, user="postgres", timeout=_WRITE_SECONDS, stdin=text)
+    if result.exit_status:
+        raise LabError(result.stderr, node=file.node.name)

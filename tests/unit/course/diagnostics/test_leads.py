@@ -1,0 +1,118 @@
+"""A problem shows the program's error, the line that differs, and the way out."""
+
+from contextlib import aclosing
+
+import pytest
+
+from pghalab.cluster.models import ClusterAlert
+from pghalab.course.checks.patroni_start_order import MemberData, Situation
+from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.config_files.reference import PATRONI_VARS, PATRONI_YAML, SAVED_PATHS
+from pghalab.course.diagnostics import file_repair
+from pghalab.course.diagnostics.lab_diagnosis import diagnose_lab, to_findings
+from pghalab.course.templating import LabNames
+from tests.fake_lab.files import edit_patroni_yaml, put_file, put_recorded_logs
+from tests.fake_lab.sources import cluster_of_three
+
+
+@pytest.fixture(autouse=True)
+def cluster(lab, sources):
+    cluster_of_three(lab, sources)
+
+
+async def examine(lab, sources):
+    async with aclosing(ClusterProbe(lab, sources)) as probe:
+        return await diagnose_lab(probe, LabNames())
+
+
+def crash(lab):
+    node = lab.nodes["pgha2"]
+    del node.processes["patroni"], node.processes["postgres"]
+    put_recorded_logs(node, "patroni", "data-dir")
+    return edit_patroni_yaml(lab, "pgha2", "data_dir", "data-dir")
+
+
+async def test_error_and_line_are_one_diagnosis(lab, sources):
+    crash(lab)
+    (diagnosis,) = (await examine(lab, sources)).diagnoses
+    assert diagnosis.to_text().splitlines() == [
+        "Patroni on pgha2 exited after 1 s: KeyError: 'data_dir'",
+        "  /pgha/config/patroni.yaml, line 62",
+        "  -   data-dir: /pgdata/17/data   yours",
+        "  +   data_dir: /pgdata/17/data   the lesson's",
+        "  Correct the line. Then run this as postgres on pgha2:",
+        "    sudo systemctl start patroni",
+    ]
+
+
+async def test_line_that_the_error_names_comes_first(lab, sources):
+    put_file(lab.nodes["pgha2"], PATRONI_YAML, crash(lab).replace("0.0.0.0:8008", "pgha2:8008"))
+    (diagnosis,) = (await examine(lab, sources)).diagnoses
+    assert [line.split()[1] for line in diagnosis.evidence if line.startswith("-")] == ["data-dir:", "listen:"]
+
+
+async def test_other_line_is_not_called_the_cause(lab, sources):
+    crash(lab)
+    edit_patroni_yaml(lab, "pgha2", "INFO", "DEBUG")
+    (diagnosis,) = (await examine(lab, sources)).diagnoses
+    assert diagnosis.todo.startswith("This line may be the cause.")
+
+
+async def test_only_the_program_is_quoted_without_a_reference(lab, sources):
+    crash(lab)
+    lab.nodes["pgha2"].answers[f"p={PATRONI_VARS}\n"] = ""
+    (diagnosis,) = (await examine(lab, sources)).diagnoses
+    assert "KeyError" in diagnosis.problem and diagnosis.evidence == ()
+
+
+async def test_difference_is_shown_only_beside_a_problem(lab, sources):
+    text = edit_patroni_yaml(lab, "pgha2", "INFO", "DEBUG")
+    found = await examine(lab, sources)
+    (finding,) = to_findings(found, ())
+    assert finding.ok and "no common mistakes" in finding.found
+    _, lead = to_findings(found, [ClusterAlert("rest-api", "warning", "no answer")])
+    assert lead.ok and "level: DEBUG" in lead.todo
+    put_file(lab.nodes["pgha2"], SAVED_PATHS["patroni"], text)
+    assert (await examine(lab, sources)).leads == ()
+
+
+async def test_late_answer_before_the_cluster_is_no_problem(lab, sources):
+    alert = ClusterAlert("unseen", "notice", "it is unknown whether Patroni is running on pgha1", ("pgha1",))
+    assert all(finding.ok for finding in to_findings(await examine(lab, sources), [alert]))
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "password: hunter2",
+        "pasword: hunter2",
+        "pw: hunter2",
+        "password hunter2",
+        "hunter2",
+        "password:\n        hunter2",
+    ],
+)
+async def test_passwords_stay_hidden(lab, sources, line):
+    edit_patroni_yaml(lab, "pgha2", f"password: '{lab.password}'", line)
+    found = await examine(lab, sources)
+    text = "\n".join(diagnosis.to_text() for diagnosis in (*found.diagnoses, *found.leads))
+    assert "password: (removed)" in text and "hunter2" not in text and f"'{lab.password}'" not in text
+
+
+@pytest.mark.parametrize(
+    ("other", "is_newer", "starts_over"),
+    [("empty", True, True), ("empty", False, False), ("replica", True, False), ("unknown", True, False)],
+)
+async def test_cluster_is_created_again_only_if_the_file_made_it_and_no_server_joined(
+    lab, sources, monkeypatch, other, is_newer, starts_over
+):
+    async def read_situation(probe):
+        return Situation((MemberData("pgha1", "primary"), MemberData("pgha2", "empty"), MemberData("pgha3", other)))
+
+    monkeypatch.setattr(file_repair, "read_situation", read_situation)
+    edit_patroni_yaml(lab, "pgha1", "username: replicator", "username: copier")
+    node = lab.nodes["pgha1"]
+    put_file(node, "/pgdata/17/data/PG_VERSION", "17")
+    node.answers |= {"/proc/uptime": "100 2 1000 900\n", "-newer": "/pgdata/17/data/PG_VERSION" * is_newer}
+    (lead,) = (await examine(lab, sources)).leads
+    assert ("etcdctl del" in lead.todo) is starts_over and "rm " not in lead.todo

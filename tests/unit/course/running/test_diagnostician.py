@@ -1,0 +1,121 @@
+"""A step shows why it fails without waiting, but not what its lesson has caused or hides."""
+
+import asyncio
+import io
+from dataclasses import replace
+
+import pytest
+
+from pghalab.course.config_files.reference import PATRONI_YAML, SAVED_PATHS
+from pghalab.course.running import cause_watch, reference_update, step_execution
+from pghalab.course.running.reporting import SilentReporter, TextReporter, run_step
+from tests.fake_lab.backend import runner_on
+from tests.fake_lab.course import write_course
+from tests.fake_lab.files import edit_patroni_yaml, put_recorded_logs
+from tests.fake_lab.sources import cluster_of_three
+from tests.shipped import shipped_course
+from tests.waiting import until
+
+START = """id: start
+kind: command
+node: pgha2
+command: start
+checks:
+  - patroni: {on: [pgha2], role: member}
+    within: 600"""
+
+
+@pytest.fixture
+def node(lab, sources, monkeypatch):
+    monkeypatch.setattr(step_execution, "CHECK_EXIT_EVERY", 0.0)
+    monkeypatch.setattr(cause_watch, "ERROR_INTERVAL", 0.01)
+    cluster_of_three(lab, sources)
+    return lab.nodes["pgha2"]
+
+
+@pytest.fixture
+def make(tmp_path, lab, sources, node):
+    def make(step=None, **front):
+        course = shipped_course() if step is None else write_course(tmp_path / "lessons", step)
+        if front:
+            course = replace(course, lessons=(replace(course.lessons[0], **front),))
+        return runner_on(lab, sources, tmp_path / "state", course)
+
+    return make
+
+
+async def test_step_ends_when_its_program_has_exited(make, node):
+    del node.processes["patroni"]
+    put_recorded_logs(node, "patroni", "data-dir")
+    runner = make(START)
+    report = await run_step(runner, runner.course.step("start"), SilentReporter())
+    assert report.run.reason == "Patroni on pgha2 exited after 1 s: KeyError: 'data_dir'"
+
+
+@pytest.mark.parametrize(("start", "age", "words"), [("etcd-v2", 0, "404 page"), ("data-dir", 900, "KeyError")])
+async def test_error_or_earlier_exit_is_shown_while_the_step_waits(make, lab, sources, node, start, age, words):
+    sources.silent.add("pgha2")
+    if age:
+        del node.processes["patroni"]
+    edit_patroni_yaml(lab, "pgha2", "etcd3:", "etcd:")
+    put_recorded_logs(node, "patroni", start, age)
+    runner = make(START)
+    printed = io.StringIO()
+    running = asyncio.create_task(run_step(runner, runner.course.step("start"), TextReporter(1, printed)))
+    await until(lambda: words in printed.getvalue() and "+ etcd3:" in printed.getvalue())
+    sources.silent.clear()
+    node.processes["patroni"] = "postgres"
+    assert (await running).ok
+
+
+@pytest.mark.parametrize(
+    ("keys", "causes", "expected"),
+    [
+        ("", None, ["patroni-ended"]),
+        ("drill: true", None, []),
+        ("drill: true", ("patroni-ended",), []),
+        ("drill: true", ("etcd-ended",), ["patroni-ended"]),
+        ("drill: true\ndiagnoses: [patroni-ended]", None, ["patroni-ended"]),
+    ],
+)
+async def test_step_gets_the_doctors_diagnosis_without_what_its_lesson_causes(make, node, keys, causes, expected):
+    del node.processes["patroni"]
+    runner = make(f"{START}\n{keys}", causes=causes)
+    assert [diagnosis.name for diagnosis in await runner.diagnose("start")] == expected
+
+
+@pytest.mark.parametrize("exercise", ["replicas-pgha3", "faults-3-repair"])
+async def test_exercise_hides_the_difference_until_its_last_hint(make, lab, exercise):
+    edit_patroni_yaml(lab, "pgha3", "pgha3:8008", "pgha3:8009")
+    runner = make()
+    runner.show_step(exercise)
+    assert not (await runner.diagnose_lab()).leads
+    assert (await runner.diagnose_lab(reveals=True)).leads
+    runner.progress.record(exercise).hints = len(runner.course.step(exercise).hints)
+    assert (await runner.diagnose_lab()).leads
+
+
+@pytest.mark.parametrize(("end", "differs"), [("start", False), ("", True)])
+async def test_change_that_the_lesson_asks_for_is_no_difference(make, lab, end, differs):
+    edit_patroni_yaml(lab, "pgha2", "INFO", "DEBUG")
+    runner = make(f"{START}\n  - yaml: {{path: {PATRONI_YAML}, values: {{log.level: DEBUG}}}}", end=end)
+    assert bool(await runner.diagnose("start")) is differs
+
+
+@pytest.mark.parametrize(
+    ("keys", "changed_at", "health", "is_saved"),
+    [
+        ("", 900, "healthy", True),
+        ("", 999.5, "healthy", False),
+        ("", 900, "degraded", False),
+        ("drill: true", 900, "healthy", False),
+    ],
+)
+async def test_file_becomes_the_reference_only_if_it_was_read_and_works(
+    make, lab, node, monkeypatch, keys, changed_at, health, is_saved
+):
+    monkeypatch.setattr(reference_update, "judge_health", lambda cluster: health)
+    edit_patroni_yaml(lab, "pgha2", "INFO", "DEBUG")
+    node.answers["/proc/uptime"] = f"100 2 1000 {changed_at}\n"
+    assert (await make(f"{START}\n{keys}").evaluate("start")).done
+    assert any(f"cat > {SAVED_PATHS['patroni']}" in command for command in node.ran) is is_saved
