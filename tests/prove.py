@@ -29,6 +29,7 @@ CORE = {
     "class": f"{LIVE}/test_class.py::test_participants_have_labs_of_their_own_and_get_handouts",
     "night": f"{LIVE}/test_nights.py::test_night_is_proven[password]",
     "drill": f"{LIVE}/test_drill.py::test_examples_pass_and_fail_as_the_manual_says",
+    "wrong lines": f"{LIVE}/test_wrong_lines.py::test_two_wrong_lines_are_named_and_corrected",
     "what if": f"{LIVE}/test_play.py::test_lost_orders_are_counted_and_the_old_leader_rejoins",
 }
 """The proofs of `.ci/run`: one for each thing that a user starts."""
