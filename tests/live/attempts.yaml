@@ -15,7 +15,11 @@ etcd-copy-correct:
   mistake: sed -i -e 's/^name.*/name:\ pgha4/' -e 's/192.168.50.10/192.168.50.13/g' /tmp/etcd.yaml
   names: must stay as they are
   solution: sed -i 's,pgha1=http://192.168.50.13,pgha1=http://192.168.50.10,' /tmp/etcd.yaml
-etcd-endpoints: {mistake: [":2379", ":2380"], names: port 2380}
+etcd-endpoints:
+  mistake: [":2379", ":2380"]
+  names: port 2380
+  undo: sed -i /ENDPOINTS/d ~/.profile
+  solution: echo 'export ENDPOINTS=pgha5:2379,pgha4:2379,pgha3:2379,pgha2:2379,192.168.50.10:2379' >> ~/.profile; . ~/.profile
 etcd-yaml-rest: {mistake: ssh pgha2 /etcdSetup.sh -y, names: NODELIST is not set}
 etcd-start-pgha1: {mistake: [etcd.yaml, etcd.yml], names: no such file or directory}
 etcd-start-pgha3:
@@ -27,13 +31,28 @@ etcd-status:
   mistake: etcdctl endpoint status
   names: has not printed
   solution: etcdctl --endpoints=$ENDPOINTS endpoint status -w table
+etcd-write:
+  mistake: etcdctl put colour blue; hostname
+  names: the value of a key
+  solution: |
+    etcdctl put colour green
+    etcdctl get colour
+etcd-no-quorum:
+  mistake: etcdctl endpoint status
+  names: has not printed
+  solution: etcdctl put colour red; etcdctl get colour --consistency=s; etcdctl endpoint status
 etcd-back:
   mistake: ssh pgha3 "nohup etcd --config-file /pgha/config/etcd.yaml > /var/log/etcd/etcd-standalone.log 2>&1 &"
   names: pgha4
   solution: for n in pgha4 pgha5; do ssh $n sudo systemctl start etcd; done
 patroni-roles-copy: {mistake: cp /createRoles.sh /pgha/, names: does not exist, undo: rm /pgha/createRoles.sh}
+patroni-empty: {mistake: rm /pgdata/17/data/*, names: is not empty, solution: rm -rf /pgdata/17/data/*}
 leader-start: {mistake: [patroni.yaml, patroni.yml], names: file name}
 leader-roles: {mistake: psql -c \du, names: syntax error}
+replicas-pgha2-empty:
+  mistake: ssh pgha2 "rmdir /pgdata/17/data"
+  names: still has the database
+  solution: ssh pgha2 "rm -r /pgdata/17/data; mkdir /pgdata/17/data"
 replicas-pgha2-config: {mistake: ssh pgha2 /patroniSetup.sh, names: createRoles.sh does not exist}
 replicas-pgha3:
   mistake: nohup patroni /pgha/config/patroni.yaml > /var/log/patroni/patroni.out 2>&1 &
@@ -43,13 +62,25 @@ replicas-pgha3:
     cp /createRoles.sh /pgha/config
     rm -r $PGDATA
     sudo systemctl start patroni
-hba-edit: {mistake: [host all bubba, host all buba], names: bubba}
-hba-reports:
-  mistake: [host all reports, host all all]
-  names: lets in other users
+hba-edit:
+  mistake: [host all bubba, host all buba]
+  names: bubba
   solution: |
-    patronictl show-config | sed '/ bubba /{p; s/bubba/reports/}' | sed '/ all all 192/d' | patronictl edit-config --replace - --force -q
+    patronictl show-config | sed '/ buba /d; / all postgres /{p; s/postgres/bubba/}' | patronictl edit-config --replace - --force -q
+hba-reports:
+  mistake: [reports 192.168.50.0/24, reports 0.0.0.0/0]
+  names: admits clients outside
+  solution: |
+    patronictl show-config | sed '/ reports /d; s/ bubba / bubba,reports /' | patronictl edit-config --replace - --force -q
 replication-create: {mistake: ["{{leader}}", "{{replica}}"], names: read-only transaction}
+replication-look-again:
+  mistake: ["{{replica}}", "{{leader}}"]
+  names: only a replica returns
+  solution: ssh pgha3 "psql -c 'select datname, pg_is_in_recovery() from pg_database'"
+replication-row:
+  mistake: psql foobar -c "create table notes (note text)"
+  names: no row in notes
+  solution: psql foobar -c "insert into notes values ('mine')"
 replication-prove:
   mistake: psql -h {{leader}} foobar -c "table notes"
   names: has not been asked
@@ -57,6 +88,7 @@ replication-prove:
     psql -h pgha2 foobar -c "table notes"
     ssh pgha3 "psql foobar -c 'select * from notes'"
 replication-refused: {mistake: ["{{replica}}", "{{leader}}"], names: in a read-only transaction}
+replication-senders: {mistake: patronictl list, names: has not printed}
 
 switchover-replicas:
   mistake: patronictl restart pgha_patroni_cluster {{replica}} --force

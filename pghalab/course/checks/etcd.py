@@ -23,6 +23,7 @@ from pghalab.course.checks.base import (
     describe_error,
     or_error,
 )
+from pghalab.course.checks.output import CONTROL
 from pghalab.course.checks.probe import is_conclusive
 from pghalab.course.events import CheckResult
 from pghalab.lab.types import LabError, Node
@@ -300,7 +301,26 @@ async def etcd_space(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[C
     ]
 
 
+_READ_VALUES = "etcdctl get '' --prefix --print-value-only --consistency=s --command-timeout=3s"
+
+
+async def etcd_read(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
+    """Check that the step's output has a value that etcd stores, under any key."""
+    printed = {line.strip() for line in CONTROL.sub("", ctx.output or "").splitlines()}
+
+    async def check_node(node: Node) -> tuple[bool, str]:
+        status, values = await ctx.probe.command(node, _READ_VALUES, user="postgres")
+        if status:
+            return False, f"etcd on {node.name} does not answer"
+        if any(value.strip() in printed for value in values.splitlines() if value.strip()):
+            return True, "the value was read"
+        return False, "no command has printed the value of a key yet"
+
+    return await ctx.per_node(params.get("on"), "a key is read from etcd", "a value that etcd stores", check_node)
+
+
 CHECKS = {
+    "etcd_read": CheckType(etcd_read, {"on": ON}),
     "etcd_space": CheckType(etcd_space, {"full": FLAG}),
     "etcd": CheckType(etcd, {"members": COUNT, "healthy": COUNT, "quorum": FLAG}),
     "etcd_member": CheckType(etcd_member, {"on": ON, "state": Param((str,), required=True, choices=tuple(_STATES))}),

@@ -10,6 +10,7 @@ from typing import Any
 
 from pghalab.cluster.data_dirs import PATRONI_MARKER
 from pghalab.course.checks.base import FLAG, ON, TEXT, TEXTS, VALUES, CheckContext, CheckType, Param
+from pghalab.course.checks.hba_rules import describe_rule_differences
 from pghalab.course.checks.node_files import parse_node_yaml
 from pghalab.course.checks.probe import LABELS, File
 from pghalab.course.events import NO_EXPECTATION, CheckResult
@@ -110,15 +111,20 @@ _CREATED = "/pgdata/.initialised"
 
 
 async def emptied(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
-    """Check that a data directory was deleted; Patroni may be filling a new one, or manage it by now."""
+    """Check that a data directory was deleted or emptied; Patroni may be filling a new one, or manage it by now."""
     file_path = str(params["path"])
     version = shlex.quote(f"{file_path.rstrip('/')}/PG_VERSION")
     # Patroni also takes over a database that it finds, so its presence does not prove a deletion.
     is_original = f"if [ -e {version} ] && [ {version} -ot {_CREATED} ]; then echo original; fi"
 
     async def check_node(node: Node) -> tuple[bool, str]:
-        if await ctx.probe.file(node, file_path) is None:
+        directory = await ctx.probe.file(node, file_path)
+        if directory is None:
             return True, f"{file_path} does not exist"
+        if directory.type == "directory" and directory.entries == 0:
+            if directory.owner != "postgres":
+                return False, f"{file_path} belongs to {directory.owner}, so Patroni cannot fill it"
+            return True, f"{file_path} is empty"
         if await ctx.probe.read(node, is_original):
             return False, f"{file_path} still has the database with which {node.name} was created"
         if await ctx.probe.file(node, f"{file_path.rstrip('/')}/{PATRONI_MARKER}") is not None:
@@ -127,9 +133,9 @@ async def emptied(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
         # With an option such as `--validate-config`, it only reads a file.
         if any(process.name == "patroni" and " --" not in process.line for process in processes):
             return True, f"Patroni is filling {file_path}"
-        return False, f"{file_path} exists"
+        return False, f"{file_path} is not empty"
 
-    return await ctx.per_node(params.get("on"), f"{file_path} was deleted", "does not exist", check_node)
+    return await ctx.per_node(params.get("on"), f"{file_path} was deleted", "deleted or empty", check_node)
 
 
 def _describe_expected(params: Mapping[str, Any]) -> str:
@@ -223,7 +229,7 @@ _ABSENT = object()
 def describe_value_differences(data: Any, values: Mapping[str, Any], *, more: bool = False) -> str:
     """Return how data differs from the expected values (keys are dotted paths), or an empty string.
 
-    With `more`, a list may have other entries around the expected ones.
+    With `more`, a list may have other entries around the expected ones, and `pg_hba` is compared by its effect.
     """
     differences: list[str] = []
     for key, expected in values.items():
@@ -231,6 +237,10 @@ def describe_value_differences(data: Any, values: Mapping[str, Any], *, more: bo
         if value is _ABSENT:
             if not _equals(None, expected):
                 differences.append(f"{key} is not set")
+            continue
+        if more and key.endswith("pg_hba") and isinstance(value, list) and _is_text_list(expected):
+            if difference := describe_rule_differences(value, expected):
+                differences.append(f"{key} {difference}")
             continue
         matches = _includes(value, expected) if more else _equals(value, expected)
         if matches:
@@ -240,6 +250,10 @@ def describe_value_differences(data: Any, values: Mapping[str, Any], *, more: bo
         else:
             differences.append(f"{key} is {format_value(value)}")
     return ", ".join(differences)
+
+
+def _is_text_list(value: Any) -> bool:
+    return isinstance(value, list) and all(isinstance(item, str) for item in value)
 
 
 def _describe_lists(values: list[Any], expected: list[Any], more: bool) -> str:

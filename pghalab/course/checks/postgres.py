@@ -11,6 +11,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from pghalab.course.checks.base import COUNT, FLAG, ON, TEXT, TEXTS, CheckContext, CheckType, Param
+from pghalab.course.checks.hba_rules import admits_outsiders, expand_rules, to_cidr
+from pghalab.course.checks.hba_rules import normalise_rule as normalise_rule
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
 from pghalab.course.events import CheckResult
 from pghalab.lab.types import Lab, LabError, Node
@@ -51,28 +53,11 @@ async def setting(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     return await ctx.per_node(params.get("on", "data"), f"setting {name}", value or "empty", check_node)
 
 
-def normalise_rule(text: str) -> str:
-    """Return a pg_hba line in the form `type database user address/bits method`."""
-    fields = text.split()
-    if len(fields) == 6:
-        fields = [*fields[:3], _to_cidr(fields[3], fields[4]), fields[5]]
-    elif len(fields) == 5:
-        fields[3] = _to_cidr(fields[3], None)
-    return " ".join(fields)
-
-
-def _to_cidr(address: str, netmask: str | None) -> str:
-    try:
-        return str(ipaddress.ip_network(f"{address}/{netmask}" if netmask else address, strict=False))
-    except ValueError:
-        return address
-
-
 def _format_rule(row: Sequence[Any]) -> str:
     kind, databases, users, address, netmask, method = row[:6]
     fields = [str(kind), ",".join(databases or ()), ",".join(users or ())]
     if address:
-        fields.append(_to_cidr(str(address), _format_netmask(netmask)))
+        fields.append(to_cidr(str(address), _format_netmask(netmask)))
     return " ".join([*fields, str(method)])
 
 
@@ -89,25 +74,33 @@ def _format_netmask(netmask: Any) -> str | None:
 async def hba(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
     """Check that all rules are valid, that those in `has` exist, and that none uses a method in `without`.
 
-    With `managed`, all rules must come from the dynamic configuration.
+    With `managed`, all rules must come from the dynamic configuration. With `only_from`, no rule may admit clients
+    outside that network.
     """
-    required = [normalise_rule(str(line)) for line in params.get("has", [])]
+    required = expand_rules(params.get("has", []))
+    network = str(params.get("only_from", ""))
     forbidden = [str(method) for method in params.get("without", [])]
     section = (await ctx.probe.config()).get("postgresql") if params.get("managed") else None
-    managed = {normalise_rule(str(line)) for line in (section or {}).get("pg_hba") or ()}
+    managed = set(expand_rules((section or {}).get("pg_hba") or ()))
 
     async def check_node(node: Node) -> tuple[bool, str]:
         rows = await ctx.probe.query(node, _RULES_QUERY)
         invalid = [f"line {row[7]}: {row[6]}" for row in rows if row[6]]
-        rules = {_format_rule(row) for row in rows if not row[6]}
+        rules = set(expand_rules(_format_rule(row) for row in rows if not row[6]))
         missing = [line for line in required if line not in rules]
         problems = invalid + [f"`{line}` is missing" for line in missing]
         if section is not None:
             problems += [f"`{line}` is not in the dynamic configuration" for line in sorted(rules - managed)]
         problems += [f"line {row[7]} uses {row[5]}" for row in rows if not row[6] and row[5] in forbidden]
+        if network:
+            # A rule in the dynamic configuration may reach the file between this check and that of a login.
+            too_wide = [rule for rule in rules | managed if admits_outsiders(rule, network, ctx.probe.lab.nodes)]
+            problems += [f"`{rule}` admits clients outside {network}" for rule in sorted(too_wide)]
         return not problems, "; ".join(problems) or f"{len(rules)} valid rules"
 
     conditions = [f"`{line}`" for line in required] + [f"no rule that uses {method}" for method in forbidden]
+    if network:
+        conditions.append(f"valid rules, only for {network}")
     return await ctx.per_node(
         params.get("on", "data"), "pg_hba", ", ".join(conditions) or "only valid rules", check_node
     )
@@ -323,7 +316,7 @@ async def wal_kept(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Che
 
 CHECKS = {
     "setting": CheckType(setting, {"on": ON, "name": TEXT, "value": Param((str, int, float, bool), required=True)}),
-    "hba": CheckType(hba, {"on": ON, "has": TEXTS, "without": TEXTS, "managed": FLAG}),
+    "hba": CheckType(hba, {"on": ON, "has": TEXTS, "without": TEXTS, "managed": FLAG, "only_from": Param((str,))}),
     "login": CheckType(
         login,
         {

@@ -56,7 +56,11 @@ def steps(course):
 def command_lines(course):
     text = "\n".join(step.kind.target.command for step in steps(course))
     text = text.replace("{{leader}}", "pgha1").replace("{{replica}}", "pgha2")
-    return {part.strip() for line in text.splitlines() for part in (line, line.split(" <<")[0])}
+    return {
+        part.strip()
+        for line in text.splitlines()
+        for part in (line, re.split(' <<| -c "select pg_is_in_recovery', line)[0])
+    }
 
 
 def test_lessons_are_complete_and_in_order(course):

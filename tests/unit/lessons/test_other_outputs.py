@@ -1,4 +1,4 @@
-"""The output checks of the later lessons accept other commands that answer the step, and refuse those that do not."""
+"""The output checks of the lessons accept other commands that answer the step, and refuse those that do not."""
 
 import pytest
 
@@ -18,6 +18,11 @@ ENDED = " application_name | pg_terminate_backend\n------------------+----------
 THIRD_ROW = ENDED + " pgha2 | t\n       | f\n(3 rows)\n\nWARNING:  PID 2363 is not a PostgreSQL backend process"
 
 RIGHT = [
+    ("etcd-write", "OK\ncolour\nblue"),
+    ("replication-look", "postgres|t\ntemplate0|t"),
+    ("replication-look-again", " foobar | UTF8\n template0 | UTF8\n in_hot_standby\n----\n on"),
+    ("replication-senders", "replicator|pgha2|streaming\nreplicator|pgha3|streaming"),
+    ("failover-list", 'pgha2\n[{"Member": "pgha2", "Role": "Leader", "State": "running"}]'),
     ("answers-reconnect", THIRD_ROW),
     ("inherited-list", '[{"Cluster": "billing", "Role": "Leader"}, {"Tags": {"nofailover": true}}]'),
     ("inherited-watchdog", "ls: cannot access '/dev/watchdog*': No such file or directory"),
@@ -47,6 +52,12 @@ RIGHT = [
     ("app-sockets", SOCKET + "postgresql timer:(on,51sec,8)"),
 ]
 WRONG = [
+    ("etcd-write", "OK\n"),
+    ("leader-roles", "    - host all bubba 192.168.50.0/24 md5\n  username: postgres\n  username: replicator"),
+    ("hba-rules-before", "    - host all bubba,replicator 192.168.50.0/24 md5"),
+    ("replication-look", " postgres\n template0\n pg_is_in_recovery\n----\n f"),
+    ("replication-look-again", " 5 | postgres | f | t\n 6 | foobar | f | t\n 4 | template0 | t | f"),
+    ("replication-senders", MEMBERS + "| pgha3  | pgha3 | Replica | streaming |  2 |"),
     ("answers-reconnect", ENDED + "(1 row)"),
     ("inherited-watchdog", "watchdog:\n  device: /dev/watchdog"),
     ("sites-compare", "f|719\nt|2073"),

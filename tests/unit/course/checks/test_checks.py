@@ -167,14 +167,14 @@ async def test_emptied_accepts_directory_that_patroni_is_filling(lab, sources):
     wanted = {"on": ["pgha1"], "path": "/data"}
     assert failed(await look(lab, sources, "emptied", wanted)) == ""
     node.answers["p=/data\n"] = "directory|postgres|700\n9\n"
-    assert failed(await look(lab, sources, "emptied", wanted)) == "/data exists"
+    assert failed(await look(lab, sources, "emptied", wanted)) == "/data is not empty"
     node.processes["patroni"] = "postgres"
     (seen,) = await look(lab, sources, "emptied", wanted)
     assert (seen.ok, seen.saw) == (True, "Patroni is filling /data")
     node.lines["patroni"] = (
         "/opt/patroni/bin/python3 /usr/local/bin/patroni --validate-config /pgha/config/patroni.yaml"
     )
-    assert failed(await look(lab, sources, "emptied", wanted)) == "/data exists"
+    assert failed(await look(lab, sources, "emptied", wanted)) == "/data is not empty"
     node.answers["p=/data/patroni.dynamic.json\n"] = "regular file|postgres|600\n0\n{}"
     (seen,) = await look(lab, sources, "emptied", wanted)
     assert (seen.ok, seen.saw) == (True, "Patroni manages /data")
@@ -361,7 +361,7 @@ async def test_config(lab, sources):
     for wanted, said in (
         (rules, ""),
         (rules[::2], ""),
-        (rules[::-1], "postgresql.pg_hba has another order or duplicates"),
+        (rules[::-1], ""),
         ([rules[0], "host all all all md5"], "postgresql.pg_hba lacks `host all all all md5`"),
     ):
         assert failed(await look(lab, sources, "config", values={"postgresql.pg_hba": wanted})) == said
@@ -678,3 +678,21 @@ async def test_etcd_key_is_unknown_while_a_member_is_silent(lab, sources):
     lab.nodes["pgha2"].link = "down"
     (result,) = await look(lab, sources, "etcd_key", key="/a/b", equals="c")
     assert not result.ok and not result.known and "pgha2" in result.saw
+
+
+@pytest.mark.parametrize(
+    ("owner", "problem"), [("postgres", ""), ("root", "/data belongs to root, so Patroni cannot fill it")]
+)
+async def test_emptied_accepts_an_empty_directory_of_postgres(lab, sources, owner, problem):
+    lab.nodes["pgha1"].answers["p=/data\n"] = f"directory|{owner}|700\n0\n"
+    assert failed(await look(lab, sources, "emptied", on=["pgha1"], path="/data")) == problem
+
+
+@pytest.mark.parametrize(
+    ("printed", "passes"),
+    [("OK\ncolour\nblue\n", True), ("OK\r\nblue\r\n", True), ("OK\n\nred\n", False), (None, False)],
+)
+async def test_etcd_read_accepts_any_stored_value(lab, sources, printed, passes):
+    lab.nodes["pgha1"].answers["etcdctl get"] = "3 of 5\n\nblue\n"
+    (result,) = await look(lab, sources, "etcd_read", on=["pgha1"], output=printed)
+    assert result.ok is passes

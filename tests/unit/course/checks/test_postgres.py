@@ -184,3 +184,12 @@ async def test_only_the_named_nodes_accept_writes(lab, sources):
     assert failed(await look(lab, sources, "writes", on=[])) == "pgha1 accepts writes"
     assert failed(await look(lab, sources, "writes", on=["pgha1", "pgha2"])) == "pgha2 is read-only"
     assert "PostgreSQL is not running" in failed(await look(lab, sources, "writes", on=["pgha1", "pgha5"]))
+
+
+async def test_hba_reports_a_wide_rule_before_it_reaches_the_file(lab, sources):
+    cluster_of_three(lab, sources)
+    sources.rows[("pgha1", "pg_hba_file_rules")] = [("host", ["all"], ["a", "b"], "samenet", None, "md5", None, 1)]
+    rules = ["host all a,b samenet md5", "host all c 0.0.0.0/0 md5"]
+    sources.dcs["config"] = json.dumps({"postgresql": {"pg_hba": rules}})
+    results = await look(lab, sources, "hba", on=["pgha1"], managed=True, only_from="10.0.0.0/24")
+    assert failed(results) == "`host all c 0.0.0.0/0 md5` admits clients outside 10.0.0.0/24"
