@@ -55,10 +55,12 @@ replicas-pgha2-empty:
   solution: ssh pgha2 "rm -r /pgdata/17/data; mkdir /pgdata/17/data"
 replicas-pgha2-config: {mistake: ssh pgha2 /patroniSetup.sh, names: createRoles.sh does not exist}
 replicas-pgha3:
-  mistake: nohup patroni /pgha/config/patroni.yaml > /var/log/patroni/patroni.out 2>&1 &
-  names: patroni.yaml does not exist
+  mistake: |
+    scp pgha1:/pgha/config/patroni.yaml /pgha/config/
+    sed -i '/^name/s/pgha1/pgha3/; /8008/s/pgha1/pgha3/' /pgha/config/patroni.yaml
+  names: Not every line
   solution: |
-    /patroniSetup.sh
+    sed -i 's/pgha1:5432/pgha3:5432/' /pgha/config/patroni.yaml
     cp /createRoles.sh /pgha/config
     rm -r $PGDATA
     sudo systemctl start patroni

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import json
 from collections.abc import Mapping, Sequence
 from typing import Any
+from urllib.parse import urlsplit
 
 from pghalab.cluster.patroni import compute_replay_lag, get_role, get_state
 from pghalab.course.checks.base import (
@@ -28,7 +30,7 @@ from pghalab.text import format_count, join_words
 async def patroni(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
     """Check the role and state that each node's REST API reports; a streaming replica counts as running too.
 
-    The role `member` matches a leader and a streaming replica.
+    The role `member` matches a leader and a streaming replica, unless it publishes the address of another node.
     """
     expected_role = params.get("role")
     expected_state = params.get("state")
@@ -39,6 +41,8 @@ async def patroni(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
         if expected_role == "member":
             healthy_state = "running" if get_role(status) == "leader" else "streaming"
             has_role = get_state(status) == healthy_state
+            if has_role and (problem := await _describe_copied_address(ctx, [node])):
+                return False, problem
         else:
             has_role = expected_role is None or get_role(status) == expected_role
         return has_role and (expected_state is None or expected_state in states), _describe_member(node.name, status)
@@ -51,6 +55,30 @@ async def patroni(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
 
 def _describe_member(name: str, status: Mapping[str, Any]) -> str:
     return f"{name} is {get_role(status)}, {get_state(status)}"
+
+
+async def _describe_copied_address(ctx: CheckContext, nodes: Sequence[Node]) -> str:
+    """Return which member publishes another node's address in etcd; empty if none does, or etcd does not answer.
+
+    Such a member streams like any other, but cannot be followed when it leads.
+    """
+    keys = await or_error(ctx.probe.dcs())
+    if isinstance(keys, LabError):
+        return ""
+    for node in nodes:
+        hosts = _list_published_hosts(keys.get(f"members/{node.name}", "{}"))
+        for other in ctx.probe.data_nodes():
+            if other.name != node.name and hosts & {other.name, other.address}:
+                return f"Patroni on {node.name} was started with an address of {other.name}"
+    return ""
+
+
+def _list_published_hosts(member_key: str) -> set[str | None]:
+    try:
+        member = json.loads(member_key)
+        return {urlsplit(member.get(name, "")).hostname for name in ("api_url", "conn_url")}
+    except (ValueError, AttributeError):
+        return set()
 
 
 async def cluster(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
@@ -74,6 +102,9 @@ async def cluster(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
     if len(timelines) > 1:
         finding += f"; {_describe_timelines({name: answering[name] for name in (*leaders, *replicas)})}"
     ok = len(leaders) == 1 and len(replicas) == streaming and len(timelines) == 1
+    if ok and (problem := await _describe_copied_address(ctx, nodes)):
+        ok = False
+        finding = problem
     expected = f"one leader, {format_count(streaming, 'streaming replica')}, one timeline"
     conclusive = all_checked or len(leaders) > 1 or len(timelines) > 1
     results = [CheckResult("the cluster is replicating", ok, finding, expected, known=conclusive)]

@@ -118,8 +118,8 @@ def test_deleting_data_needs_a_guard(course):
             assert [check.params.get("name") or check.params["path"] for check in checks] == [
                 "/pgdata/17/data/patroni.dynamic.json",
                 "postgres",
-                "patroni",
             ]
+            assert command.startswith("killall -qw patroni\n")
         elif not step.guard:
             # The last step of a lesson may delete what that lesson created, on the nodes outside the lab's cluster.
             assert step is course.lesson_of(step.id).steps[-1], step.id
@@ -134,6 +134,14 @@ def test_tutorial_deletes_only_an_unused_data_directory(course, step_id):
     marks = [check for check in step.guard if check.params.get("path", "").endswith("/patroni.dynamic.json")]
     assert marks and all(check.params["absent"] for check in marks)
     assert step.checks[0].name == "emptied", "must hold while the data is being made"
+
+
+def test_lines_of_pgha3_are_checked_but_not_given_away(course):
+    step = course.step("replicas-pgha3")
+    (check,) = (check for check in step.checks if "name" in check.params.get("values", ()))
+    assert set(check.params["values"]) == {"name", "restapi.connect_address", "postgresql.connect_address"}
+    assert check.otherwise
+    assert not re.search("name|address", " ".join([step.prose, check.goal, check.otherwise, *step.hints[:2]]))
 
 
 def test_etcd_member_is_deleted_only_if_its_neighbours_run(course):
@@ -155,6 +163,8 @@ def test_services_are_not_started_twice(course):
         command = step.kind.target.command
         if step.kind.stage_work:
             assert command.count("nohup") == len(looks_first.findall(command)), step.id
+            continue
+        if command.startswith("killall -qw patroni\n"):
             continue
         stopped = {"name": "etcd" if "nohup etcd" in command else "patroni", "running": False}
         checks = [condition.check for condition in step.only_if if condition.words in ("", "nohup")]

@@ -696,3 +696,20 @@ async def test_etcd_read_accepts_any_stored_value(lab, sources, printed, passes)
     lab.nodes["pgha1"].answers["etcdctl get"] = "3 of 5\n\nblue\n"
     (result,) = await look(lab, sources, "etcd_read", on=["pgha1"], output=printed)
     assert result.ok is passes
+
+
+@pytest.mark.parametrize(
+    ("member", "problem"),
+    [
+        ('{"conn_url": "postgres://pgha1:5432/postgres"}', "Patroni on pgha3 was started with an address of pgha1"),
+        ('{"api_url": "http://pgha2:8008/patroni"}', "Patroni on pgha3 was started with an address of pgha2"),
+        ('{"api_url": "http://pgha3:8008/patroni"}', ""),
+        ("[]", ""),
+        ("not JSON", ""),
+    ],
+)
+async def test_member_must_not_publish_a_copied_address(lab, sources, member, problem):
+    cluster_of_three(lab, sources)
+    sources.dcs["members/pgha3"] = member
+    assert failed(await look(lab, sources, "cluster")) == problem
+    assert failed(await look(lab, sources, "patroni", role="member")) == problem
