@@ -58,6 +58,7 @@ async def test_messages_are_real_and_their_answers_work(runner):
     reader = AnswerReader(runner)
     await reader.wait("pgha1", STREAMING)
     causes = (
+        fail_first_start,
         misconfigure_programs,
         choose_ttl,
         break_archive,
@@ -86,6 +87,26 @@ def check_messages(reader):
     with closing(CourseSearch(COURSE)) as search:
         for message, line in lines.items():
             assert any(message in known.answer.messages for known in search.search(line).messages), line
+
+
+async def fail_first_start(reader):
+    """pgha4 tries to create a cluster of its own, each time with one wrong line."""
+    own_cluster = f"/^log:/,/^$/d; s/^scope: .*/scope: first/; s,{DATA},/tmp/first,; /2379/!s/pgha1/pgha4/"
+    mistakes = (
+        "s/data_dir/data-dir/",
+        "/listen: .*5432/d",
+        "s/  data_dir/ data_dir/",
+        "s/data_dir:/data_dir/",
+        "s/pgsql-17/pgsql-16/",
+        "/bubba/s,/24,,",
+    )
+    for mistake in mistakes:
+        await reader.run("pgha4", f"ssh pgha1 cat {PATRONI_FILE} | sed '{own_cluster}; {mistake}' > /tmp/first.yaml")
+        await reader.keep("pgha4", "timeout 60 patroni /tmp/first.yaml")
+    await reader.keep("pgha4", "cat /tmp/first.failed/log/*")
+    node = reader.runner.lab.nodes[reader.runner.names.adapt_text("pgha4")]
+    as_root = await node.run("/usr/pgsql-17/bin/initdb /tmp/first", user="root", timeout=60)
+    reader.printed += as_root.stderr
 
 
 async def misconfigure_programs(reader):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 from typing import Final
 
@@ -17,6 +18,8 @@ MAX_UNKNOWN_WORDS: Final = 3
 MAX_TEXT_CHARACTERS: Final = 1_000_000
 MAX_QUOTED_CHARACTERS: Final = 300
 CUT_NOTE: Final = f"Only the first {MAX_TEXT_CHARACTERS:,} characters were read. For the end of a log, use `tail`."
+_LOG_SYNTAX: Final = re.compile(r'[\n\r:="\[{]')
+"""Characters that pasted lines have, and a question does not."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,9 +75,13 @@ class CourseSearch:
         named = self._find_named(text)
         exact = [named] if named else [message.answer for message in messages]
         terms = list_terms("\n".join(lines.unknown) or text, self._course.definition.synonyms)
-        closest = self._answers.rank(terms)
-        if lines.normal and not lines.has_unknown_alarm:
-            closest.insert(0, lines.normal[0].answer)
+        is_pasted = is_cut or lines.has_unknown_alarm or bool(_LOG_SYNTAX.search(text.strip()))
+        # "This is normal" is a verdict, so it is a guess only for a question about that page.
+        closest = [
+            answer
+            for answer in self._answers.rank(terms)
+            if answer.severity != "normal" or (not is_pasted and self._answers.is_asked_for(answer, terms))
+        ]
         answers = tuple({answer.id: answer for answer in (*exact, *closest)}.values())
         answers = answers[: max(MAX_CLOSEST_ANSWERS, len(exact))]
         unknown_words = [
@@ -109,7 +116,7 @@ def quote_line(line: str) -> str:
 
 def _describe_unknown_lines(lines: Recognition) -> list[str]:
     """Return a sentence about the lines of a log that no answer explains, if they matter."""
-    if lines.faults and lines.has_unknown_alarm:
+    if lines.has_unknown_alarm:
         return [f"No answer explains this line: {quote_line(lines.unknown[0])}"]
     if lines.normal and lines.unknown and not lines.faults:
         return [f"Some lines are normal, but no answer explains this one: {quote_line(lines.unknown[0])}"]

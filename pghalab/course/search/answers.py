@@ -49,6 +49,14 @@ class AnswerIndex:
         """Return whether an answer has a word."""
         return bool(self._phrases.find(term.patterns) or self._texts.find(term.patterns))
 
+    def is_asked_for(self, answer: Answer, terms: Sequence[Term]) -> bool:
+        """Return whether most significant words of a query are in an answer's ways of asking, not in its messages."""
+        questions = (answer.question, *answer.also)
+        rows = {row for row, phrase in enumerate(self._phrase_texts) if phrase in questions}
+        significant = [term for term in terms if term.is_significant]
+        matching = [term for term in significant if not rows.isdisjoint(self._phrases.find(term.patterns))]
+        return 2 * len(matching) > len(significant)
+
     def rank(self, terms: Sequence[Term]) -> list[Answer]:
         """Return the answers that have a significant word of a query, the best one first.
 

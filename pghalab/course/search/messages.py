@@ -10,12 +10,14 @@ from typing import Final, NamedTuple
 
 from pghalab.course.answers.commands import GAP
 from pghalab.course.models import SEVERITIES, Answer
+from pghalab.course.search.tracebacks import reduce_tracebacks
 
 MAX_WRAPPED_LINES: Final = 4
 """A text with at most this many lines may be one message that a terminal has wrapped."""
 _WORD: Final = re.compile(r"\w+")
 _ALARM: Final = re.compile(
     r"""\b(?:PANIC|FATAL|CRITICAL|ERROR|WARNING|Traceback)\b|"level":"(?:warn|error|panic|fatal)\""""
+    r"|(?:Error|Exception|\berror): "
 )
 
 
@@ -35,18 +37,16 @@ class Recognition:
     normal: tuple[KnownMessage, ...]
     """The lines that a healthy cluster writes."""
     unknown: tuple[str, ...]
-    """The other lines, with errors and warnings first."""
-
-    @property
-    def has_unknown_alarm(self) -> bool:
-        """Whether an unknown line is an error or a warning."""
-        return bool(self.unknown and _ALARM.search(self.unknown[0]))
+    """The other lines: first the ends of tracebacks, the latest first, then errors and warnings."""
+    has_unknown_alarm: bool
+    """An unknown line is an error or a warning."""
 
 
 def recognize(answers: Sequence[Answer], text: str) -> Recognition:
     """Return the known and the unknown lines of a text."""
-    lines = {line.strip(): to_words(line) for line in text.splitlines() if _WORD.search(line)}
-    all_words = to_words(text)
+    log, errors = reduce_tracebacks(text)
+    lines = {line.strip(): to_words(line) for line in log if _WORD.search(line)}
+    all_words = to_words("\n".join(log))
     faults: dict[str, KnownMessage] = {}
     normal: dict[str, KnownMessage] = {}
     explained: set[str] = set()
@@ -64,8 +64,10 @@ def recognize(answers: Sequence[Answer], text: str) -> Recognition:
             faults.setdefault(answer.id, KnownMessage(answer, " ".join(lines)))
             explained.update(lines)
     unknown = [line for line in lines if line not in explained and line not in normal]
-    unknown.sort(key=lambda line: not _ALARM.search(line))
-    return Recognition(tuple(faults.values()), tuple(normal.values()), tuple(unknown))
+    error_numbers = {line: number for number, line in enumerate(errors, 1)}
+    unknown.sort(key=lambda line: (-error_numbers.get(line, 0), not _ALARM.search(line)))
+    has_alarm = any(line in error_numbers or _ALARM.search(line) for line in unknown[:1])
+    return Recognition(tuple(faults.values()), tuple(normal.values()), tuple(unknown), has_alarm)
 
 
 def _sort_messages(answers: Sequence[Answer]) -> list[tuple[Answer, str]]:

@@ -10,7 +10,7 @@ from pghalab.course.places import find_practice_lesson
 from pghalab.course.search import MAX_TEXT_CHARACTERS, CourseSearch
 from pghalab.course.search.steps import list_questions
 from tests.messages import RECORDING, find_lines, list_messages, read_outputs
-from tests.paths import DATA
+from tests.paths import DATA, RECORDINGS
 from tests.shipped import shipped_course
 
 NORMAL = "INFO: no action. I am (db2), a secondary, and following a leader (db1)"
@@ -173,7 +173,60 @@ def test_gap_of_a_message_does_not_span_a_log(index):
     ids=["error", "error in the same line", "other line", "cut"],
 )
 def test_log_is_not_called_normal_unless_each_line_is(index, text):
-    assert not index.search(text).is_exact
+    results = index.search(text)
+    assert not results.is_exact
+    assert "normal-log" not in [answer.id for answer in results.answers]
+
+
+def read_journal(name):
+    """Return the output of `journalctl -u patroni` after a failed first start in the lab."""
+    return (RECORDINGS / "first-starts" / f"{name}.txt").read_text(encoding="utf-8")
+
+
+@pytest.mark.parametrize(
+    ("journal", "name", "error"),
+    [
+        ("data-dir", "first-start", "KeyError: 'data_dir'"),
+        ("bin-dir", "first-start", "/usr/pgsql-16/bin/initdb"),
+        ("root", "first-start", "cannot be run as root"),
+        ("ip-mask", "first-start", "PatroniFatalException: Failed to bootstrap"),
+        ("yaml", "first-start", "ParserError"),
+        ("v2", "etcd-v2", "/v2"),
+    ],
+)
+def test_failed_first_start_is_known_by_its_journal_and_by_its_end(index, journal, name, error):
+    text = read_journal(journal)
+    first = index.search(text).messages[0]
+    assert first.answer.id == name
+    assert error in first.line
+    end = "\n".join(text.splitlines()[-4:])
+    assert index.search(end).messages[0].answer.id == name
+
+
+@pytest.mark.parametrize("journal", ["data-dir", "bin-dir"])
+def test_explained_traceback_leaves_no_unknown_error(index, journal):
+    assert index.search(read_journal(journal)).notes == ()
+
+
+@pytest.mark.parametrize("prefix", ["", "Mar 04 11:22:07 db1 patroni[2204]: "])
+@pytest.mark.parametrize(("error", "count"), [("KeyError: 'x'", 99), ("KeyError: 'x'", 2), ("etcd.Unheard: of", 4)])
+def test_last_line_of_an_unknown_traceback_is_quoted(index, prefix, error, count):
+    lines = [*read_journal("data-dir").splitlines()[:-1], error]
+    results = index.search("\n".join(prefix + line for line in lines[-count:]))
+    assert results.notes == (f"No answer explains this line: {prefix}{error}",)
+    assert "normal-log" not in [answer.id for answer in results.answers]
+
+
+def test_traceback_without_its_end_is_not_normal(index):
+    assert not index.search(f"{NORMAL}\nTraceback (most recent call last):\n{NORMAL}").is_exact
+
+
+@pytest.mark.parametrize(
+    ("query", "is_offered"),
+    [("is this log line normal?", True), ("could not locate a valid checkpoint record", False), ("LOG: line 3", False)],
+)
+def test_normal_lines_are_a_guess_only_for_a_question_about_them(index, query, is_offered):
+    assert ("normal-log" in [answer.id for answer in index.search(query).answers]) is is_offered
 
 
 def test_unknown_error_is_quoted_beside_a_known_one(index):
