@@ -50,9 +50,9 @@ patroni-empty: {mistake: rm /pgdata/17/data/*, names: is not empty, solution: rm
 leader-start: {mistake: [patroni.yaml, patroni.yml], names: file name}
 leader-roles: {mistake: psql -c \du, names: syntax error}
 replicas-pgha2-empty:
-  mistake: ssh pgha2 "rmdir /pgdata/17/data"
-  names: still has the database
-  solution: ssh pgha2 "rm -r /pgdata/17/data; mkdir /pgdata/17/data"
+  mistake: ssh pgha2 "rm -r /pgdata/17/data; mkdir /pgdata/17/data"
+  names: PostgreSQL needs 700
+  solution: ssh pgha2 "chmod 700 /pgdata/17/data"
 replicas-pgha2-config: {mistake: ssh pgha2 /patroniSetup.sh, names: createRoles.sh does not exist}
 replicas-pgha3:
   mistake: |

@@ -124,6 +124,9 @@ async def emptied(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
         if directory.type == "directory" and directory.entries == 0:
             if directory.owner != "postgres":
                 return False, f"{file_path} belongs to {directory.owner}, so Patroni cannot fill it"
+            # Unlike initdb, pg_basebackup keeps the mode of an existing directory.
+            if directory.mode[-3:] not in ("700", "750"):
+                return False, f"{file_path} has mode {directory.mode}, but PostgreSQL needs 700"
             return True, f"{file_path} is empty"
         if await ctx.probe.read(node, is_original):
             return False, f"{file_path} still has the database with which {node.name} was created"

@@ -681,10 +681,15 @@ async def test_etcd_key_is_unknown_while_a_member_is_silent(lab, sources):
 
 
 @pytest.mark.parametrize(
-    ("owner", "problem"), [("postgres", ""), ("root", "/data belongs to root, so Patroni cannot fill it")]
+    ("access", "problem"),
+    [
+        ("postgres|700", ""),
+        ("postgres|755", "/data has mode 755, but PostgreSQL needs 700"),
+        ("root|700", "/data belongs to root, so Patroni cannot fill it"),
+    ],
 )
-async def test_emptied_accepts_an_empty_directory_of_postgres(lab, sources, owner, problem):
-    lab.nodes["pgha1"].answers["p=/data\n"] = f"directory|{owner}|700\n0\n"
+async def test_emptied_accepts_an_empty_directory_of_postgres(lab, sources, access, problem):
+    lab.nodes["pgha1"].answers["p=/data\n"] = f"directory|{access}\n0\n"
     assert failed(await look(lab, sources, "emptied", on=["pgha1"], path="/data")) == problem
 
 
