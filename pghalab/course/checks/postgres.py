@@ -100,7 +100,7 @@ async def hba(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRes
 
     conditions = [f"`{line}`" for line in required] + [f"no rule that uses {method}" for method in forbidden]
     if network:
-        conditions.append(f"valid rules, only for {network}")
+        conditions.append(f"only clients in {network}")
     return await ctx.per_node(
         params.get("on", "data"), "pg_hba", ", ".join(conditions) or "only valid rules", check_node
     )

@@ -381,7 +381,7 @@ def test_missing_replica_is_named_if_any_node_fits():
 
 
 def test_psql_table_has_empty_cells_and_title():
-    databases = parse_lines(STEPS["replication-look-again"].expect.split("\n"))
+    databases = parse_lines(STEPS["replication-look-again"].expect.partition("\n\n pg_is")[0].split("\n"))
     roles = STEPS["leader-roles"].expect
     assert [line.cells[0] for line in databases if line.cells] == ["", "postgres", "foobar", "template1", "template0"]
     assert beside(roles, substitute(roles, {"      List of roles": "List of roles"})).fits
