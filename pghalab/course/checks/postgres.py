@@ -12,7 +12,6 @@ from typing import Any
 
 from pghalab.course.checks.base import COUNT, FLAG, ON, TEXT, TEXTS, CheckContext, CheckType, Param
 from pghalab.course.checks.hba_rules import admits_outsiders, expand_rules, to_cidr
-from pghalab.course.checks.hba_rules import normalise_rule as normalise_rule
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
 from pghalab.course.events import CheckResult
 from pghalab.lab.types import Lab, LabError, Node

@@ -83,6 +83,9 @@ async def _repair_patroni(probe: ClusterProbe, file: ConfigFile, differences: Se
         if any(member.data != "empty" for member in others):
             reason = "This server may have rows that the others lack. To save them first,"
             return _describe(file, reason, "pg_dumpall -f /pgha/saved.sql", start)
+    if runs and _concern(differences, [("restapi", "connect_address")]):
+        reason = "Patroni refuses to start while its old address in etcd answers. To remove that address,"
+        return _describe_while_stopped(file, reason, f"etcdctl del {PREFIX}members/{name}")
     if not runs and decide_start_order(situation, name).verdict in ("first", "refuse"):
         return complete_commands(
             "Then press `B` in the console, or run `pghalab goto` with the number of your lesson. "

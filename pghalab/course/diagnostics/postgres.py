@@ -11,7 +11,8 @@ from typing import Any
 
 from pghalab.cluster.postgres import ARCHIVING, find_archive_problem
 from pghalab.cluster.writers import find_writer_node
-from pghalab.course.checks.postgres import find_unused_slot, normalise_rule
+from pghalab.course.checks.hba_rules import normalise_rule
+from pghalab.course.checks.postgres import find_unused_slot
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.server_log import SERVER_LOGS, find_fatal_error
 from pghalab.course.diagnostics.base import (

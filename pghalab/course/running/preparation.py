@@ -6,12 +6,14 @@ import asyncio
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from typing import Final
 
+from pghalab.course.config_files.reference import PATRONI_YAML
 from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.events import CheckResult, explain
 from pghalab.course.models import ClusterCondition, Course, Lesson, Step
 from pghalab.course.progress.lesson_progress import can_continue, list_needed_steps
+from pghalab.course.running.intended_changes import checks_file
 from pghalab.course.running.runner import Runner
-from pghalab.course.running.service_start import ServiceError, remove_incomplete_cluster
+from pghalab.course.running.service_start import ServiceError, remove_incomplete_cluster, undo_start
 from pghalab.course.running.slow_machine import watch_speed
 from pghalab.course.running.waiting import (
     REBUILT,
@@ -102,6 +104,12 @@ async def has_effect(runner: Runner, step: Step) -> bool:
 async def is_effect_gone(runner: Runner, step: Step) -> bool:
     """Return whether a check of a step fails, apart from its output. A node that does not answer proves nothing."""
     return any(result.verdict == "fails" for result in await _check_effect(runner, step))
+
+
+def _joins_with_own_file(step: Step) -> bool:
+    """Return whether a step of the tutorial lets the user write patroni.yaml and start Patroni with it."""
+    is_builtin_exercise = step.kind.exercise and get_course_id(step.id) == BUILTIN
+    return is_builtin_exercise and bool(step.kind.starts_patroni_on) and checks_file(step, PATRONI_YAML)
 
 
 def _needs_user(lack: UnmetCondition) -> bool:
@@ -346,4 +354,6 @@ class Preparation:
         may_skip = step.reads_output and not step.keeps and not is_staged
         if may_skip and await has_effect(self._runner, step):
             return True
+        if _joins_with_own_file(step) and await is_effect_gone(self._runner, step):
+            await undo_start(self._runner.evaluator, step, self._report)
         return await self._run(step, False)

@@ -15,6 +15,7 @@ from typing import Final
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.patroni import SCOPE
 from pghalab.course.checks.patroni_start_order import read_situation
+from pghalab.course.models import Step
 from pghalab.course.running.evaluator import CONNECT_TIMEOUT_SECONDS, StepEvaluator
 from pghalab.course.running.start_order_guard import (
     ANSWER_TIMEOUT_SECONDS,
@@ -47,6 +48,12 @@ if [ ! -e {PATRONI_MARKER_PATH} ] && ! pgrep -x 'patroni|postgres|initdb' > /dev
   grep -qs 'trying to bootstrap a new cluster' /var/log/patroni/patroni.log &&
   [ "$(etcdctl --command-timeout=5s get "$key" 2> /dev/null)" = "$key" ]; then
   rm -rf {PGDATA} && etcdctl --command-timeout=5s del "$key" > /dev/null && echo "removed an incomplete database"
+fi"""
+# Patroni refuses to start while the address in its member key answers, which may be that of another server.
+_STOP_REPLICA: Final = f"""leader=$(etcdctl --command-timeout=5s get --print-value-only /pgha/{SCOPE}/leader)
+if [ -n "$leader" ] && [ "$leader" != "$HOSTNAME" ] && ! curl -sf -m 2 localhost:8008/primary > /dev/null; then
+  killall -qw patroni && echo "stopped Patroni, which may have read an unfinished patroni.yaml"
+  etcdctl --command-timeout=5s del /pgha/{SCOPE}/members/$HOSTNAME > /dev/null
 fi"""
 _SERVER_QUERY: Final = "select system_identifier::text, pg_is_in_recovery() from pg_control_system()"
 
@@ -130,6 +137,12 @@ async def remove_incomplete_cluster(evaluator: StepEvaluator, report: Report) ->
     for line in removed:
         report(line)
     return any(line.endswith("incomplete database") for line in removed)
+
+
+async def undo_start(evaluator: StepEvaluator, step: Step, report: Report) -> None:
+    """Stop the replicas that the user has started for a step, so that it can start them with a new file."""
+    names = [evaluator.names.adapt_text(name) for name in step.kind.starts_patroni_on]
+    await _run_on_all([node for node in evaluator.lab.nodes.values() if node.name in names], _STOP_REPLICA, report)
 
 
 async def _start_nodes(evaluator: StepEvaluator, report: Report) -> bool:

@@ -118,8 +118,8 @@ def test_deleting_data_needs_a_guard(course):
             assert [check.params.get("name") or check.params["path"] for check in checks] == [
                 "/pgdata/17/data/patroni.dynamic.json",
                 "postgres",
+                "patroni",
             ]
-            assert command.startswith("killall -qw patroni\n")
         elif not step.guard:
             # The last step of a lesson may delete what that lesson created, on the nodes outside the lab's cluster.
             assert step is course.lesson_of(step.id).steps[-1], step.id
@@ -163,8 +163,6 @@ def test_services_are_not_started_twice(course):
         command = step.kind.target.command
         if step.kind.stage_work:
             assert command.count("nohup") == len(looks_first.findall(command)), step.id
-            continue
-        if command.startswith("killall -qw patroni\n"):
             continue
         stopped = {"name": "etcd" if "nohup etcd" in command else "patroni", "running": False}
         checks = [condition.check for condition in step.only_if if condition.words in ("", "nohup")]

@@ -4,7 +4,7 @@ import pytest
 
 from pghalab.course.checks import evaluate
 from pghalab.course.checks.base import CheckContext
-from pghalab.course.checks.postgres import normalise_rule
+from pghalab.course.checks.hba_rules import normalise_rule
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.models import CheckSpec
 from tests.fake_lab.sources import cluster_of_three
