@@ -6,7 +6,6 @@ import json
 import math
 import re
 import shlex
-from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -36,6 +35,8 @@ _SAME_MOMENT_SECONDS = 3
 _RECENT_SECONDS = 25
 """Seconds in which Patroni runs its loop twice."""
 _MIN_REPEAT_SECONDS = 2
+_MIN_FLOOD_LINES = 10
+"""etcd can repeat an error so fast that the end of its log has less than a second."""
 _MAX_START_SECONDS = 60
 _MARK = "==> pghalab "
 _SERVER_LOGS = f"{SERVER_LOGS} {SERVER_LOGS.replace(PGDATA, f'{PGDATA}.failed')}"
@@ -194,17 +195,18 @@ def _list_tool_errors(logs: Sequence[Log]) -> list[str]:
 def _list_repeated_errors(log: Log) -> list[str]:
     """Return the errors that came again in the last seconds, with no quiet loop since. The most frequent is first."""
     timed = [(entry.at, entry) for entry in _parse_last_start(log.text) if entry.at is not None]
-    first_times: dict[str, float] = {}
-    repeats: Counter[str] = Counter()
+    times_by_error: dict[str, list[float]] = {}
     for at, entry in timed:
         if "no action." in entry.text:
-            first_times.clear()
-            repeats.clear()
+            times_by_error.clear()
         elif entry.level == "error" and timed[-1][0] - at + log.age <= _RECENT_SECONDS:
-            first_time = first_times.setdefault(entry.text, at)
-            if at - first_time >= _MIN_REPEAT_SECONDS:
-                repeats[entry.text] += 1
-    return sorted(repeats, key=lambda text: (-repeats[text], text))
+            times_by_error.setdefault(entry.text, []).append(at)
+    repeated = [
+        error
+        for error, times in times_by_error.items()
+        if times[-1] - times[0] >= _MIN_REPEAT_SECONDS or len(times) >= _MIN_FLOOD_LINES
+    ]
+    return sorted(repeated, key=lambda error: (-len(times_by_error[error]), error))
 
 
 def _parse_last_start(text: str) -> list[_Entry]:

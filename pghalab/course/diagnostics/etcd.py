@@ -334,7 +334,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "etcd-stranger": MistakeType(
         separate_cluster,
-        "etcd on {nodes} is running in a separate cluster ({detail}), created from old data.",
+        "etcd on {nodes} is running in a separate cluster ({detail}).",
         f"Stop etcd there, delete {ETCD_MEMBER_DIR}, and start etcd again.",
         severity="critical",
         explains=("etcd-member", "etcd-error"),

@@ -22,7 +22,6 @@ from pghalab.course.diagnostics.programs import is_working
 from pghalab.course.models import Step
 from pghalab.course.progress.lesson_progress import list_needed_steps
 from pghalab.course.running.evaluator import StepEvaluator
-from pghalab.course.running.intended_changes import checks_file
 from pghalab.lab.types import LabError
 
 _RELOAD = re.compile(r"patronictl.* reload|reload patroni|-HUP")
@@ -64,11 +63,13 @@ async def _update(probe: ClusterProbe, step: Step, *, is_end: bool) -> None:
 
 
 async def _is_in_use(probe: ClusterProbe, file: ConfigFile, step: Step, *, is_end: bool) -> bool:
-    """Return whether the program works, and has read the file or has got it back at the end of a lesson."""
+    """Return whether the program works, and either it has read the file, or the lab itself has edited it."""
     if not await is_working(probe, file.node, file.program) or await config_unreadable(probe, file.node, file.path):
         return False
     is_reloaded = file.program == "patroni" and bool(_RELOAD.search(step.kind.target.command))
-    return is_reloaded or (is_end and checks_file(step, file.path)) or await is_running_with(probe, file)
+    is_edited = bool(re.search(rf"sed -i .*{re.escape(file.path)}", step.kind.target.command))
+    is_own_edit = is_edited and (step.kind.stage_work or is_end)
+    return is_reloaded or is_own_edit or await is_running_with(probe, file)
 
 
 async def _serves_others(probe: ClusterProbe, file: ConfigFile, cluster: ClusterState) -> bool:

@@ -75,6 +75,13 @@ async def test_repeated_error_is_quoted_while_it_is_recent(lab, node, program, s
     assert await ask(lab, read_repeated_error, program) == ""
 
 
+@pytest.mark.parametrize(("count", "is_quoted"), [(2, False), (50, True)])
+async def test_errors_of_one_moment_count_only_as_a_flood(lab, node, count, is_quoted):
+    line = recorded("etcd-token/etcd-standalone.log").splitlines(keepends=True)[0]
+    put_logs(node, "etcd", (0, line * count))
+    assert bool(await ask(lab, read_repeated_error, "etcd")) is is_quoted
+
+
 async def test_error_ends_with_a_quiet_loop(lab, node):
     put_logs(node, "patroni", (0, recorded("password/patroni.log") + recorded("ok/patroni.log").splitlines()[-1]))
     assert await ask(lab, read_repeated_error) == ""
