@@ -6,6 +6,9 @@ import pytest
 import yaml
 
 from pghalab.course.config_files.reference import PATHS
+from pghalab.course.running.reporting import SilentReporter, run_step
+from pghalab.lab.snapshots import store
+from tests.live.conftest import restore_cluster
 from tests.live.wrong_line_trial import RENDER, Case, WrongLineTrial, list_mistakes
 
 WITH_DEFAULTS = {"log", "tags", "dcs", "pgpass", "basebackup", "create_replica_methods"}
@@ -28,6 +31,28 @@ async def test_two_wrong_lines_are_named_and_corrected(runner):
     assert "cannot assign requested address" in printed
     printed = await trial.try_case(find_case(lab, "patroni", 0, "misspelt", "data_dir", is_first_start=True))
     assert "exited after" in printed and "KeyError: 'data_dir'" in printed
+
+
+async def test_working_file_is_the_reference_also_in_a_clone(cluster, make_settings, engine):
+    async def list_differing_nodes(runner):
+        return [lead.nodes[0] for lead in (await runner.diagnose_lab()).leads]
+
+    async with cluster.open_runner() as runner:
+        trial = WrongLineTrial(runner)
+        _, restarted, edited, *_ = trial.nodes
+        for node in (restarted, edited):
+            await trial.run(node, f"echo '  rack: one' >> {PATHS['patroni']}")
+        await trial.run(restarted, "sudo systemctl restart patroni")
+        assert await trial.ask_doctor() == ""
+        assert await list_differing_nodes(runner) == [restarted.name, edited.name]
+        assert (await run_step(runner, runner.course.step("leader-roles"), SilentReporter(), again=True)).ok
+        assert await list_differing_nodes(runner) == [edited.name]
+    cluster.pghalab("snapshot", "edited")
+    cluster.pghalab("down")
+    snapshot = store.find(await engine.volumes(), cluster.name, "edited")
+    clone = await restore_cluster(engine, await make_settings(5), snapshot)
+    async with clone.open_runner() as runner:
+        assert await list_differing_nodes(runner) == [edited.name]
 
 
 def may_harm(lab, case):

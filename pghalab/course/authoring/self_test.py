@@ -157,8 +157,10 @@ async def _test_step(runner: Runner, step: Step, reporter: Reporter, early: tupl
             faults.append(false_diagnoses)
         else:
             confirmed.append("no mistake")
-    for lead in await runner.diagnostician.find_differences(step):
-        remarks += (f"difference: {lead.problem}", *lead.evidence)
+    # The repair of a fault may leave any file that works.
+    if not (step.disrupts and step.kind.exercise):
+        for lead in await runner.diagnostician.find_differences(step):
+            remarks += (f"difference: {lead.problem}", *lead.evidence)
     change = await _run_again(runner, step)
     if change:
         faults.append(change)

@@ -53,6 +53,8 @@ _NOHUP_NOTICES = ("nohup: ignoring input", "nohup: appending output", "nohup: re
 _PEER_IS_AWAY = re.compile(r"connection re|timed out|timeout|deadline|EOF|no route|no leader|canceled|not permitted")
 """What an etcd member logs as long as others are stopped."""
 _NO_LOGIN = "Error communicating with PostgreSQL"
+_FAILED_ATTEMPT = re.compile(r"- host: .*?(connection to server .* FATAL: .*)")
+"""psycopg begins its error with the last address that it tried. The server's answer is in a list below."""
 _REFUSED_LOGIN = re.compile(r"host=(?:127\.0\.0\.1|::1) FATAL:  (?!the database system is )(.*)")
 
 
@@ -219,6 +221,9 @@ def _parse_last_start(text: str) -> list[_Entry]:
         if line.startswith("Traceback (most") or (traceback and line[0].isspace()):
             traceback += line
             continue
+        if attempt := _FAILED_ATTEMPT.fullmatch(line):
+            _replace_last_error(entries, attempt[1])
+            continue
         if not traceback:
             entry = _parse_line(line.strip())
         elif _OUTERMOST_FRAME.search(traceback):
@@ -232,6 +237,12 @@ def _parse_last_start(text: str) -> list[_Entry]:
             entries.clear()
         entries.append(entry)
     return entries
+
+
+def _replace_last_error(entries: list[_Entry], text: str) -> None:
+    errors = [index for index, entry in enumerate(entries) if entry.level != "info"]
+    if errors:
+        entries[errors[-1]] = replace(entries[errors[-1]], text=text)
 
 
 def _parse_line(line: str) -> _Entry:

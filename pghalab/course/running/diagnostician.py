@@ -30,7 +30,8 @@ class Diagnostician:
     async def diagnose_lab(self, step: Step | None = None, *, reveals: bool = False) -> LabDiagnosis:
         """Check the lab for all known mistakes. With `reveals`, an open exercise hides no difference."""
         names = self._evaluator.names
-        lessons = [lesson.id for lesson in self._list_open_lessons(step)]
+        # For a step, an intended mistake is detected too, so that its effects are left out with it.
+        lessons = [lesson.id for lesson in self._list_open_lessons(None)] if step is None else []
         async with aclosing(self._evaluator.new_probe()) as probe:
             nodes = () if step is None else find_step_nodes(step, probe, names)
             return await diagnose_lab(probe, names, lessons, self._create_filter(step, reveals=reveals), nodes)

@@ -7,7 +7,7 @@ from contextlib import aclosing
 from typing import Final
 
 from pghalab.course.checks.probe import LABELS
-from pghalab.course.checks.program_logs import read_exit
+from pghalab.course.checks.program_logs import PROGRAMS, read_exit
 from pghalab.course.diagnostics.base import UNKNOWN, ask
 from pghalab.course.models import Step
 from pghalab.course.running.evaluator import StepEvaluator
@@ -26,12 +26,21 @@ async def describe_awaited_exit(evaluator: StepEvaluator, step: Step, groups: Re
         program = spec.params["name"] if spec.name == "service" else _PROGRAMS_BY_CHECK.get(spec.name)
         for result in group:
             if program and result.verdict == "fails":
+                if result.node:
+                    awaited.add((result.node, program))
                 # A disruption may end a program on purpose, and then wait for the rest of the cluster.
-                others = () if step.disrupts else nodes
-                awaited |= {(name, program) for name in ([result.node] if result.node else others)}
+                elif not step.disrupts:
+                    awaited |= {(name, program) for name in nodes}
     async with aclosing(evaluator.new_probe()) as probe:
         for name, program in sorted(awaited):
             ended = await ask(read_exit(probe, nodes[name], program)) if name in nodes else None
             if ended is not UNKNOWN and ended is not None and ended.age <= time.monotonic() - began + 1:
                 return f"{LABELS[program]} on {name} {ended.describe()}"
     return ""
+
+
+def list_starting(step: Step, groups: Results) -> set[tuple[str | None, str]]:
+    """Return the nodes on which the checks have seen etcd or Patroni starting, each with the program."""
+    pairs = zip(step.checks, groups, strict=True)
+    services = [(spec.params["name"], group) for spec, group in pairs if spec.name == "service"]
+    return {(result.node, name) for name, group in services for result in group if result.begins and name in PROGRAMS}

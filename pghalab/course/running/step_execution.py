@@ -44,7 +44,7 @@ from pghalab.course.running.evaluator import (
 )
 from pghalab.course.running.hand_work import Results
 from pghalab.course.running.needed_commands import keep_needed_commands
-from pghalab.course.running.program_exit import CHECK_EXIT_EVERY, describe_awaited_exit
+from pghalab.course.running.program_exit import CHECK_EXIT_EVERY, describe_awaited_exit, list_starting
 from pghalab.course.running.reference_update import update_references
 from pghalab.course.running.slow_machine import describe_time_limit
 from pghalab.course.running.start_order_guard import StartOrderGuard
@@ -422,6 +422,7 @@ class StepExecution:
         exit_checked = time.monotonic() - waited
         command_began = exit_checked - self.run.seconds
         exit_error = ""
+        started: set[tuple[str | None, str]] = set()
         while True:
             began = time.monotonic()
             links = self._evaluator.links()
@@ -438,6 +439,10 @@ class StepExecution:
             is_overdue = all(deadline.is_slow or deadline.remaining <= 0 for deadline in pending)
             # A busy node proves nothing yet.
             waits_for_answers = is_node_slow(current, links) and not await answer_deadline.is_over()
+            starting = list_starting(self.step, groups)
+            started |= starting
+            # A program that was killed leaves no error.
+            may_have_ended = is_overdue or started != starting
             # Do not wait for nodes that refuse the connection or are stopped: they do not recover by themselves.
             settled = (
                 (is_over and not waits_for_answers)
@@ -445,7 +450,7 @@ class StepExecution:
                 or (output_decides and _has_wrong_output(self.step, groups))
                 or any(self._get_link(result) == "refused" for result in current)
                 or await self._is_node_stopped(current)
-                or (is_overdue and await self._has_service_ended(groups))
+                or (may_have_ended and await self._has_service_ended(groups))
             )
             if settled or current != results:
                 results = current
@@ -458,6 +463,7 @@ class StepExecution:
                 exit_checked = time.monotonic()
                 exit_error = await describe_awaited_exit(self._evaluator, self.step, groups, command_began)
         if failed := list_failures(results, links):
+            exit_error = exit_error or await describe_awaited_exit(self._evaluator, self.step, groups, command_began)
             limit = max(pending, key=lambda deadline: deadline.seconds) if is_over else None
             yield self.end("failed", exit_error or self._describe_failed_checks(failed, failure, limit), code="checks")
             return

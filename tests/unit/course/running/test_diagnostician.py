@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 
 from pghalab.course.config_files.reference import PATRONI_YAML, SAVED_PATHS
+from pghalab.course.events import ChecksSeen
 from pghalab.course.running import cause_watch, reference_update, step_execution
 from pghalab.course.running.reporting import SilentReporter, TextReporter, run_step
 from tests.fake_lab.backend import runner_on
@@ -50,6 +51,15 @@ async def test_step_ends_when_its_program_has_exited(make, node):
     runner = make(START)
     report = await run_step(runner, runner.course.step("start"), SilentReporter())
     assert report.run.reason == "Patroni on pgha2 exited after 1 s: KeyError: 'data_dir'"
+
+
+async def test_step_ends_when_its_starting_program_is_killed(make, node):
+    node.ages["patroni"] = 0
+    runner = make(START.replace("patroni: {on: [pgha2], role: member}", "service: {on: [pgha2], name: patroni}"))
+    async for event in runner.run("start", again=True):
+        if isinstance(event, ChecksSeen):
+            node.processes.pop("patroni", None)
+    assert event.outcome == "failed" and "Patroni is not running on pgha2" in event.reason
 
 
 @pytest.mark.parametrize(("start", "age", "words"), [("etcd-v2", 0, "404 page"), ("data-dir", 900, "KeyError")])
