@@ -8,8 +8,7 @@ from typing import Final
 
 from pghalab.cluster.health import Assessment, assess_cluster, judge_health
 from pghalab.cluster.health.etcd import has_stopped, list_silent_members
-from pghalab.cluster.models import ClusterAlert, ClusterState, Severity
-from pghalab.text import join_words
+from pghalab.cluster.models import ClusterAlert, ClusterState, PatroniView, Severity
 
 RANK: Final[dict[Severity, int]] = {"critical": 0, "warning": 1, "notice": 2}
 """Sort order: the most severe first."""
@@ -93,11 +92,19 @@ def _unseen_alerts(cluster: ClusterState, assessment: Assessment) -> list[Cluste
     texts = [f"{source}: {error.splitlines()[0]}" for source, error in errors.items() if error]
     answers = {verdict.answer for verdict in assessment.verdicts}
     if not texts and "no" not in answers and "unknown" in answers and judge_health(cluster) == "unknown":
-        silent = tuple(row.name for row in cluster.nodes.value or () if row.patroni in ("unknown", "no answer"))
-        if silent and cluster.patroni.value is not None and not cluster.patroni.value.members:
-            # The five questions are about a cluster, and there may be none yet.
-            text = f"it is unknown whether Patroni is running on {join_words(silent)}"
-            return [ClusterAlert("unseen", "notice", text, silent)]
+        view = cluster.patroni.value
+        if view is not None and not view.system_id and view.leader is None:
+            return [_describe_missing_cluster(cluster, view)]
         signs = [verdict.unknown[0] for verdict in assessment.verdicts if verdict.unknown]
         texts = [f"it is unknown {sign}" for sign in signs]
     return [ClusterAlert("unseen", "notice", text) for text in texts]
+
+
+def _describe_missing_cluster(cluster: ClusterState, view: PatroniView) -> ClusterAlert:
+    """Return one alert in place of the five questions. Its nodes are those on which Patroni may have stopped."""
+    # The key of a member stays for some time after a failed start.
+    silent = {member.name for member in view.members}
+    silent |= {row.name for row in cluster.nodes.value or () if row.patroni in ("unknown", "no answer")}
+    is_running = any(member.answers for member in view.members)
+    nodes = () if is_running else tuple(sorted(silent))
+    return ClusterAlert("unseen", "notice", "etcd has no cluster of Patroni yet", nodes)

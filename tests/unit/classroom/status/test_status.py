@@ -17,6 +17,7 @@ from pghalab.session.events import Noticed
 from pghalab.session.session import Session
 from pghalab.session.state import SessionState
 from tests.fake_lab.backend import Bench
+from tests.fake_lab.files import edit_patroni_yaml, put_recorded_logs
 from tests.ui import views
 from tests.unit.session.test_session import READ, START, finished, opened
 from tests.waiting import until
@@ -257,3 +258,15 @@ async def test_lab_is_diagnosed_before_a_step_is_open(bench):
         reporter = reporting(session)
         bench.feed(views.nodes(containers=4))
         assert LabProblem("pgha5 is down (exited)") in await reporter.find_problems()
+
+
+async def test_instructor_gets_the_error_and_the_wrong_line_once(bench, lab):
+    edit_patroni_yaml(lab, "pgha1", "data_dir", "data-dir")
+    put_recorded_logs(lab.nodes["pgha1"], "patroni", "data-dir")
+    async with opened(bench, READ, START) as (session, _):
+        reporting(session)
+        session.progress_actions.open_step("start")
+        async with followed(session, bench) as server:
+            await server.until(lambda seen: seen.step == "start")
+            (problem,) = (one for one in await server.client.diagnose() if "KeyError" in one.text)
+    assert "line 62\n-   data-dir" in problem.todo

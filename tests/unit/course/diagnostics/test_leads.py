@@ -1,10 +1,12 @@
 """A problem shows the program's error, the line that differs, and the way out."""
 
 from contextlib import aclosing
+from dataclasses import replace
 
 import pytest
 
-from pghalab.cluster.models import ClusterAlert
+from pghalab.cluster.alerts import find_alerts
+from pghalab.cluster.models import ClusterAlert, ClusterState, PatroniView
 from pghalab.course.checks.patroni_start_order import MemberData, Situation
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.config_files.reference import PATRONI_VARS, PATRONI_YAML, SAVED_PATHS
@@ -13,6 +15,7 @@ from pghalab.course.diagnostics.lab_diagnosis import diagnose_lab, to_findings
 from pghalab.course.templating import LabNames
 from tests.fake_lab.files import edit_patroni_yaml, put_file, put_recorded_logs
 from tests.fake_lab.sources import cluster_of_three
+from tests.ui import views
 
 
 @pytest.fixture(autouse=True)
@@ -76,9 +79,14 @@ async def test_difference_is_shown_only_beside_a_problem(lab, sources):
     assert (await examine(lab, sources)).leads == ()
 
 
-async def test_late_answer_before_the_cluster_is_no_problem(lab, sources):
-    alert = ClusterAlert("unseen", "notice", "it is unknown whether Patroni is running on pgha1", ("pgha1",))
-    assert all(finding.ok for finding in to_findings(await examine(lab, sources), [alert]))
+@pytest.mark.parametrize(("answers", "problems"), [(False, []), (True, ["etcd has no cluster of Patroni yet"])])
+async def test_five_questions_are_not_asked_before_the_cluster_exists(lab, sources, answers, problems):
+    reading = views.patroni()[1]
+    member = replace(reading.value.members[1], state="stopped", answers=answers)
+    patroni = replace(reading, value=PatroniView("scope", "", None, (member,)))
+    alerts = find_alerts(ClusterState(nodes=views.nodes(patroni=0)[1], etcd=views.etcd()[1], patroni=patroni))
+    assert len(alerts) == 1
+    assert [one.found for one in to_findings(await examine(lab, sources), alerts) if not one.ok] == problems
 
 
 @pytest.mark.parametrize(
