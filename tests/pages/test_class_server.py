@@ -116,7 +116,8 @@ async def test_class_continues_after_its_server_was_killed(classroom):
         async with instructor.expect_popup() as popup:
             await instructor.get_by_role("link", name="Watch the console").click()
         await expect((await popup.value).locator("#who")).to_have_text("Ada: you are watching")
-        await expect(instructor.locator("#diagnosis")).to_contain_text("Missing directories")
+        await expect(instructor.locator("#diagnosis")).to_contain_text("KeyError: 'data_dir'")
+        await expect(instructor.locator("#diagnosis")).to_contain_text("patroni.yaml, line 62")
         await (await popup.value).close()
 
         await instructor.get_by_role("button", name="Message to all").click()
