@@ -44,7 +44,11 @@ class Diagnostician:
         lab = await self.diagnose_lab(step)
         unlisted = [diagnosis for diagnosis in lab.diagnoses if diagnosis.name not in step.diagnoses]
         hindering = [diagnosis for diagnosis in unlisted if MISTAKES[diagnosis.name].hinders_steps]
-        return (*listed, *self._select_unintended(step, hindering), *lab.leads)
+        found = self._select_unintended(step, hindering)
+        if lab.unchecked and not found:
+            # On a busy machine, the doctor can run out of time before it has read the logs.
+            found = await self.find_program_errors(step)
+        return (*listed, *found, *lab.leads)
 
     async def find_listed(self, step: Step) -> tuple[Diagnosis, ...]:
         """Return the mistakes in a step's `diagnoses` that are present, or their causes."""

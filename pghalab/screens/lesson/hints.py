@@ -36,6 +36,7 @@ class HintController(LessonController):
         super().__init__(screen)
         self._diagnosed_run: tuple[LiveRun, Outcome | None] | None = None
         self._diagnosis: Worker[None] | None = None
+        self._diagnosed_step: Step | None = None
         self._watch: Worker[None] | None = None
         self._asked = False
         """Whether the user asked for the last diagnosis. Then an empty result is reported too."""
@@ -105,7 +106,11 @@ class HintController(LessonController):
 
     def diagnose(self, *, asked: bool = False) -> None:
         """Show which of the step's common mistakes are present. If `asked`, report also that there are none."""
-        if self._screen.step.kind.acts:
+        is_running = self._diagnosis is not None and not self._diagnosis.is_finished
+        if is_running and self._diagnosed_step is self._screen.step and not asked:
+            # If each key began again, a slow machine would never show a result.
+            self._repeat = True
+        elif self._screen.step.kind.acts:
             self._start(asked, scroll=True)
 
     def repeat_diagnosis(self) -> None:
@@ -117,6 +122,7 @@ class HintController(LessonController):
 
     def _start(self, asked: bool, *, scroll: bool) -> None:
         self._asked = asked
+        self._diagnosed_step = self._screen.step
         # A coroutine would never be awaited if another diagnosis starts before this one.
         work = partial(self._diagnose, asked, scroll)
         self._diagnosis = self._screen.run_worker(work, exclusive=True, group="diagnose", exit_on_error=False)
@@ -136,4 +142,4 @@ class HintController(LessonController):
             if step is self._screen.step:
                 is_asked = asked and not is_done and (bool(diagnoses) or not all_diagnoses)
                 view.show_diagnoses(() if is_done else diagnoses, asked=is_asked, scroll=scroll)
-                scroll = False
+                scroll = scroll and not view.diagnosed
