@@ -69,7 +69,7 @@ async def test_participants_have_labs_of_their_own_and_get_handouts(address, eng
             await console.until_shown("accepts writes", MAX_WAIT_SECONDS)
             # The home screen has the step's title, too, but `r` does not run it there.
             await console.until_shown("▶ Run", MAX_WAIT_SECONDS)
-            await console.until_shown("○ The output shows the databases", MAX_WAIT_SECONDS)
+            await console.until_shown("○ A replica lists its databases", MAX_WAIT_SECONDS)
         await press("n")
         await shown.until_shown("○ The database foobar", MAX_WAIT_SECONDS)
         await press("r")
