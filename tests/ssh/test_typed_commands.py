@@ -171,7 +171,7 @@ async def test_keys_typed_during_a_command_are_not_its_output(keys, tmp_path):
     keys.press(f"until [ -e {tmp_path}/go ]; do sleep 0.05; done; echo one\r")
     await keys.until(lambda: keys.typing.running is not None)
     keys.press("echo t")
-    await keys.until(lambda: keys.typing.running.typed_meanwhile == "")
+    await keys.until(lambda: keys.shown.endswith(b"echo t"))
     (tmp_path / "go").touch()
     await keys.until(lambda: keys.ended)
     assert (keys.ended[0].output, keys.ended[0].alone) == ("one\n", True)

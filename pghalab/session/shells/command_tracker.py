@@ -330,8 +330,9 @@ class CommandTracker:
             groups.append([other for other in before if other.command.partition(" ")[0] in programs])
         for earlier in groups:
             whole = join_commands([*earlier, command])
-            if await backend.runner.save_typed_output(step.id, whole.output, whole.status):
-                return whole
+            for output in _list_possible_outputs(step, whole):
+                if await backend.runner.save_typed_output(step.id, output, whole.status):
+                    return whole if output == whole.output else replace(whole, output=output)
         return None
 
     def _preceding(self, step: Step, command: ShellCommand) -> list[ShellCommand]:
@@ -450,6 +451,17 @@ def _save_typed_command(progress: Progress, step_id: str, command: ShellCommand 
             record.ran_by = command.step_target.who
             record.ran = command.step_target.command
     progress.save()
+
+
+def _list_possible_outputs(step: Step, command: ShellCommand) -> list[str]:
+    """Return the texts that may be a command's real output, the most likely one first."""
+    outputs = [command.output]
+    if command.may_have_echo:
+        outputs.append(command.read_without_echo())
+        # Text that was typed into another command, such as `cat`, must not complete the step.
+        if _is_own(step, command):
+            outputs.append(command.read_with_echo())
+    return list(dict.fromkeys(outputs))
 
 
 def _is_own(step: Step, command: ShellCommand) -> bool:

@@ -21,6 +21,7 @@ from pghalab.lab.ssh.shell_integration import (
     StartMark,
 )
 from pghalab.lab.types import CommandResult, HowEnded
+from pghalab.session.shells.echo_filter import EchoFilter
 from pghalab.text import HeadTailBuffer, clean, one_line, shorten
 
 if TYPE_CHECKING:
@@ -48,16 +49,16 @@ class ShellCommand(Run):
     """The id of its shell."""
     alone: bool = True
     """All of its output was seen, and no other shell ran in between."""
-    typed_meanwhile: str = ""
-    """The input while it ran, or before it began, that was meant for later commands. The terminal has echoed it."""
     may_have_echo: bool = False
-    """There was such input. Its echo can be mixed into the output so that it cannot be removed."""
+    """Keys were typed while it ran, or just before it began. Their echo cannot always be told from its output."""
     step_target: CommandTarget | None = None
     """The open step's command when this one began. The leader, and so the step's node, may change meanwhile."""
     cluster: ClusterState = field(default_factory=ClusterState, compare=False, repr=False)
     """The cluster when this command began."""
     log_file: LogFile | None = None
     printed: HeadTailBuffer = field(default_factory=HeadTailBuffer)
+    """Its output as the terminal received it."""
+    echo_filter: EchoFilter = field(default_factory=EchoFilter)
 
     @property
     def is_dialogue(self) -> bool:
@@ -72,13 +73,22 @@ class ShellCommand(Run):
     def read_output(self) -> str:
         """Return the cleaned output so far, without the screens of full-screen programs such as editors.
 
-        The middle of a long output is omitted, and so is the echo of input that was typed ahead.
+        The middle of a long output is omitted, and so is the echo of input, except in a dialogue.
         """
-        output = clean(_DRAWN.sub("", self.printed.text()))
-        *lines, unfinished_line = self.typed_meanwhile.split("\n")
-        for line in filter(None, lines):
-            output = output.replace(f"{line}\n", "", 1)
-        return output.removesuffix(unfinished_line)
+        return self.read_with_echo() if self.is_dialogue else self.read_without_echo()
+
+    def read_with_echo(self) -> str:
+        """Return the cleaned output, including the echo of all input."""
+        return clean(_DRAWN.sub("", self.printed.text()))
+
+    def read_without_echo(self) -> str:
+        """Return the cleaned output without the text that looks like an echo."""
+        return clean(_DRAWN.sub("", self.echo_filter.read()))
+
+    def add_input(self, text: str) -> None:
+        """Note input that the terminal may echo."""
+        self.may_have_echo = True
+        self.echo_filter.add_input(text)
 
     @property
     def until(self) -> float:
@@ -113,11 +123,12 @@ def join_commands(commands: Sequence[ShellCommand]) -> ShellCommand:
         step_target=first.step_target,
         alone=alone,
         printed=HeadTailBuffer(),
+        echo_filter=EchoFilter(),
     )
-    joined.typed_meanwhile = ""
     joined.may_have_echo = any(command.may_have_echo for command in commands)
     for command in commands:
-        joined.printed.add(command.read_output())
+        joined.printed.add(command.read_with_echo())
+        joined.echo_filter.add_output(command.read_without_echo())
     joined.output = joined.read_output()
     return joined
 
@@ -170,11 +181,10 @@ class ShellCommandParser:
         text = _ENTER.sub(b"\n", _PASTED.sub(b"", data)).decode(errors="replace")
         if self._seen and not self._marks.at_prompt:
             running = self.running
-            if running is not None and running.is_dialogue:
-                return
             if running is not None:
-                running.typed_meanwhile = (running.typed_meanwhile + text)[-MAX_TYPED_AHEAD_CHARACTERS:]
-                running.may_have_echo = True
+                running.add_input(text[:MAX_TYPED_AHEAD_CHARACTERS])
+                if running.is_dialogue:
+                    return
             if "\n" in text:
                 self._set_untracked(self._find_untracked_reason())
             return
@@ -229,8 +239,8 @@ class ShellCommandParser:
                     self._print(command, text)
             case StartMark(shell, user, node, text):
                 command = ShellCommand("", time.time(), node, user, clean(text).strip(), typed=True, shell=shell)
-                command.typed_meanwhile = self._typed_ahead
-                command.may_have_echo = bool(self._typed_ahead)
+                if self._typed_ahead:
+                    command.add_input(self._typed_ahead)
                 self._typed_ahead = ""
                 if _READS_PROFILE.fullmatch(command.command):
                     self._profile_read_at[shell] = command.at
@@ -253,10 +263,7 @@ class ShellCommandParser:
 
     def _print(self, command: ShellCommand, text: str) -> None:
         text = text.replace("\r\n", "\n")
-        if text in command.typed_meanwhile:
-            # The echo of single keys can arrive in the middle of the output.
-            command.typed_meanwhile = command.typed_meanwhile.partition(text)[2]
-            return
+        command.echo_filter.add_output(text)
         command.printed.add(text)
         if command.log_file is None and (journal := self._journal()) is not None:
             command.log_file = journal.log("typed", MAX_LOG_BYTES)

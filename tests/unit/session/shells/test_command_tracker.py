@@ -162,11 +162,21 @@ async def test_only_the_steps_own_command_can_print_unexpected_output(bench, com
         assert (tester.session.task_runner.runs["prints"].comparison is not None) == is_compared
 
 
+async def test_output_that_looks_like_an_echo_completes_the_step(bench):
+    async with shell_tester(bench, PRINTS) as tester:
+        tester.session.progress_actions.open_step("prints")
+        shell, terminal = await tester.open("pgha2", "postgres")
+        shell.write(b"etcdctl member list\rpg")
+        await tester.type(terminal, "etcdctl member list", "pgha1 started\n")
+        assert tester.session.state.is_done("prints")
+        assert bench.runner.progress.record("prints").output == "pgha1 started\n"
+
+
 async def test_echo_of_keys_typed_ahead_is_not_reported_as_a_difference(bench):
     async with shell_tester(bench, f"{PRINTS}\nexpect: pgha1 started") as tester:
         tester.session.progress_actions.open_step("prints")
         shell, terminal = await tester.open("pgha2", "postgres")
         shell.write(b"etcdctl member list\rls")
-        await tester.type(terminal, "etcdctl member list", "lspgha1 started\n")
+        await tester.type(terminal, "etcdctl member list", "pgha1 lsstarted\n")
         assert tester.session.state.is_done("prints")
         assert tester.session.task_runner.runs["prints"].comparison is None
