@@ -178,6 +178,16 @@ async def test_keys_typed_during_a_command_are_not_its_output(keys, tmp_path):
     assert keys.ended[0].may_have_echo
 
 
+async def test_enter_in_an_editor_is_not_an_untracked_command(keys):
+    keys.press("printf '\\e[?1049h'; read; printf '\\e[?1049l'; echo saved; read\r")
+    await keys.until(lambda: b"\x1b[?1049h" in keys.shown)
+    keys.press("saved\r")
+    assert keys.typing.untracked_reason == ""
+    await keys.until(lambda: keys.typing.running.read_output() == "saved\n")
+    keys.press("\r")
+    assert keys.typing.untracked_reason
+
+
 async def test_removed_prompt_command_hides_the_status(keys):
     keys.press("unset PROMPT_COMMAND\r")
     await keys.until(lambda: keys.ended and keys.at_prompt)

@@ -31,6 +31,8 @@ MAX_LOG_BYTES = 1_000_000
 """Bytes of a command's output kept on disk; full-screen programs print without end."""
 _PASTED = re.compile(rb"\x1b\[200~.*?\x1b\[201~", re.DOTALL)
 _DRAWN = re.compile(r"\x1b\[\?1049h.*?(?:\x1b\[\?1049l|\Z)", re.DOTALL)
+_SCREEN_SWITCH = re.compile(r"\x1b\[\?1049([hl])")
+_SCREEN_SWITCH_CHARACTERS = 8
 _ENTER = re.compile(rb"[\r\n]")
 _DIALOGUE = re.compile(r"(?:^|[\s;&|])(?:psql|patronictl)\b")
 """Interactive programs: their output includes the whole dialogue."""
@@ -59,6 +61,10 @@ class ShellCommand(Run):
     printed: HeadTailBuffer = field(default_factory=HeadTailBuffer)
     """Its output as the terminal received it."""
     echo_filter: EchoFilter = field(default_factory=EchoFilter)
+    is_full_screen: bool = False
+    """It is showing a screen of its own, as an editor or a pager does."""
+    _last_printed: str = ""
+    """The end of the output, which may be the start of a sequence that switches the screen."""
 
     @property
     def is_dialogue(self) -> bool:
@@ -84,6 +90,15 @@ class ShellCommand(Run):
     def read_without_echo(self) -> str:
         """Return the cleaned output without the text that looks like an echo."""
         return clean(_DRAWN.sub("", self.echo_filter.read()))
+
+    def add_output(self, text: str) -> None:
+        """Append a chunk of output."""
+        self.printed.add(text)
+        self.echo_filter.add_output(text)
+        recent = self._last_printed + text
+        if switches := _SCREEN_SWITCH.findall(recent):
+            self.is_full_screen = switches[-1] == "h"
+        self._last_printed = recent[-_SCREEN_SWITCH_CHARACTERS:]
 
     def add_input(self, text: str) -> None:
         """Note input that the terminal may echo."""
@@ -182,6 +197,9 @@ class ShellCommandParser:
         if self._seen and not self._marks.at_prompt:
             running = self.running
             if running is not None:
+                if running.is_full_screen:
+                    # The keys of an editor are neither echoed nor commands.
+                    return
                 running.add_input(text[:MAX_TYPED_AHEAD_CHARACTERS])
                 if running.is_dialogue:
                     return
@@ -263,8 +281,7 @@ class ShellCommandParser:
 
     def _print(self, command: ShellCommand, text: str) -> None:
         text = text.replace("\r\n", "\n")
-        command.echo_filter.add_output(text)
-        command.printed.add(text)
+        command.add_output(text)
         if command.log_file is None and (journal := self._journal()) is not None:
             command.log_file = journal.log("typed", MAX_LOG_BYTES)
             command.log = command.log_file.path
