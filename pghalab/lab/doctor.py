@@ -18,6 +18,7 @@ from pghalab.lab.deploy.planning import survey_engine
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.host import disk_space, engine_address, install, paths
 from pghalab.lab.host.access import suggest_access, suggest_state_folder
+from pghalab.lab.host.environment import describe_withheld_keys
 from pghalab.lab.image.build import image_versions
 from pghalab.lab.lab_lock import UNLOCK_ADVICE, fetch_controller, format_unlock_command, may_be_stale
 from pghalab.lab.local_lab import LocalLab
@@ -273,7 +274,10 @@ def check_terminal(environ: Mapping[str, str], size: os.terminal_size, is_termin
     """Check the size and the type of the terminal, if there is one."""
     if not is_terminal:
         return [Finding("terminal", True, "the output is not a terminal")]
-    return [_check_terminal_size(size), _check_terminal_type(environ)]
+    findings = [_check_terminal_size(size), _check_terminal_type(environ)]
+    if withheld_keys := describe_withheld_keys(environ):
+        findings.append(Finding("terminal keys", True, withheld_keys))
+    return findings
 
 
 def _check_terminal_size(size: os.terminal_size) -> Finding:

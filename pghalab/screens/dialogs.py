@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any, ClassVar, TypeVar
@@ -16,6 +17,7 @@ from textual.widgets import Button, Checkbox, Input, Label, OptionList, Static, 
 from textual.widgets.option_list import Option
 
 from pghalab import __version__
+from pghalab.lab.host.environment import describe_withheld_keys
 from pghalab.lab.settings import LabSettings, checked
 from pghalab.lab.types import LabError
 from pghalab.policy import UNRESTRICTED, ConsolePolicy
@@ -324,6 +326,8 @@ class HelpScreen(ModalScreen[None]):
         with Vertical(classes="box") as box, KeyScroll():
             box.border_title = f"Keys · {self._table.title}"
             yield from self.compose_first()
+            if withheld_keys := describe_withheld_keys(os.environ):
+                yield Static(plain(f"{withheld_keys}\n", QUIET))
             yield Static(self._render_table(), id="keys")
             yield Static(self._how)
 

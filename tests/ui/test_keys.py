@@ -135,6 +135,14 @@ def test_help_names_real_actions_and_few_of_them():
             assert name in ACTIONS and name.partition(".")[0] in (place, "app", "panes", "shell", "typing"), name
 
 
+async def test_help_names_the_setting_of_vs_code(folder, monkeypatch):
+    monkeypatch.setenv("TERM_PROGRAM", "vscode")
+    console = Console(folder)
+    async with console.app.run_test() as pilot:
+        await pilot.press("question_mark")
+        await until(pilot, lambda: "terminal.integrated.sendKeybindingsToShell" in shown(console))
+
+
 async def test_help_lists_every_key_of_the_screen(folder):
     console = Console(folder)
     async with console.app.run_test(size=(80, 24)) as pilot:

@@ -65,6 +65,16 @@ def in_gnu_screen(environment: Mapping[str, str]) -> bool:
     return name.startswith("screen.") or (name.startswith("screen") and "STY" in environment)
 
 
+def describe_withheld_keys(environment: Mapping[str, str]) -> str:
+    """Return which keys the terminal does not pass on, and the fix; empty if none are known."""
+    if environment.get("TERM_PROGRAM") != "vscode":
+        return ""
+    return (
+        "VS Code uses F1, F3, F5, F6, Ctrl+P and Ctrl+PgUp/PgDn itself. "
+        "To use them in pghalab, turn on its setting terminal.integrated.sendKeybindingsToShell."
+    )
+
+
 def remove_prefixed(*prefixes: str) -> None:
     """Remove the variables with these prefixes from this process's environment, except pghalab's own.
 

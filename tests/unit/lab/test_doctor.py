@@ -273,6 +273,12 @@ def test_engine_advice_depends_on_the_error(kind, command, monkeypatch):
     assert (fact.todo == "Mend the settings.") is (kind == "engine-settings")
 
 
+def test_vs_code_gets_the_setting_for_its_keys():
+    findings = doctor.check_terminal({"TERM": "xterm", "TERM_PROGRAM": "vscode"}, os.terminal_size((80, 24)), True)
+    assert doctor.all_ok(findings)
+    assert "terminal.integrated.sendKeybindingsToShell" in findings[-1].found
+
+
 def test_terminal_size_and_colours():
     size = os.terminal_size
     assert [fact.ok for fact in doctor.check_terminal({"TERM": "xterm-256color"}, size((120, 40)), True)] == [
