@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any, NamedTuple
 
 from pghalab.terminal.engine import load_engine
@@ -17,6 +18,9 @@ NAMED = {
 
 _CTRL_ALIASES = {"i": "tab", "m": "enter", "[": "escape"}
 """Keys that are the same as Ctrl with a letter, even if the user's terminal can distinguish them."""
+
+_EXTENDED_KEY = re.compile(rb"\x1b\[(?:27;\d+;\d+~|[\d:;]+u)")
+"""A key in xterm's modifyOtherKeys or in the kitty protocol. A program that enabled neither shows it as text."""
 
 BUTTONS = {"left": 1, "right": 2, "middle": 3, "wheel up": 4, "wheel down": 5}
 """The engine's numbers of the mouse's buttons."""
@@ -71,6 +75,22 @@ class InputEncoder:
         if modifiers.ctrl and name in _CTRL_ALIASES:
             name = _CTRL_ALIASES[name]
             modifiers = modifiers._replace(ctrl=False)
+        data = self._encode_key(name, modifiers)
+        if modifiers == NO_MODIFIERS or self._reads_extended_keys():
+            return data
+        is_extended = _EXTENDED_KEY.fullmatch(data) is not None
+        if modifiers.alt and (is_extended or len(name) == 1):
+            return b"\x1b" + self.key(name, modifiers._replace(alt=False))
+        if not is_extended:
+            return data
+        # The engine sends extended keys unasked. An ordinary terminal ignores the modifiers that it cannot express.
+        return self.key(name, Modifiers(ctrl=modifiers.ctrl and modifiers.shift))
+
+    def _reads_extended_keys(self) -> bool:
+        """Return whether the program has enabled one of the protocols for extended keys. Both change Alt+A."""
+        return _EXTENDED_KEY.fullmatch(self._encode_key("a", Modifiers(alt=True))) is not None
+
+    def _encode_key(self, name: str, modifiers: Modifiers) -> bytes:
         lib = self._lib
         event = self._key_event[0]
         letter = name if len(name) == 1 else ""
