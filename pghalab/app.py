@@ -368,10 +368,6 @@ class PghalabApp(PresentingApp):
         return super().check_action(action, parameters)
 
     @property
-    def _in_shell(self) -> bool:
-        return getattr(self.focused, "takes_every_key", False)
-
-    @property
     def escape_to_minimize(self) -> bool:
         """Let Escape restore an enlarged pane, unless a shell needs the key, for example in vim."""
         return super().escape_to_minimize and not self._in_shell

@@ -15,16 +15,18 @@ from textual.events import Event, Key, MouseDown, Paste
 from textual.message import Message
 from textual.screen import ModalScreen, Screen
 
+from pghalab.actions import PLACES
 from pghalab.advice import NIGHT_LAB, PLAY_LAB
 from pghalab.course.definition import BUILTIN
 from pghalab.course.models import Lesson
 from pghalab.course.reading.selection import read_setting
-from pghalab.keymap import Keymap, is_foreign_letter, load
+from pghalab.keymap import Keymap, is_foreign_letter, keys_of, load
 from pghalab.lab.host import desktop
 from pghalab.lab.host.paths import lab_folder, layout_file
 from pghalab.policy import UNRESTRICTED, ConsolePolicy
 from pghalab.screens.base import ConsoleScreen, to_message
 from pghalab.screens.console_driver import ConsoleDriver
+from pghalab.screens.input_parser import EscapedKey
 from pghalab.screens.pasted_lines import PastedLines
 from pghalab.screens.root_app import RootApp
 from pghalab.session.backend import Connect, RecordingInfo
@@ -43,6 +45,8 @@ KEY_SECONDS = 0.25
 LAYOUT_NOTICE_SECONDS = 5.0
 """Seconds for which the notice about the keyboard layout is shown. Further keys in that time do not repeat it."""
 
+_UNSHIFTED_KEYS = {"shift+enter": "\r", "shift+backspace": "\x7f", "shift+escape": "\x1b"}
+"""The characters of the keys for which an ordinary terminal ignores Shift."""
 
 Result = TypeVar("Result")
 
@@ -192,12 +196,38 @@ class BaseApp(RootApp):
             if isinstance(event, MouseDown) and not event.is_forwarded:
                 self._presses += 1
             await super().on_event(event)
-        elif self._key_timeout is not None:
-            self._waiting_keys.append(event)
         else:
-            await self._dispatch_key(event)
+            self._waiting_keys.append(event)
+            await self._dispatch_waiting_keys()
+
+    def _resolve_key(self, event: Key) -> list[Key]:
+        """Return the plain keys that an ambiguous combination stands for, unless it has an action."""
+        if event.key in _UNSHIFTED_KEYS and not self._is_bound(event.key):
+            return [Key(event.key.removeprefix("shift+"), _UNSHIFTED_KEYS[event.key])]
+        if isinstance(event, EscapedKey) and not self._is_bound(event.key):
+            # In a text field, an Escape that was really Alt would discard the text.
+            in_text_field = self.focused is not None and self.focused.check_consume_key("space", " ")
+            if not in_text_field:
+                return [Key("escape", "\x1b"), event.plain]
+        return [event]
+
+    @property
+    def _in_shell(self) -> bool:
+        return getattr(self.focused, "takes_every_key", False)
+
+    def _is_bound(self, key: str) -> bool:
+        """Return whether a key has an action where the focus is."""
+        active = self.screen.active_bindings.get(key)
+        if not self._in_shell:
+            return active is not None
+        if active is not None and active.binding.priority:
+            return True
+        return any(key in keys_of(f"shell.{action.name}", self.user_keymap) for action in PLACES["shell"].actions)
 
     async def _dispatch_key(self, event: Key | Paste) -> None:
+        if isinstance(event, Key):
+            event, *following = self._resolve_key(event)
+            self._waiting_keys.extendleft(reversed(following))
         self._presses += 1
         if isinstance(event, Key) and isinstance(self.screen, ConsoleScreen):
             self.screen.note_key(event)
@@ -225,6 +255,9 @@ class BaseApp(RootApp):
         if self._key_timeout is not None:
             self._key_timeout.cancel()
             self._key_timeout = None
+        await self._dispatch_waiting_keys()
+
+    async def _dispatch_waiting_keys(self) -> None:
         while self._waiting_keys and self._key_timeout is None:
             await self._dispatch_key(self._waiting_keys.popleft())
 

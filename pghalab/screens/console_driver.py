@@ -5,9 +5,11 @@ from __future__ import annotations
 import os
 import select
 
+from textual import constants
 from textual.drivers.linux_driver import LinuxDriver
 
 from pghalab.screens.input_parser import InputParser
+from pghalab.screens.kitty_keys import REPORT_ALTERNATE_KEYS
 from pghalab.screens.shutdown import crash_from_thread, has_terminal
 
 POLL_SECONDS = 0.1
@@ -36,6 +38,9 @@ class ConsoleDriver(LinuxDriver):
                 crash_from_thread(self._app, error)
 
     def _read_input(self) -> None:
+        # Textual starts this thread each time that it has turned the kitty protocol on.
+        if not constants.DISABLE_KITTY_KEY:
+            self.write(REPORT_ALTERNATE_KEYS)
         parser = InputParser()
         while not self.exit_event.is_set():
             readable, _, _ = select.select([self.fileno], [], [], POLL_SECONDS)

@@ -1,6 +1,7 @@
 """Turn the bytes from a terminal into Textual's events, and drop those that are not valid.
 
 Textual's drivers end at the first byte that is not UTF-8. They have no option for that, and their parser is private.
+That parser also loses an Escape before most keys, so this module reads those pairs itself.
 """
 
 from __future__ import annotations
@@ -10,10 +11,12 @@ import re
 from collections.abc import Iterator
 from time import monotonic
 
-from textual._xterm_parser import XTermParser
+from textual._xterm_parser import BRACKETED_PASTE_END, BRACKETED_PASTE_START, XTermParser
 from textual.constants import ESCAPE_DELAY
 from textual.events import Key
 from textual.message import Message
+
+from pghalab.screens.kitty_keys import normalize_sequence
 
 log = logging.getLogger(__name__)
 
@@ -21,10 +24,33 @@ _OLD_MOUSE_REPORT = re.compile(rb"\x1b\[M(?:[^\x1b]{3}|[^\x1b]{0,2}(?=\x1b))")
 """The button, the column and the row are one byte each. Textual counts characters, so it would take the next key."""
 _BLANK_MOUSE_REPORT = b"\x1b[M   "
 """Textual ignores it. It keeps an Escape before the report apart from the key after it."""
-_UNFINISHED_SEQUENCE = re.compile(rb"\x1b(?:\[(?:M[^\x1b]{0,2})?)?\Z")
+_UNFINISHED_SEQUENCE = re.compile(rb"\x1b(?:O|\[(?:M[^\x1b]{0,2}|[\d:;]{0,1024}))?\Z")
 _UNFINISHED_CHARACTER = re.compile(rb"\x1b?(?:[\xc2-\xdf]|[\xe0-\xef][\x80-\xbf]?|[\xf0-\xf4][\x80-\xbf]{0,2})\Z")
 _INVALID_BYTE = re.compile(r"\x1b?[\udc80-\udcff]")
 """As decoded with `surrogateescape`. An Escape before the byte stands for Alt, and belongs to the same key."""
+_TOKEN = re.compile(r"\x1b\[[\d:;]+[u~]|\x1b\[[ -~]|\x1bO[A-DFHMP-Sa-dj-y]|\x1b[^\x1b]|.", re.DOTALL)
+"""The sequence of a key, the start of another sequence, an Escape with a character, or one character."""
+_ESCAPE = "\x1b"
+_TEXTUAL_ALT_KEYS = {"b": "ctrl+left", "f": "ctrl+right", "\x7f": "ctrl+w", "\t": "shift+tab"}
+"""Textual's widgets expect these names for an Escape with these characters."""
+
+
+class EscapedKey(Key):
+    """An Escape and a key that arrived together: either Alt with that key, or two keys that were typed quickly."""
+
+    def __init__(self, plain: Key) -> None:
+        if plain.character in _TEXTUAL_ALT_KEYS:
+            super().__init__(_TEXTUAL_ALT_KEYS[plain.character], None)
+        elif plain.key.isupper():
+            super().__init__(f"alt+shift+{plain.key.lower()}", plain.character)
+        else:
+            super().__init__(f"alt+{plain.key}", plain.character)
+        self.plain = plain
+        """The key after the Escape."""
+
+
+# Textual derives this name from each class's own name, but widgets handle all keys in `on_key`.
+EscapedKey.handler_name = Key.handler_name
 
 
 class InputParser:
@@ -33,39 +59,57 @@ class InputParser:
     def __init__(self) -> None:
         self._parser = XTermParser()
         self._unfinished = b""
+        self._in_paste = False
         self._deadline = 0.0
         """When an unfinished sequence stops waiting for its rest. An unfinished character waits for the next byte."""
 
     def feed(self, data: bytes) -> Iterator[Message]:
         """Yield the events that these bytes complete."""
+        # A terminal writes both bytes of an Alt key at once, so an Escape from an earlier read is a key of its own.
+        follows_escape = self._unfinished == b"\x1b"
         data = _OLD_MOUSE_REPORT.sub(_BLANK_MOUSE_REPORT, self._unfinished + data)
         unfinished = _UNFINISHED_SEQUENCE.search(data) or _UNFINISHED_CHARACTER.search(data)
         self._unfinished = unfinished[0] if unfinished else b""
         text = data.removesuffix(self._unfinished).decode(errors="surrogateescape")
-        yield from self._parse(_INVALID_BYTE.sub("", text))
+        for token in _TOKEN.findall(_INVALID_BYTE.sub("", text)):
+            yield from self._parse_token(token, may_be_alt=not follows_escape)
+            follows_escape = False
         self._deadline = monotonic() + ESCAPE_DELAY
 
     def tick(self) -> Iterator[Message]:
         """Yield the events that a pause completes, such as the key Escape. Call this regularly."""
         yield from self._parser.tick()
-        if monotonic() < self._deadline or not _UNFINISHED_SEQUENCE.match(self._unfinished):
+        if self._in_paste or monotonic() < self._deadline or not _UNFINISHED_SEQUENCE.match(self._unfinished):
             return
         sequence = self._unfinished
         self._unfinished = b""
-        if sequence == b"\x1b":
-            # Textual's parser would wait a second time.
-            yield Key("escape", "\x1b")
-        elif sequence == b"\x1b[":
-            yield from self._parse(sequence.decode())
+        if not sequence.startswith(b"\x1b[M"):
+            yield from self._parse_token(sequence.decode(), may_be_alt=True)
 
-    def _parse(self, text: str) -> Iterator[Message]:
-        # One character at a time, so that the keys after an invalid sequence still arrive.
-        for character in text:
-            try:
-                yield from self._parser.feed(character)
-            except (ValueError, ArithmeticError) as error:
-                log.warning("dropped an escape sequence with an invalid number: %s", error)
-                self._replace_parser()
+    def _parse_token(self, token: str, *, may_be_alt: bool) -> Iterator[Message]:
+        if self._in_paste or token == BRACKETED_PASTE_START:
+            self._in_paste = token != BRACKETED_PASTE_END
+            yield from self._parse(token)
+        elif token == _ESCAPE:
+            # Textual's parser would wait a second time.
+            yield Key("escape", _ESCAPE)
+        elif token[:-1] != _ESCAPE:
+            yield from self._parse(token)
+        elif may_be_alt:
+            for event in self._parse(token[-1]):
+                yield EscapedKey(event) if isinstance(event, Key) else event
+        else:
+            yield Key("escape", _ESCAPE)
+            yield from self._parse(token[-1])
+
+    def _parse(self, token: str) -> Iterator[Message]:
+        try:
+            text = token if self._in_paste else normalize_sequence(token)
+            if text:
+                yield from self._parser.feed(text)
+        except (ValueError, ArithmeticError) as error:
+            log.warning("dropped an escape sequence with an invalid number: %s", error)
+            self._replace_parser()
 
     def _replace_parser(self) -> None:
         """Replace a parser that has failed. The terminal does not repeat the sizes that locate the mouse."""
@@ -74,3 +118,4 @@ class InputParser:
         parser.terminal_size = self._parser.terminal_size
         parser.terminal_pixel_size = self._parser.terminal_pixel_size
         self._parser = parser
+        self._in_paste = False

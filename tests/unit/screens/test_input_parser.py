@@ -60,6 +60,17 @@ def test_escape_waits_for_the_rest_of_a_sequence(parse, monkeypatch):
     assert [event.key for event in parse(b"\x1b", PAUSE, b"[A")] == ["up"]
 
 
+def test_keys_and_pastes_can_be_split_anywhere(parse):
+    data = b"\x1b[1089::99;5u\x1bOP\x1b[200~a\x1b[201~\x1b[57441;2u\x1b[97:65;2;65u"
+    for index in range(len(data)):
+        interrupt, function_key, paste, letter = parse(data[:index], data[index:], PAUSE)
+        assert (interrupt.key, function_key.key, paste.text, letter.key) == ("ctrl+c", "f1", "a", "A")
+
+
+def test_escape_is_alt_only_within_one_read(parse):
+    assert [event.key for event in parse(b"\x1b2", b"\x1b", b"2")] == ["alt+2", "escape", "2"]
+
+
 def test_paste_loses_only_its_invalid_bytes(parse):
     assert [event.text for event in parse(b"\x1b[200~f\xfcr \xc3\xa4\xe4\x1b[201~")] == ["fr ä"]
 

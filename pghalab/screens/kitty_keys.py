@@ -1,0 +1,53 @@
+"""Rewrite the keys of the kitty keyboard protocol that Textual's parser would drop or misread."""
+
+from __future__ import annotations
+
+import re
+
+REPORT_ALTERNATE_KEYS = "\x1b[<u\x1b[>29u"
+"""Replaces Textual's flags (25), so that the terminal also reports each key with Shift and in the US layout (4)."""
+
+_KEY = re.compile(
+    r"\x1b\[(?P<code>\d+)(?::(?P<shifted>\d*))?(?::(?P<base>\d*))?(?:;(?P<modifiers>\d*))?(?:;(?P<text>[\d:]*))?u"
+)
+_XTERM_KEY = re.compile(r"\x1b\[27;(\d+);(\d+)~")
+"""Some terminals send combinations such as Shift+Enter in this form, even if no program asked for it."""
+
+_SHIFT = 1
+_ALT = 2
+_CTRL = 4
+_LOCKS = 64 | 128
+
+_MODIFIER_CODES = {*range(57358, 57361), *range(57441, 57455)}
+"""The lock keys, and Shift, Ctrl, Alt and the like."""
+_KEYPAD_BY_CODE = dict(enumerate("0123456789./*-+\r=,", start=57399))
+_US_KEY_BY_CYRILLIC = dict(zip("йцукенгшщзхъфывапролдячсмить", "qwertyuiop[]asdfghjklzxcvbnm", strict=True))
+"""For terminals that do not report the key of the US layout."""
+
+
+def normalize_sequence(sequence: str) -> str:
+    """Return the text that a key types, or else a sequence that Textual reads. Other input is returned unchanged.
+
+    A modifier alone is dropped. Raises ValueError or OverflowError for a number that is not a character.
+    """
+    key = _KEY.fullmatch(_XTERM_KEY.sub("\x1b[\\2;\\1u", sequence))
+    if key is None:
+        return sequence
+    code = int(key["code"])
+    if code in _MODIFIER_CODES:
+        return ""
+    modifiers = max(0, int(key["modifiers"] or 1) - 1) & ~_LOCKS
+    # On a Mac, Alt types characters too.
+    if key["text"] and not modifiers & ~(_SHIFT | _ALT):
+        return "".join(chr(int(number)) for number in key["text"].split(":"))
+
+    character = _KEYPAD_BY_CODE.get(code, chr(code))
+    if modifiers & _CTRL and not character.isascii():
+        character = chr(int(key["base"])) if key["base"] else _US_KEY_BY_CYRILLIC.get(character, character)
+    elif modifiers & _SHIFT and key["shifted"] and not chr(int(key["shifted"])).isalpha():
+        character = chr(int(key["shifted"]))
+        modifiers &= ~_SHIFT
+
+    if character.isprintable() and modifiers in (0, _SHIFT):
+        return character.upper() if modifiers else character
+    return f"\x1b[{ord(character)};{modifiers + 1}u" if modifiers else f"\x1b[{ord(character)}u"
