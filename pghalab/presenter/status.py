@@ -236,8 +236,8 @@ def build_status(presentation: Presentation) -> PresentationStatus:
         lesson_title=state.text(lesson.title),
         step=step.id,
         title=state.text(step.title),
-        at=lesson.steps.index(step) + 1,
-        of=len(lesson.steps),
+        at=lesson.number_page(step),
+        of=len(lesson.pages),
         phase=presentation.phase,
         does=_describe_next_action(presentation),
         command=_build_command(session, step),
@@ -345,7 +345,7 @@ def fit_bottom_line(
     if not has_countdown:
         cluster = hide_countdown(cluster)
     line = state.headline(_describe_lab_error(state), has_name=False, cluster=cluster)
-    position = f"{lesson.steps.index(step) + 1}/{len(lesson.steps)}"
+    position = f"{lesson.number_page(step)}/{len(lesson.pages)}"
     place = f"{state.text(lesson.title)} · {position}"
     fitted = fit_line(line, width - len(place))
     is_cut = measure_line(fitted) > width - len(place)

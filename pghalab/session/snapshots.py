@@ -45,7 +45,7 @@ async def restore(
 ) -> None:
     """Restore a snapshot and the progress saved with it.
 
-    `restore_progress` restores the progress and returns the steps that are no longer done.
+    `restore_progress` restores the progress and returns the pages that are no longer done.
     """
     reopened: dict[str, None] = {}
 
@@ -57,6 +57,13 @@ async def restore(
     if reopened:
         count = "1 step is" if len(reopened) == 1 else f"{len(reopened)} steps are"
         report(f"{count} marked as not done\n")
+
+
+def _select_pages(course: Course, step_ids: Sequence[str]) -> list[str]:
+    """Return the steps without the course's stage work, which the user neither sees nor counts."""
+    pages = {page.id for lesson in course.lessons for page in lesson.pages}
+    stage_work = {step.id for step in course.steps} - pages
+    return [step_id for step_id in step_ids if step_id not in stage_work]
 
 
 async def save_without_console(
@@ -93,7 +100,7 @@ async def restore_without_console(
         target = position or place
         steps = restore_saved_progress(progress, course, target.done or (), target.last, target.values, target.prepared)
         progress.save()
-        return steps
+        return _select_pages(course, steps)
 
     snapshots = await lab.snapshots()
     name = name or (snapshots[-1].name if snapshots else "")
@@ -274,7 +281,7 @@ class SnapshotController:
         # Failed runs of other steps are undone too.
         todo = [step for step, state in runner.statuses.states.items() if state == "todo"]
         self._progress_actions.forget_results(todo)
-        return steps
+        return _select_pages(runner.course, steps)
 
 
 class AutoSnapshots:

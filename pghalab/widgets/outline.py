@@ -89,7 +89,11 @@ class Outline(Choices):
                 beside=bool(on_route) and lesson not in on_route,
             )
             if step is not None and any(step.id == lesson_step.id for lesson_step in lesson.steps):
+                # Stage work has a row only while it is open, as after its failure.
+                shown_ids = {step.id, *(page.id for page in lesson.pages)}
                 for lesson_step in lesson.steps:
+                    if lesson_step.id not in shown_ids:
+                        continue
                     prompts[f"step:{lesson_step.id}"] = _format_step(
                         lesson_step, states.get(lesson_step.id, "unseen"), lesson_step.id == step.id, text
                     )

@@ -43,12 +43,13 @@ def lesson_state(lesson: Lesson, states: States, skipped: Container[str] = ()) -
     if skipped_steps and not required and not any(states.get(step.id) == "done" for step in lesson.steps):
         return "skipped", "skipped"
     word = "new" if all(step.added for step in skipped_steps) else "skipped"
-    suffix = f", {len(skipped_steps)} {word}" if skipped_steps else ""
+    # As in the head of a step, only pages count.
+    skipped_pages = sum(step in lesson.pages for step in skipped_steps)
+    suffix = f", {skipped_pages} {word}" if skipped_pages else ""
     if (required or skipped_steps) and done == len(required):
         return "done", f"done{suffix}"
     if not done:
         return "todo", "to do"
-    # As in the head of a step, only pages count.
     done_pages = sum(states.get(step.id) == "done" for step in lesson.pages)
     return "begun", f"{done_pages} of {len(lesson.pages)} done{suffix}"
 
@@ -129,7 +130,7 @@ class Summary:
     lessons: tuple[tuple[Lesson, str, str], ...]
     """Each lesson with its state and label."""
     left: int
-    """Required steps that are not done."""
+    """Required pages that are not done."""
     gaps: tuple[float, ...]
     """Seconds of each write outage, as the monitor saw it."""
     leaders: int
@@ -142,7 +143,7 @@ def summary(course: Course, states: States, events: Iterable[ClusterEvent], skip
     left = sum(
         states.get(step.id) != "done"
         for lesson in course.lessons
-        for step in lesson.steps
+        for step in lesson.pages
         if not lesson.optional and not step.optional
     )
     all_events = list(events)

@@ -217,7 +217,7 @@ class HomeMenu:
         else:
             summary = label
         steps = (
-            Entry(f"step:{step.id}", text(step.title), state=self._steps.get(step.id, "")) for step in lesson.steps
+            Entry(f"step:{step.id}", text(step.title), state=self._steps.get(step.id, "")) for step in lesson.pages
         )
         return Entry(
             f"lesson:{lesson.id}",

@@ -14,6 +14,7 @@ from pghalab.commands import reset, restore
 from pghalab.course.journal import Journal
 from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.selection import use_course
+from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
 from pghalab.lab.types import CommandResult, LabError
 from pghalab.session.snapshots import DISABLE_VARIABLE, plan_restart, restore_without_console, save_without_console
@@ -478,3 +479,15 @@ async def test_idle_nested_shell_allows_a_snapshot(saving_bench):
         )
         outer.end(None)
         await tester.published.until(lambda: not tester.session.command_tracker.describe_running_command())
+
+
+async def test_restore_does_not_count_stage_work(bench):
+    lesson = COURSE.first_failure
+    await output_of(save_without_console, bench.lab)
+    progress = Progress(lab_folder(bench.lab.settings.name) / "progress.json")
+    stage_work = next(step for step in lesson.steps if step not in lesson.pages)
+    page = next(step for step in lesson.pages if step.kind.acts)
+    for step in (stage_work, page):
+        progress.mark_done(step.id)
+    progress.save()
+    assert "1 step is marked as not done" in await output_of(restore_without_console, bench.lab)

@@ -116,7 +116,8 @@ def test_only_required_steps_are_left():
     required = [
         step.id for lesson in course.lessons if not lesson.optional for step in lesson.steps if not step.optional
     ]
-    assert summary(course, {}, []).left == len(required)
+    pages = {page.id for lesson in course.lessons for page in lesson.pages}
+    assert summary(course, {}, []).left == len(pages.intersection(required))
     states: dict[str, StepState] = dict.fromkeys(required, "done")
     assert summary(course, states, []).left == 0
     assert {word for lesson, word, _ in summary(course, states, []).lessons if not lesson.optional} == {"done"}
