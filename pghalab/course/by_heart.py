@@ -12,12 +12,36 @@ from pghalab.course.steps import EVERY_NODE
 _SEPARATOR = re.compile(r"[;&|\n]")
 _DOES_MORE = re.compile(r"[;&\n]|\|\||<<|\s>")
 """A second line, a second command or a redirection, none of which the purpose of a listed command describes."""
+_OPTION = re.compile(r"(?<![\w-])--?\w[\w-]*")
 
 
 def list_named(by_heart: Collection[str], text: str) -> list[str]:
     """Return the listed commands that occur in a text of one or more commands."""
     commands = _SEPARATOR.split(text.replace("\\\n", ""))
     return [listed for listed in by_heart if any(_is_use_of(listed, command) for command in commands)]
+
+
+def list_practised(by_heart: Collection[str], text: str) -> set[str]:
+    """Return the listed commands in a text, alone and with each further option: `patronictl restart --force`.
+
+    Values are left out, because one may be a password.
+    """
+    practised = set()
+    for command in _SEPARATOR.split(text.replace("\\\n", "")):
+        for listed in list_named(by_heart, command):
+            practised.add(listed)
+            practised.update(f"{listed} {option}" for option in _list_options(command) - _list_options(listed))
+    return practised
+
+
+def can_recall(listed: str, step: Step, command: str, practised: Collection[str]) -> bool:
+    """Return whether the user has typed a command, and has typed each option with it or can read it in the step.
+
+    A filter after a pipe does not count, because the step is done without it too.
+    """
+    task = "\n".join((listed, step.title, step.prose, *(spec.goal for spec in step.checks)))
+    unnamed = _list_options(command.partition("|")[0]) - _list_options(task)
+    return listed in practised and all(f"{listed} {option}" in practised for option in unnamed)
 
 
 def find_listed(by_heart: Collection[str], step: Step, command: str) -> str:
@@ -37,6 +61,10 @@ def _is_use_of(listed: str, command: str) -> bool:
     required = _list_words(listed)
     words = _list_words(command)
     return bool(words) and words[:1] == required[:1] and set(required) <= set(words) and "--help" not in words
+
+
+def _list_options(text: str) -> set[str]:
+    return set(_OPTION.findall(text))
 
 
 def _list_words(command: str) -> list[str]:

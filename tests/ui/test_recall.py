@@ -33,7 +33,7 @@ checks:
 STEPS = [
     ("pgha1", "Begin.", "start haproxy"),
     ("pgha2", "Once more.", "start haproxy"),
-    ("pgha3", "Prepare it first.", r'"cd /etc\nstart haproxy -D"'),
+    ("pgha3", "Prepare it first, and add `-D`.", r'"cd /etc\nstart haproxy -D"'),
     ("pgha4", "A long text.\n\n" * 20, "start haproxy"),
 ]
 ASKED = "From memory: run the proxy"
@@ -111,7 +111,8 @@ async def test_typed_command_is_asked_for_and_enter_shows_it_before_it_runs(cons
         await pilot.press("enter")
         await until(pilot, lambda: "Enter: show the command" in keys(console))
         assert ASKED in command(console), "the user has not read the task yet"
-    assert Progress.load(console.folder / "progress.json").record("own/pgha1").by_heart == ["start haproxy"]
+    saved = Progress.load(console.folder / "progress.json").record("own/pgha1")
+    assert saved.by_heart == ["start haproxy", "start haproxy -v"]
 
 
 async def test_command_that_pghalab_ran_or_that_failed_is_shown_again(console):

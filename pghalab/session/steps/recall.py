@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from pghalab.course.by_heart import find_listed, list_named
+from pghalab.course.by_heart import can_recall, find_listed, list_practised
 from pghalab.course.command_lines import split_commands
 from pghalab.course.models import Step
 from pghalab.course.run import Run
@@ -18,7 +18,7 @@ def save_typed(state: SessionState, step: Step, run: Run) -> None:
         return
     progress = state.backend.runner.progress
     record = progress.record(step.id)
-    record.by_heart = sorted({*record.by_heart, *list_named(state.course.definition.by_heart, run.command)})
+    record.by_heart = sorted({*record.by_heart, *list_practised(state.course.definition.by_heart, run.command)})
     progress.save()
 
 
@@ -31,9 +31,10 @@ def ask_for_known(state: SessionState, step: Step, command: StepCommand) -> Step
         return command
     by_heart = state.course.definition.by_heart
     others = [other.id for other in state.course.steps if other.id != step.id]
+    practised = {typed for other in others for typed in state.get_record(other).by_heart}
     asked = {}
     for part in split_commands(command.text):
         listed = find_listed(by_heart, step, part)
-        if listed and any(listed in state.get_record(other).by_heart for other in others):
+        if listed and can_recall(listed, step, part, practised):
             asked[part] = by_heart[listed]
     return replace(command, asked=asked)

@@ -48,3 +48,20 @@ def test_typed_command_outlasts_its_cluster_but_not_a_reset(state):
 def test_replay_shows_every_command(state):
     state.backend.recorded = SimpleNamespace(title="The course")
     assert list_asked(state, "failover-return") == []
+
+
+@pytest.mark.parametrize(
+    ("typed", "step_id", "is_asked"),
+    [
+        ("patronictl restart pgha_patroni_cluster pgha2 --force", "switchover-replicas", False),
+        ("patronictl restart pgha_patroni_cluster; patronictl list --role replica", "switchover-replicas", False),
+        # The step's text names `--force`.
+        ("patronictl restart pgha_patroni_cluster --role=replica", "switchover-replicas", True),
+        ("patronictl list", "replicas-list-final", False),
+        ("patronictl -c /pgha/config/patroni.yaml list", "replicas-list-final", True),
+        ("pgbackrest info", "backup-daily", True),
+    ],
+)
+def test_command_with_a_new_option_is_shown(state, typed, step_id, is_asked):
+    save_typed(state, state.course.step("hba-proof"), Run(command=typed, typed=True, status=0))
+    assert bool(list_asked(state, step_id)) == is_asked
