@@ -129,10 +129,10 @@ class ExplainedOutput(Widget):
             self.refresh(layout=True)
 
     def _list_rows(self, width: int) -> list[Content]:
-        rows = lay_out(self._lines, width, height=self._max_rows, mentions=self._mentions)
+        rows = lay_out(self._lines, width, height=self._max_rows, mentions=self._mentions, fills=True)
         if len(rows) > self._max_rows > MIN_OUTPUT_ROWS:
             # Small gaps are not folded, which here would cost the text another page.
-            rows = lay_out(self._lines, width, height=self._max_rows - 1, mentions=self._mentions)
+            rows = lay_out(self._lines, width, height=self._max_rows - 1, mentions=self._mentions, fills=True)
         return [_format_row(row) for row in rows]
 
     def render(self) -> Content:

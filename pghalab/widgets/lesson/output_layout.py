@@ -21,6 +21,11 @@ MAX_UNFOLDED_GAP_ROWS = 2
 """Up to this many rows stay between two visible ones: the row that replaces them would hardly save room."""
 MAX_MENTIONS = 6
 """If a word is in more lines than this, the text does not point at each of them, and the first one is enough."""
+MARKED_SHARE = 2 / 3
+"""The share of a folded output's height that is filled from its first named row on, if it has marks.
+
+The explanation follows the output, so each further row pushes it away from the lines that it explains.
+"""
 FOLD = "⋯"
 _CODE = re.compile(r"(?<!`)(`+)(?!`)(.+?)(?<!`)\1(?!`)", re.DOTALL)
 _LABEL = re.compile(r"\s*([A-Za-z][\w-]*(?: [\w-]+)*)(?=:| {2}|\t)")
@@ -175,11 +180,18 @@ class OutputRow:
 
 
 def lay_out(
-    lines: Sequence[str], width: int, *, height: int = 0, mentions: Collection[Mention] = (), key: str = ""
+    lines: Sequence[str],
+    width: int,
+    *,
+    height: int = 0,
+    mentions: Collection[Mention] = (),
+    key: str = "",
+    fills: bool = False,
 ) -> list[OutputRow]:
     """Return the rows that show these lines.
 
-    Beyond `height`, if it is not 0, rows without a mention are folded; `key` names the key that shows all.
+    Beyond `height`, if it is not 0, rows without a mention are folded; `key` names the key that shows all. `fills`: the
+    explanation has its own room, so `MARKED_SHARE` does not apply.
     """
     tables = _fold_tables(lines, width, mentions)
     marked = {mention.line for mention in mentions if mention.is_marked}
@@ -200,7 +212,7 @@ def lay_out(
     ]
     # A table makes no sense without its head.
     named += [at for at, row in enumerate(rows) if not row.continues and _is_head(lines, row.line, mentioned)]
-    return _fold_rows(rows, height, named, key)
+    return _fold_rows(rows, height, named, key, fills=fills)
 
 
 def _is_head(lines: Sequence[str], at: int, mentioned: Collection[int]) -> bool:
@@ -215,7 +227,9 @@ def _is_in_row(mention: Mention, row: OutputRow) -> bool:
     return mention.line == row.line and mention.start < row.start + len(row.text) and row.start < mention.end
 
 
-def _fold_rows(rows: Sequence[OutputRow], height: int, named: Collection[int], key: str) -> list[OutputRow]:
+def _fold_rows(
+    rows: Sequence[OutputRow], height: int, named: Collection[int], key: str, *, fills: bool
+) -> list[OutputRow]:
     """Keep the named rows. As far as there is room, add those around marked ones, or else the first and last ones."""
     last = len(rows) - 1
     marked = [at for at in named if rows[at].is_marked]
@@ -227,10 +241,16 @@ def _fold_rows(rows: Sequence[OutputRow], height: int, named: Collection[int], k
         visible = {*named, 0, last}
         # Take rows from the top and from the bottom in turn.
         others = [at // 2 + 1 if at % 2 else last - at // 2 for at in range(1, last)]
+    first = min(visible)
+    is_share_used = False
     for at in others:
         # One more row can also need a row for the gap behind it.
         if len(visible) + _count_gaps(visible, last) >= height:
             break
+        if marked and not fills and at > first and not rows[at].is_marked:
+            is_share_used = is_share_used or _count_rows({*visible, at}, first, last) > height * MARKED_SHARE
+            if is_share_used:
+                continue
         visible.add(at)
     result: list[OutputRow] = []
     for before, at in pairwise([-1, *sorted(visible), len(rows)]):
@@ -242,6 +262,13 @@ def _fold_rows(rows: Sequence[OutputRow], height: int, named: Collection[int], k
         if at <= last:
             result.append(rows[at])
     return result
+
+
+def _count_rows(visible: Collection[int], first: int, last: int) -> int:
+    """Return how many rows the numbers `first` to `last` take when the gaps between the visible ones are folded."""
+    shown = sorted(at for at in visible if at >= first)
+    gaps = (after - before - 1 for before, after in pairwise([*shown, last + 1]))
+    return len(shown) + sum(1 if gap > MAX_UNFOLDED_GAP_ROWS else gap for gap in gaps)
 
 
 def _count_gaps(visible: Collection[int], last: int) -> int:

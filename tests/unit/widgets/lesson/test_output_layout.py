@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 
 import pytest
+from rich.console import Console
+from rich.markdown import Markdown
 
 from pghalab.widgets.lesson.output_layout import Mention, OutputWords, find_output_words, lay_out, wrap_line
 from tests.shipped import shipped_course
@@ -130,7 +132,9 @@ def test_diagrams_are_not_wrapped():
 
 def test_marked_lines_stay_with_the_lines_below_them():
     lines = [f"key{number}: value" for number in range(30)]
-    rows = lay_out(lines, 60, height=6, mentions=OutputWords(words=("key2",), marks=("key15:",)).find(lines))
+    mentions = OutputWords(words=("key2",), marks=("key15:",)).find(lines)
+    assert [row.line for row in lay_out(lines, 60, height=6, mentions=mentions)] == [-1, 14, 15, 16, 17, -1]
+    rows = lay_out(lines, 60, height=6, mentions=mentions, fills=True)
     assert [row.text for row in rows if row.is_marked] == ["key15: value"]
     assert [row.line for row in rows if row.line >= 0] == [15, 16, 17, 18]
 
@@ -150,3 +154,27 @@ def test_marks_of_the_lessons_are_never_folded(size):
         rows = lay_out(lines, WIDTHS[size], height=8, mentions=mentions)
         visible = "".join(row.text[: WIDTHS[size]] for row in rows)
         assert [mark for mark in step.mark if mark not in visible] == [], step.id
+
+
+RESULT_ROWS = 14
+"""At 80x24, a page has 18 rows. Its title, its goal and the gaps take four of them."""
+BACKGROUND = {"switchover-pgha2": "**Patroni does not check", "failover-measure": "The longest outage that"}
+"""Where a long explanation continues with something other than the output."""
+
+
+def test_named_lines_and_their_explanation_fit_a_small_page():
+    console = Console(width=75)
+    heights = {}
+    for lesson in shipped_course().lessons:
+        for step in lesson.steps:
+            if not (7 <= lesson.number <= 15 and step.expect and step.after):
+                continue
+            lines = step.expect.rstrip().splitlines()
+            mentions = find_output_words(lesson, step).find(lines)
+            rows = lay_out(lines, 72, height=12, mentions=mentions)
+            first = [row.line for row in rows].index(min((mention.line for mention in mentions), default=0))
+            text = step.after.partition(BACKGROUND[step.id])[0] if step.id in BACKGROUND else step.after
+            with console.capture() as capture:
+                console.print(Markdown(text))
+            heights[step.id] = len(rows) - first + len(capture.get().strip().splitlines())
+    assert {step: height for step, height in heights.items() if height > RESULT_ROWS} == {}
