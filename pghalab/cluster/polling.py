@@ -141,6 +141,8 @@ class ServiceTracker:
         self._process_seen_at: dict[tuple[ServiceName, str], float] = {}
         self._answered_at: dict[tuple[ServiceName, str], float] = {}
         self._has_run: set[tuple[ServiceName, str]] = set()
+        self._absent: set[tuple[ServiceName, str]] = set()
+        """The services that were not running when last observed. If they are silent, the node may only be slow."""
 
     def mark_answered(self, service: ServiceName, node: str, state: Service = "running") -> None:
         """Record an answer."""
@@ -149,6 +151,7 @@ class ServiceTracker:
         self._answered_at[service, node] = time.monotonic()
         self._process_seen_at.pop((service, node), None)
         self._has_run.add((service, node))
+        self._absent.discard((service, node))
 
     def mark_failed(self, service: ServiceName, node: str, error: LabError) -> bool:
         """Record a failure; return False if the state is kept because this is the first timeout."""
@@ -161,16 +164,19 @@ class ServiceTracker:
         if isinstance(error, ServiceNotRunning):
             starts = time.monotonic() - self._process_seen_at.get(key, float("-inf")) < STARTUP_SECONDS
             self._states[key] = "starting" if starts else "stopped"
+            if not starts:
+                self._absent.add(key)
             if not starts and time.monotonic() - self._answered_at.get(key, float("inf")) > FORGET_SECONDS:
                 self._has_run.discard(key)
         elif isinstance(error, NoAnswer):
             if self._failures[key] == 1:
                 return False
-            self._states[key] = "no answer"
+            self._states[key] = "unknown" if key in self._absent else "no answer"
         else:
             # An error reply proves that the service runs.
             self._states[key] = "running"
             self._has_run.add(key)
+            self._absent.discard(key)
         return True
 
     def report_process(self, service: ServiceName, node: str, *, runs: bool, age: float = 0.0) -> bool:
@@ -180,6 +186,7 @@ class ServiceTracker:
         if runs:
             now = time.monotonic()
             self._has_run.add(key)
+            self._absent.discard(key)
             # A process that has answered before and refuses connections now is stopping.
             starting = now - age > self._answered_at.get(key, float("-inf"))
             if starting:
@@ -189,6 +196,7 @@ class ServiceTracker:
                 self._states[key] = "starting"
         else:
             self._process_seen_at.pop(key, None)
+            self._absent.add(key)
             if self._states.get(key) in ("running", "starting", "waiting", "no answer"):
                 self._states[key] = "stopped"
         return self.state(service, node) != before

@@ -131,7 +131,7 @@ def _find_member(name: str, cluster: ClusterState) -> tuple[str, PatroniMember |
 
 def _has_database(row: NodeHealth, cluster: ClusterState) -> bool:
     """Whether a database runs on the node, or is known to be on its disk."""
-    runs = row.postgres in ("running", "starting", "no answer") or row.patroni in ("running", "starting", "no answer")
+    runs = row.postgres in ("running", "starting") or row.patroni in ("running", "starting")
     is_known = bool(row.system_id) if row.managed is None else row.managed
     return runs or is_known or bool(row.other_scope) or _find_member(row.name, cluster)[1] is not None
 
@@ -171,6 +171,9 @@ def _describe_node(row: NodeHealth, cluster: ClusterState) -> tuple[Cell, Cell] 
         # One text for all states of the connection, which change with every attempt.
         return Cell("connecting" if row.ssh != "refused" else "no login", "warn"), Cell("?", "quiet")
     if row.postgres == "none" or not _has_database(row, cluster):
+        if "no answer" in (row.postgres, row.patroni):
+            # A tunnel accepts every connection, so a timeout does not prove that there is a server.
+            return Cell("no answer", "warn"), Cell("?", "quiet")
         etcd = _describe_etcd(row, cluster)
         return (etcd, Cell("no database", "quiet")) if etcd else (Cell("empty", "quiet"), NOTHING)
     if row.postgres == "stopped" and row.patroni in ("stopped", "none"):

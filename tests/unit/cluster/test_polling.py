@@ -262,3 +262,14 @@ def test_missing_process_means_stopped(nodes, word):
     # An unknown state stays unknown.
     assert not one.report_process("etcd", "pgha2", runs=False)
     assert one.state("etcd", "pgha2") == "unknown"
+
+
+@pytest.mark.parametrize("service", polling.SERVICES)
+def test_silence_of_a_stopped_service_is_unknown_until_it_has_started(nodes, service):
+    services = ServiceTracker(nodes)
+    for error in (REFUSED, SILENT, AWAY, SILENT, SILENT):
+        services.mark_failed(service, "pgha1", error)
+        assert services.state(service, "pgha1") == ("stopped" if error is REFUSED else "unknown")
+    services.report_process(service, "pgha1", runs=True)
+    services.mark_failed(service, "pgha1", SILENT)
+    assert services.state(service, "pgha1") == "no answer"

@@ -132,3 +132,10 @@ def test_maintenance_mode_and_lag_are_shown():
 
 def test_nothing_is_drawn_before_the_first_reading():
     assert draw(ClusterState()) == to_text(draw_strip(ClusterState(), 78)) == "reading…"
+
+
+def test_only_a_known_server_hangs():
+    silent = {"postgres": "no answer", "patroni": "stopped", "writes": None}
+    assert "hangs" in draw(change_nodes(load_state("healthy"), pgha1=silent))
+    text = draw(change_nodes(load_state("no-majority"), pgha1=silent))
+    assert "no answer" in text and "hangs" not in text and "no Patroni" not in text
