@@ -160,6 +160,15 @@ class ShellMarked(SessionEvent):
 
 
 @dataclass(frozen=True, slots=True)
+class StepAttempted(SessionEvent):
+    """A typed command aimed at a step, but was not its own command in the right shell. No `RunFinished` follows."""
+
+    step: str
+    wait_seconds: float
+    """The attempt has failed unless the step is done within this time."""
+
+
+@dataclass(frozen=True, slots=True)
 class CommandTyped(SessionEvent):
     """A command typed in a shell has ended."""
 

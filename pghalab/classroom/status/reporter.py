@@ -20,7 +20,7 @@ from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.lab.host.json_lines import JsonLines
 from pghalab.lab.types import LabError
 from pghalab.presenter.status import cluster_line
-from pghalab.session.events import HintShown, Noticed, RunFinished, SessionEvent, StepOpened
+from pghalab.session.events import HintShown, Noticed, RunFinished, SessionEvent, StepAttempted, StepOpened
 from pghalab.text import clean
 
 if TYPE_CHECKING:
@@ -62,6 +62,8 @@ class StatusReporter:
         self._opened_lessons: list[str] = []
         """The first one is the lesson to which the class has brought the participant."""
         self._failed: set[str] = set()
+        self._attempts: list[tuple[str, float]] = []
+        """The typed attempts that may still succeed, each as its step and its deadline."""
         self._skipped_before: set[str] = set()
         """The steps that were skipped in the consoles that this one replaces."""
         self._undone: tuple[UndoneStep, ...] = ()
@@ -176,15 +178,34 @@ class StatusReporter:
         match event:
             case StepOpened(step=step):
                 self._visit(step)
-            case RunFinished(step=step, outcome="failed" | "refused" as outcome):
+            case RunFinished(step=step, outcome="failed"):
+                self._count_failure(step)
+            case RunFinished(step=step, outcome="refused"):
                 self._failed.add(step)
-                if outcome == "failed" and step in self._visits:
-                    self._visits[step].failures += 1
+            case StepAttempted(step=step, wait_seconds=seconds):
+                self._attempts.append((step, self._clock() + seconds))
             case HintShown(step=step, shown=count):
                 visit = self._visit(step)
                 visit.hints = max(visit.hints, count)
             case _:
                 pass
+
+    def _count_failure(self, step: str) -> None:
+        self._failed.add(step)
+        if step in self._visits:
+            self._visits[step].failures += 1
+
+    def _settle_attempts(self) -> None:
+        """Count each typed attempt whose step was not done in time."""
+        waiting = []
+        for step, deadline in self._attempts:
+            if self._session.state.is_done(step):
+                continue
+            if self._clock() < deadline:
+                waiting.append((step, deadline))
+            else:
+                self._count_failure(step)
+        self._attempts = waiting
 
     def _visit(self, step: str) -> _Visit:
         if step != self._step:
@@ -200,6 +221,7 @@ class StatusReporter:
 
     def build_status(self) -> ParticipantStatus:
         """Return the current status."""
+        self._settle_attempts()
         state = self._session.state
         course = state.course
         step_id = state.current_step

@@ -34,8 +34,10 @@ from pghalab.session.events import (
     RunProgressed,
     SessionEvent,
     StatesChanged,
+    StepAttempted,
 )
 from pghalab.session.live_run import LiveRun, describe_typed_command
+from pghalab.session.shells.attempts import is_attempt
 from pghalab.session.shells.misplaced_command import describe_misplaced, is_misplaced, may_count_anywhere
 from pghalab.session.shells.shell_commands import ShellCommand, ShellCommandParser, join_commands
 from pghalab.session.state import SessionState
@@ -255,6 +257,8 @@ class CommandTracker:
             await self._judge(backend, step, whole)
         else:
             await self._step_watcher.check_now(step_id)
+            if not state.is_done(step_id) and is_attempt(step, target, command):
+                state.bus.publish(StepAttempted(step_id, step.max_wait(command.status)))
         if state.is_done(step_id):
             self.misplaced_commands.pop(step_id, None)
         elif may_count_anywhere(step, command) and is_misplaced(step, target, command):

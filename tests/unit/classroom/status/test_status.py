@@ -19,6 +19,7 @@ from pghalab.session.state import SessionState
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.files import edit_patroni_yaml, put_recorded_logs
 from tests.ui import views
+from tests.unit.session.shells.test_open_shells import shell_tester
 from tests.unit.session.test_session import READ, START, finished, opened
 from tests.waiting import until
 
@@ -270,3 +271,42 @@ async def test_instructor_gets_the_error_and_the_wrong_line_once(bench, lab):
             await server.until(lambda seen: seen.step == "start")
             (problem,) = (one for one in await server.client.diagnose() if "KeyError" in one.text)
     assert "line 62\n-   data-dir" in problem.todo
+
+
+NOHUP = "nohup etcd --config-file /pgha/config/etcd.yaml &"
+TWO_LINES = START.replace("command: start etcd", f"command: |\n  mkdir /data\n  {NOHUP}")
+
+
+@pytest.mark.parametrize(
+    ("node", "typed", "status", "failures"),
+    [
+        ("pgha1", NOHUP.replace("yaml", "yml"), 0, 1),
+        ("pgha1", "ectd --name one", 127, 1),
+        ("pgha1", "mkdir /data", 1, 1),
+        ("pgha2", NOHUP, 0, 1),
+        ("pgha1", "mkdir /data", 0, 0),
+        ("pgha1", "etcd --version", 0, 0),
+        ("pgha1", "pgrep etcd", 1, 0),
+        ("pgha1", "cat /pgha/config/etcd.yaml", 0, 0),
+    ],
+)
+async def test_failed_typed_attempt_is_counted_once(bench, node, typed, status, failures):
+    async with shell_tester(bench, TWO_LINES) as tester:
+        reporter = reporting(tester.session)
+        tester.session.progress_actions.open_step("start")
+        _, shell = await tester.open(node, "postgres")
+        await tester.type(shell, typed, "", status)
+        reporter._clock.now += 60
+        assert [reporter.build_status().failures for _ in range(2)] == [failures] * 2
+
+
+async def test_typed_attempt_with_a_late_effect_has_not_failed(bench):
+    async with shell_tester(bench, TWO_LINES) as tester:
+        reporter = reporting(tester.session)
+        tester.session.progress_actions.open_step("start")
+        _, shell = await tester.open("pgha1", "postgres")
+        await tester.type(shell, NOHUP.replace("yaml", "yml"), "")
+        assert reporter.build_status().failures == 0
+        bench.runner.tracker.mark_done("start")
+        reporter._clock.now += 60
+        assert reporter.build_status().failures == 0

@@ -1,0 +1,45 @@
+"""Tell an attempt at a step from a command with which the user only looks around."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from difflib import get_close_matches
+
+from pghalab.course.command_lines import split_commands
+from pghalab.course.models import Step
+from pghalab.course.run import split_command
+from pghalab.course.steps import CommandTarget
+from pghalab.session.shells.misplaced_command import is_misplaced
+from pghalab.session.shells.shell_commands import ShellCommand
+
+MIN_SIMILARITY = 0.75
+"""From this ratio on, a word is a misspelling of another. `ectd` and `etcd` just reach it."""
+
+
+def is_attempt(step: Step, target: CommandTarget, command: ShellCommand) -> bool:
+    """Return whether a command has failed at its step, unless the step's checks pass after it.
+
+    The exit status alone does not show this: it is 0 for any command that ends in `&`.
+    """
+    typed = _list_words(command.command)
+    lines = [words for line in split_commands(target.command) if (words := _list_words(line))]
+    if not typed or not lines or step.kind.stage_work:
+        return False
+    if is_misplaced(step, target, command):
+        return True
+    if command.status:
+        return any(_resemble(typed[:1], words[:1]) for words in lines)
+    # After a correct line, or any but the last one, the user may have more lines or more nodes to do.
+    last = lines[-1]
+    if typed in lines or command.is_navigation:
+        return False
+    return _resemble(typed[:1], last[:1]) and _resemble(typed, last)
+
+
+def _resemble(typed: Sequence[str], expected: Sequence[str]) -> bool:
+    """Return whether each typed word is one of the expected words, perhaps misspelled."""
+    return all(get_close_matches(word, expected, n=1, cutoff=MIN_SIMILARITY) for word in typed)
+
+
+def _list_words(command: str) -> list[str]:
+    return [word for word in split_command(command) if word not in ("sudo", "nohup")]
