@@ -83,6 +83,10 @@ class ClusterWatcher:
         if step:
             cluster = hide_other_writers(cluster, course, backend.runner.progress, course.step(step))
         self._state.cluster = cluster
+        if not self._state.critical_problems():
+            self._state.failure_step = None
+        elif self._state.failure_step is None:
+            self._state.failure_step = self._state.shown
 
     @property
     def _is_story_secret(self) -> bool:

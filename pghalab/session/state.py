@@ -60,6 +60,8 @@ class SessionState:
         """The id of the step whose command is running; empty if there is none."""
         self.judged_steps: list[str] = []
         """The ids of the steps whose typed command is being checked."""
+        self.failure_step: str | None = None
+        """The id of the step that was open when the cluster's critical problems began; None if it has none."""
         self.presented_question = ""
         """The id of the question that the instructor of a class is presenting; empty if there is none."""
         self.viewers = 0
@@ -205,7 +207,8 @@ class SessionState:
         if not self.shown:
             return False
         steps = [step for step in self.course.lesson_of(self.shown).steps if step.kind.acts]
-        attempted = (self.running_step, *self.judged_steps)
+        # The user can cause a failure with any command, and in any terminal.
+        attempted = (self.running_step, self.failure_step, *self.judged_steps)
         has_broken = any(step.disrupts and (self.is_done(step.id) or step.id in attempted) for step in steps)
         return has_broken and any(self.is_due(step.id) and not step.optional for step in steps)
 

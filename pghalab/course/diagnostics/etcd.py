@@ -319,8 +319,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(has_stopped("etcd", ETCD_MEMBER_DIR), all_nodes),
         "etcd is not running on {nodes}.",
         START_AGAIN,
-        todo_in_step="Run `sudo systemctl start etcd` there. Or press `B` in the console. If it stops again, "
-        "`journalctl -u etcd` shows why.",
+        todo_in_step="Run `sudo systemctl start etcd` there. If it stops again, `journalctl -u etcd` shows why.",
         explains=MISSING_ETCD_MEMBER,
         program="etcd",
     ),
