@@ -11,6 +11,7 @@ from pghalab.lab.types import User
 from pghalab.session.live_run import LiveRun, describe_typed_command
 from pghalab.session.shells.shell_commands import ShellCommand
 from pghalab.session.state import SessionState
+from pghalab.session.steps.stage_work import list_stage_work
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +48,11 @@ def find_command(state: SessionState, step: Step, run: LiveRun | None, running: 
         return StepCommand()
     placeholders = (*PLACEHOLDERS, *state.course.keeping_steps)
     unknown = sorted(find_placeholders(target.node, target.command).intersection(placeholders))
+    stage_work = list_stage_work(state, state.course.lesson_of(step.id), step) if unknown else []
+    coming = {name for work in stage_work for name in work.keeps}
+    if unknown and coming.issuperset(unknown) and find_placeholders(target.command).isdisjoint(unknown):
+        # The page's own stage work chooses the node. Its name, such as `crashed_leader`, is true only after the step.
+        return StepCommand(target.user, step.kind.to_shell_command(target.command))
     # As manual pages write them: `<leader>`.
     names = {name: f"<{name}>" for name in unknown}
     who = fill_placeholders(target.who, names)
