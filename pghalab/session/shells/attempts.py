@@ -8,7 +8,7 @@ from difflib import get_close_matches
 from pghalab.course.command_lines import split_commands
 from pghalab.course.models import Step
 from pghalab.course.run import split_command
-from pghalab.course.steps import CommandTarget
+from pghalab.course.steps import EVERY_NODE, CommandTarget
 from pghalab.session.shells.misplaced_command import is_misplaced
 from pghalab.session.shells.shell_commands import ShellCommand
 
@@ -29,8 +29,11 @@ def is_attempt(step: Step, target: CommandTarget, command: ShellCommand) -> bool
         return True
     if command.status:
         return any(_resemble(typed[:1], words[:1]) for words in lines)
-    # After a correct line, or any but the last one, the user may have more lines or more nodes to do.
     last = lines[-1]
+    if typed == last and len(lines) > 1 and target.node != EVERY_NODE:
+        # The mistake is in an earlier line.
+        return True
+    # After another correct line, or any but the last one, the user may have more lines or more nodes to do.
     if typed in lines or command.is_navigation:
         return False
     return _resemble(typed[:1], last[:1]) and _resemble(typed, last)

@@ -87,6 +87,8 @@ class CommandTracker:
         """The step of which a presentation is still to enter more commands, so that it has no result yet."""
         self._recent: deque[tuple[str, ShellCommand]] = deque(maxlen=MAX_RECENT_COMMANDS)
         """The last commands that ended, each with the step that was open."""
+        self._unchecked: list[tuple[str, ShellCommand]] = []
+        """The commands that have ended and that no check has followed yet, each with its step."""
         self._terminals: weakref.WeakSet[ShellCommandParser] = weakref.WeakSet()
         state.bus.listen(self._on_event)
 
@@ -144,6 +146,20 @@ class CommandTracker:
                 return command
         return None
 
+    def is_checking(self, step: Step) -> bool:
+        """Return whether the results of a step's checks are older than the user's last command."""
+        if any(step_id == step.id for step_id, _ in self._unchecked):
+            return True
+        running = self.running_command()
+        # The output of a dialogue is checked while it is open.
+        if running is None or running.is_dialogue or not step.reads_output:
+            return False
+        return running.command.partition(" ")[0] in step.kind.target.command.split()
+
+    def _end_checking(self, command: ShellCommand) -> None:
+        self._unchecked = [(step_id, other) for step_id, other in self._unchecked if other is not command]
+        self._state.bus.publish(RunProgressed())
+
     def _journal(self) -> Journal | None:
         backend = self._state.backend
         return None if backend is None or self._state.read_only else backend.runner.journal
@@ -166,6 +182,7 @@ class CommandTracker:
         if step and not state.is_done(step):
             candidates = [*self._candidates.get(step, []), command]
             self._candidates[step] = candidates[-MAX_CANDIDATES:]
+            state.bus.publish(RunProgressed())
 
     async def _follow_dialogue(self, step_id: str, command: ShellCommand) -> None:
         r"""Evaluate the output of an interactive program while it is open: `\du` counts before psql is closed."""
@@ -212,7 +229,9 @@ class CommandTracker:
                 state.bus.notice(f"{mistake.problem} {mistake.todo}", "warning")
         is_unfinished = bool(step) and step == self.unfinished_step
         if state.backend is not None and not is_unfinished:
-            self._background.spawn(self._evaluate(step, command), "checking a typed command")
+            self._unchecked.append((step, command))
+            evaluation = self._background.spawn(self._evaluate(step, command), "checking a typed command")
+            evaluation.add_done_callback(lambda _: self._end_checking(command))
 
     def _note_wrong_shell(self, step_id: str, command: ShellCommand) -> None:
         """Note a command in the wrong shell without waiting for the checks, which a stopped service makes slow."""
@@ -254,6 +273,8 @@ class CommandTracker:
         # Before its fault exists, the checks of an exercise pass whatever was typed.
         is_early = step.kind.exercise and state.find_missing_cause(step) is not None
         if whole is not None and not state.read_only and not is_early:
+            # From here on, its run has the state of the checks.
+            self._end_checking(command)
             await self._judge(backend, step, whole)
         else:
             await self._step_watcher.check_now(step_id)
