@@ -9,16 +9,15 @@ from pathlib import Path
 from pghalab.course.progress.progress import Progress
 from pghalab.lab.host.paths import state_dir
 from tests.drawn import Drawn
+from tests.lesson_screen import read_input, read_prompt, squeeze
 from tests.paths import ROOT
 
 GO_ON = "\x0f"
 LEAVE = "\x1d"
 ENTER = "\r"
-ALARM = re.compile(r"^ *[✗!] .*Press B", re.MULTILINE)
+ALARM = re.compile(r"^ *[✗!] .*Press (Ctrl-\], then )?B", re.MULTILINE)
 PRESS_AGAIN_AFTER_SECONDS = 1.5
 """A learner presses the key again if the screen has not changed."""
-_PROMPT = re.compile(r"\s*(\w+@\w+):\S*[#$] ?")
-_SHELL_LINE = "· Ctrl-] leaves"
 
 
 class ShellLearner(Drawn):
@@ -94,47 +93,21 @@ class ShellLearner(Drawn):
 
     def wait_for_prompt(self, who=""):
         """Wait for an empty prompt, of `who` if that is given, and return its user and node."""
-        screen = self.until(lambda screen: _prompt(screen) and who in ("", _prompt(screen)), f"a prompt {who}", 180)
-        return _prompt(screen)
+        screen = self.until(
+            lambda screen: read_prompt(screen) and who in ("", read_prompt(screen)), f"a prompt {who}", 180
+        )
+        return read_prompt(screen)
 
     def type_line(self, line):
         """Type a line at a prompt, and press Enter when it has arrived."""
         self.press(line)
-        self.until(lambda screen: _squeeze(_last_rows(screen)).endswith(_squeeze(line)), f"“{line}” at the prompt")
+        self.until(lambda screen: squeeze(line) in read_input(screen), f"“{line}” at the prompt")
         self.press(ENTER)
 
     def find_text(self, text):
-        """Wait until the shell or the page shows a text. The key that goes on shows the page, and its next rows."""
-        end = time.monotonic() + 120
-
-        def is_shown():
-            return _squeeze(text) in _squeeze(re.sub(r"(?m)^ *[█▌]", "", self.screen))
-
-        while not is_shown():
-            assert time.monotonic() < end, f"“{text}” was not seen:\n{self.screen}"
-            if _prompt(self.screen):
-                self._press_go_on(is_shown)
-            else:
-                self.until(lambda screen: is_shown() or _prompt(screen), f"“{text}”")
+        """Wait until the screen shows a text, without any key."""
+        self.until(lambda screen: squeeze(text) in squeeze(screen), f"“{text}”", 120)
 
 
 def _selected(screen):
     return next((line for line in screen.splitlines() if "▸" in line), "")
-
-
-def _squeeze(text):
-    """Return a text without blanks, because lines wrap anywhere."""
-    return "".join(text.split())
-
-
-def _last_rows(screen):
-    """Return the screen down to the shell's last row."""
-    rows = screen.splitlines()
-    end = next((at for at, row in enumerate(rows) if _SHELL_LINE in row or row.startswith("▌ ")), len(rows))
-    return "\n".join(rows[:end])
-
-
-def _prompt(screen):
-    """Return the user and node of an empty prompt, or an empty text."""
-    match = _PROMPT.fullmatch(_last_rows(screen).rstrip().rpartition("\n")[2])
-    return match[1] if match else ""

@@ -13,6 +13,15 @@ from pghalab.course.progress.progress import Progress
 from pghalab.course.steps import EVERY_NODE, EstimateStep, QuestionStep, ReadStep, is_page
 from pghalab.lab.host.paths import state_dir
 from tests.drawn import Drawn
+from tests.lesson_screen import (
+    is_done_in_shell,
+    is_typing,
+    read_input,
+    read_keys,
+    read_last_row,
+    read_prompt,
+    read_shell,
+)
 from tests.shipped import shipped_course
 
 LEAVE = "\x1d"
@@ -23,10 +32,6 @@ COMPARED = 60.0
 """Seconds until the output is compared. A step of several lines may be done before its last line has ended."""
 TALL = 8
 """Lines of a command that may not fit the shell. readline then draws only its end."""
-_PROMPT = re.compile(r"^\s*(\w+)@(\w+):[^\n]*[#$] ?$", re.MULTILINE)
-"""A prompt without input."""
-_TABS = re.compile(r"^ \S \w+@.*$", re.MULTILINE)
-"""The line above the shell."""
 
 
 class Typist(Drawn):
@@ -91,17 +96,17 @@ class Typist(Drawn):
     def attempt(self, command, answers=()):
         """Type a command in the shell of the shown step, answer its questions, and return the shell's text."""
         self.press("s")
-        self.until(lambda screen: not _leads(screen) and _prompt(screen), "a prompt")
+        self.until(lambda screen: is_typing(screen) and read_prompt(screen), "a prompt")
         self.press(f"\x1b[200~{command}\x1b[201~")
-        self.until(lambda screen: not _prompt(screen), "the typed command")
+        self.until(lambda screen: not read_prompt(screen), "the typed command")
         self.press("\r")
         for question, answer in answers:
-            self.until(lambda screen, question=question: question in _lines(screen)[-1], f"“{question}”", 120)
+            self.until(lambda screen, question=question: question in read_last_row(screen), f"“{question}”", 120)
             self.press(f"{answer}\r")
-        screen = self.until(_prompt, "the end of the command", 300)
+        screen = self.until(read_prompt, "the end of the command", 300)
         self.press(LEAVE)
         self.until(_leads, "the keys of the lesson")
-        return _TABS.split(screen)[-1]
+        return read_shell(screen)
 
     def is_done(self, step):
         """Return whether the console has saved a step as done."""
@@ -183,8 +188,8 @@ class Typist(Drawn):
         visible = end[-len(last_line) :]
 
         def is_there(screen):
-            typed = _typed(screen)
-            return not _leads(screen) and (typed.endswith(end) or (tall and visible in typed))
+            typed = read_input(screen)
+            return is_typing(screen) and (end in typed or (tall and visible in typed))
 
         self.until(is_there, "the command at a prompt")
         self.press("\r")
@@ -194,15 +199,15 @@ class Typist(Drawn):
             max(120, step.kind.timeout),
         )
         began = time.monotonic()
-        self.until(lambda screen: "✓ this step is done" in screen, f"“{step.id}” done", 180)
+        self.until(is_done_in_shell, f"“{step.id}” done", 180)
         self.seconds[step.id] = time.monotonic() - began
         self.press(LEAVE)
         self.until(_leads, "the keys of the lesson")
 
     def _leaves_pager(self, screen):
-        if (lines := _lines(screen)) and lines[-1].strip() in (":", "(END)"):
+        if read_last_row(screen) in (":", "(END)"):
             self.press("q")
-            self.until(lambda screen: _lines(screen)[-1].strip() not in (":", "(END)"), "the end of the pager")
+            self.until(lambda screen: read_last_row(screen) not in (":", "(END)"), "the end of the pager")
         return False
 
     def _is_done(self, step):
@@ -227,34 +232,14 @@ def _is_page(number, screen):
 def _title(screen, title):
     """Return the line with the step's title and state; empty if another step is shown."""
     lines = screen.partition("· step ")[2].splitlines()
-    return next((line for line in lines[1:2] if line.strip().startswith(title[:40])), "")
+    return next((line for line in lines[1:2] if f" {title[:40]}" in line), "")
 
 
 def _leads(screen):
     """Return whether the lesson has the focus."""
-    return "⏎" in screen.rpartition("\n")[2] and not _page(screen)
-
-
-def _shell(screen):
-    return screen.rpartition("────────────────────")[2]
-
-
-def _lines(screen):
-    """Return the lines of the shell."""
-    return [line for line in _shell(screen).splitlines() if line.strip() and "Ctrl-] leaves" not in line]
-
-
-def _typed(screen):
-    """Return the text of the shell without blanks, because long lines wrap anywhere."""
-    return "".join("".join(_lines(screen)).split())
+    return "?: help" in read_keys(screen)
 
 
 def _is_prompt(screen, who):
     """Return whether the shell has a prompt of `who`; with a placeholder as its node, any prompt counts."""
-    return _prompt(screen) == who or ("{{" in who and bool(_prompt(screen)))
-
-
-def _prompt(screen):
-    """Return the user and node of an empty prompt, or an empty text."""
-    found = _PROMPT.match(lines[-1]) if (lines := _lines(screen)) else None
-    return f"{found[1]}@{found[2]}" if found else ""
+    return read_prompt(screen) == who or ("{{" in who and bool(read_prompt(screen)))

@@ -175,6 +175,15 @@ def build_headline(
     return join_cells(parts)
 
 
+def list_warnings(cluster: ClusterState) -> list[Cell]:
+    """Return the statements of `build_headline` that the map does not put into words."""
+    if cluster.nodes.error:
+        return [Cell(cluster.nodes.error.splitlines()[0], "bad", "bad")]
+    rows = cluster.nodes.value or ()
+    alerts = [alert for alert in assess_cluster(cluster).alerts if alert.kind not in ("paused", "replica")]
+    return [*_primary_cells(rows), *_alert_cells(alerts, rows)]
+
+
 def _alert_cells(alerts: Sequence[ClusterAlert], rows: Sequence[NodeHealth]) -> list[Cell]:
     # A server that is still copying or starting is no news.
     idle = {row.name for row in rows if row.writes is None}

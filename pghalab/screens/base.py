@@ -92,6 +92,9 @@ class ConsoleScreen(Screen[None]):
     SKIPPED_WHEN_COVERED: ClassVar[tuple[type[SessionEvent], ...]] = FREQUENT
     """The events that the screen does not need while another one covers it, because it updates itself later."""
 
+    class Notified(Message, bubble=False):
+        """The app has a new notification."""
+
     def note_key(self, event: Key) -> None:
         """Called for every key press, even if a widget handles the key."""
 

@@ -11,8 +11,10 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
 from textual import constants, work
 from textual.command import CommandPalette
+from textual.content import Content
 from textual.events import Event, Key, MouseDown, Paste
 from textual.message import Message
+from textual.notifications import Notification, SeverityLevel
 from textual.screen import ModalScreen, Screen
 
 from pghalab.actions import PLACES
@@ -104,6 +106,8 @@ class BaseApp(RootApp):
         self._key_timeout: asyncio.TimerHandle | None = None
         """Set while a key is being handled."""
         self._copied = ""
+        self.notice: Notification | None = None
+        """The last notification. A lesson shows it among its alerts."""
         self._presses = 0
         """The number of keys, pastes and clicks so far."""
         self._layout_explained = float("-inf")
@@ -144,6 +148,22 @@ class BaseApp(RootApp):
 
     def _post_event(self, event: SessionEvent) -> None:
         self.post_message(to_message(event))
+
+    def notify(
+        self,
+        message: str,
+        *,
+        title: str = "",
+        severity: SeverityLevel = "information",
+        timeout: float | None = None,
+        markup: bool = True,
+    ) -> None:
+        """Show a notification, also on a screen without toasts."""
+        super().notify(message, title=title, severity=severity, timeout=timeout, markup=markup)
+        text = Content.from_markup(message).plain if markup else message
+        self.notice = Notification(text, title, severity, timeout or self.NOTIFICATION_TIMEOUT)
+        for screen in self.screen_stack:
+            screen.post_message(ConsoleScreen.Notified())
 
     def open_step(self, step_id: str) -> None:
         """Show a step."""

@@ -11,7 +11,6 @@ from pghalab.cluster.story.entries import has_recent_entry
 from pghalab.cluster.story.situation import is_failing
 from pghalab.screens.base import ConsoleScreen, SessionMessage, on_session_event
 from pghalab.session.events import ClusterSeen
-from pghalab.widgets.cluster_map import MapStrip
 from pghalab.widgets.live_pane import LivePane, PaneColumn
 from pghalab.widgets.outline import Outline
 from pghalab.widgets.story import StoryView
@@ -54,9 +53,6 @@ class PaneScreen(ConsoleScreen):
 
     def _show_panes(self, cluster: ClusterState) -> None:
         self.query_one(PaneColumn).show(cluster)
-        for strip in self.query(MapStrip):
-            strip.show(cluster)
-        self.set_class(cluster.nodes.value is not None, "-live")
         self._show_story(cluster)
 
     def _show_story(self, cluster: ClusterState) -> None:
@@ -83,12 +79,8 @@ class PaneScreen(ConsoleScreen):
 
     def apply_layout(self) -> None:
         """Hide the panes that the layout hides."""
-        hidden = self.console.pane_layout.hidden
-        panes = self.query_one(PaneColumn)
-        panes.hide(hidden, self.console.pane_layout.added)
-        self.update_classes(
-            {"-no-live": panes.first is None, "-no-map": "map" in hidden, "-no-outline": "outline" in hidden}
-        )
+        layout = self.console.pane_layout
+        self.query_one(PaneColumn).hide(layout.hidden, layout.added)
 
     def action_pane(self, name: str) -> None:
         """Focus a live pane, and show it if it was hidden."""

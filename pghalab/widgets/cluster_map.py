@@ -65,14 +65,6 @@ class MapView(StableStatic):
         return blank_lines + tuple((margin, *line) for line in lines)
 
 
-class MapStrip(MapView):
-    """Shows the map as a strip."""
-
-    def draw(self, cluster: ClusterState, width: int, height: int) -> tuple[Line, ...]:
-        """Return the strip."""
-        return draw_strip(cluster, width)
-
-
 class SelectableMap(MapView):
     """Shows the map with an overlay, and reports clicks on its nodes. It needs 10 rows, or 13 or 16 for large boxes."""
 

@@ -20,12 +20,10 @@ class Headline(StableStatic):
     def __init__(self, *, id: str | None = None) -> None:  # noqa: A002
         super().__init__("", id=id)
         self._line: Line = ()
-        self._prefix = Content("")
 
-    def show(self, line: Line, prefix: Content | None = None) -> None:
-        """Show a line of `build_headline`, after a text that is never left out."""
+    def show(self, line: Line) -> None:
+        """Show a line of `build_headline`."""
         self._line = line
-        self._prefix = prefix or Content("")
         self._paint()
 
     def on_resize(self) -> None:
@@ -34,11 +32,11 @@ class Headline(StableStatic):
 
     def _paint(self) -> None:
         width = self.content_size.width or self.app.size.width
-        line = fit_line(self._line, width - self._prefix.cell_length)
+        line = fit_line(self._line, width)
         is_alarm = any(cell.tone == "bad" and cell.bold for cell in line)
         self.set_class(is_alarm, "-alarm")
         if is_alarm:
             # The colours of the statements cannot be read on red.
-            self.set_text(Content("".join([self._prefix.plain, *map(format_cell, line)])))
+            self.set_text(Content("".join(map(format_cell, line))))
         else:
-            self.set_text(self._prefix + theme.line_content(line))
+            self.set_text(theme.line_content(line))

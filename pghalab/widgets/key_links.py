@@ -14,6 +14,7 @@ from pghalab.widgets.text import plain
 
 _HINT = re.compile(r"((?:Press )?\{[a-z-]+\.[a-z0-9-]+\}(?:[^{}·.,;?\n]*[^{}·.,;?\s])?)")
 """A key with the words that say what it does: `{lesson.hint}: hint`, `Press {app.repair} to start what has stopped`."""
+_PRESS = re.compile(r"\b[Pp]ress (?=(?:\S|F\d+)[ .,])")
 _BUTTON = "bold $button-color-foreground on $primary"
 _OF_WIDGETS = ("estimate", "question", "quorum", "search", "shell")
 """Places whose keys work only in the focused widget, which a click leaves."""
@@ -31,12 +32,17 @@ def link_keys(node: DOMNode, text: str, style: str = "") -> Content:
     return Content("").join(parts)
 
 
-def build_key_button(node: DOMNode, text: str, *, has_key: bool = True) -> Content:
-    """Return a text such as `{lesson.hint}: hint` as a button; without `has_key`, another widget gets the keys."""
+def add_leave_key(node: DOMNode, message: Content) -> Content:
+    """Return a message for a user who is in a shell: `Press B` becomes `Press Ctrl-], then B`."""
+    parts = message.divide([match.end() for match in _PRESS.finditer(message.plain)])
+    return plain(format_keys(node, "{shell.leave}, then ")).join(parts)
+
+
+def build_key_button(node: DOMNode, text: str) -> Content:
+    """Return a text such as `{lesson.hint}: hint` as a button."""
     words = link_keys(node, text)
     links = [span.style for span in words.spans]
-    label = words.plain if has_key else words.plain.rpartition(": ")[2].capitalize()
-    button = Content(f" {label} ").stylize(_BUTTON)
+    button = Content(f" {words.plain} ").stylize(_BUTTON)
     for link in links:
         button = button.stylize(link)
     return button

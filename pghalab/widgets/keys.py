@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import cast
 
@@ -24,8 +23,6 @@ from pghalab.widgets.text import plain
 
 _NAMED = re.compile(r"\{([a-z-]+\.[a-z0-9-]+)\}")
 _ORDER = {name: at for at, name in enumerate(ACTIONS)}
-# The footer has this key beside the one that opens the shell.
-_ORDER["typing.go-on"] = _ORDER["lesson.shell"]
 
 
 def bindings(place: str) -> list[BindingType]:
@@ -82,7 +79,7 @@ def _keymap(node: DOMNode) -> Keymap:
 
 
 _ALWAYS_SHOWN = 2
-"""The last keys, which are always shown: they leave a lesson and open the help."""
+"""The last keys, which are always shown: they leave the screen and open the help."""
 _KEY = "bold $footer-key-foreground"
 _LABEL = "$footer-description-foreground"
 _OFF = "dim"
@@ -125,11 +122,6 @@ class KeyLine(Widget, can_focus=False):
     _hovered: LineKey | None = None
     """The key under the mouse."""
 
-    def __init__(self, reminders: Mapping[str, str] | None = None) -> None:
-        """`reminders` are the labels of keys that work in another place, by the action's id. They are greyed out."""
-        super().__init__()
-        self._reminders = reminders or {}
-
     def on_mount(self) -> None:
         """Update the line when the active bindings change."""
         self.screen.bindings_updated_signal.subscribe(self, self._update_keys)
@@ -144,9 +136,7 @@ class KeyLine(Widget, can_focus=False):
             if binding.show:
                 name = self.app.get_key_display(binding)
                 by_action.setdefault(binding.action, LineKey(binding.key, name, binding.description, enabled))
-        shown = list(by_action.values())
-        shown[-_ALWAYS_SHOWN:-_ALWAYS_SHOWN] = self._list_reminders()
-        keys = tuple(shown)
+        keys = tuple(by_action.values())
         palette = None
         if self.app.ENABLE_COMMAND_PALETTE and self.app.COMMAND_PALETTE_BINDING in active:
             _, binding, enabled, _ = active[self.app.COMMAND_PALETTE_BINDING]
@@ -155,13 +145,6 @@ class KeyLine(Widget, can_focus=False):
             self._keys = keys
             self._palette = palette
             self.refresh()
-
-    def _list_reminders(self) -> list[LineKey]:
-        reminders = []
-        for name, words in self._reminders.items():
-            first = keys(self, name)[0]
-            reminders.append(LineKey(first, self.app.get_key_display(Binding(first, "")), words, enabled=False))
-        return reminders
 
     @property
     def visible_keys(self) -> list[tuple[int, LineKey]]:

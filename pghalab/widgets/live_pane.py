@@ -22,6 +22,7 @@ from pghalab.session.layout import ON_REQUEST
 from pghalab.widgets.cluster_map import MapView
 from pghalab.widgets.common import KeyScroll
 from pghalab.widgets.keys import bindings, key
+from pghalab.widgets.pane_title import draw_title
 from pghalab.widgets.story import StoryView
 from pghalab.widgets.table import Table
 
@@ -35,7 +36,7 @@ class LivePane(KeyScroll):
     DEFAULT_CSS = """
     LivePane { height: auto; width: 1fr; padding: 0 1; scrollbar-size-vertical: 1; }
     LivePane > .pane-title { height: 1; width: 1fr; text-style: bold; color: $secondary; }
-    LivePane:focus > .pane-title { background: $primary; color: $text; }
+    LivePane:focus > .pane-title { color: $foreground; }
     LivePane > .pane-summary { height: auto; width: 1fr; }
     LivePane.-maximized { height: 1fr; width: 1fr; }
     """
@@ -51,6 +52,7 @@ class LivePane(KeyScroll):
         self._painted: TableView | None = None
         self._age_shown = ("", "")
         self._paused = False
+        self._offers_keys = True
 
     def compose(self) -> ComposeResult:
         """Create the title, the summary and the table."""
@@ -95,6 +97,11 @@ class LivePane(KeyScroll):
             self._paused = paused
             self._show_title()
 
+    def show_typing(self, is_typing: bool) -> None:
+        """Name the pane's keys only while no shell gets them."""
+        self._offers_keys = not is_typing
+        self._show_title()
+
     def tick(self) -> None:
         """Update the age; called every second."""
         if self._age() != self._age_shown:
@@ -104,16 +111,18 @@ class LivePane(KeyScroll):
         width = self.content_size.width
         if not width:
             return
-        left = f"{self.key_label}{self.heading}{'  ← →' if self.too_wide else ''} "
+        left = f"{self.key_label}{self.heading}{'  ← →' if self.too_wide and self._offers_keys else ''}"
         self._age_shown = self._age()
         age, style = self._age_shown
-        right = f" {age}" if age else ""
-        title = Content.assemble(
-            left, ("─" * (width - len(left) - len(right)), "not bold $secondary 35%"), (right, style)
-        )
+        title = draw_title(Content(left), Content.styled(age, style), width, has_focus=self.has_focus)
         line = self.query_one(".pane-title", Static)
         if not isinstance(line.content, Content) or not title.is_same(line.content):
             line.update(title, layout=False)
+
+    def watch_has_focus(self, has_focus: bool) -> None:
+        """Mark the title while the pane gets the keys."""
+        super().watch_has_focus(has_focus)
+        self._show_title()
 
     def on_resize(self) -> None:
         """Fit the content to the new width, and keep the age at the right edge."""
@@ -144,7 +153,7 @@ class LivePane(KeyScroll):
     def key_label(self) -> str:
         """The key that selects this pane, shown before the title."""
         name = f"panes.{self.id}"
-        return f"[{key(self, name)}] " if name in ACTIONS else ""
+        return f"[{key(self, name)}] " if name in ACTIONS and self._offers_keys else ""
 
     @property
     def available(self) -> bool:
@@ -367,6 +376,18 @@ class PaneColumn(KeyScroll, can_focus=False):
     def visible_count(self) -> int:
         """The number of panes that are not hidden."""
         return sum(pane.display for pane in self.query_children(LivePane))
+
+    @property
+    def member_rows(self) -> int:
+        """The rows that the map and the members of Patroni and etcd had at the last layout."""
+        panes = (pane for pane in self.displayed_children if isinstance(pane, (MapPane, PatroniPane, EtcdPane)))
+        return sum(pane.outer_size.height for pane in panes)
+
+    def show_typing(self, is_typing: bool) -> None:
+        """Name the keys of the panes only while no shell gets them."""
+        for pane in self.query_children(LivePane):
+            pane.show_typing(is_typing)
+        self.hide(self._hidden, self._added)
 
     def put_first(self, names: Collection[str]) -> None:
         """Show these panes at the top, below the map."""

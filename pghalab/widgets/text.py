@@ -49,6 +49,15 @@ def paragraph(text: str) -> Content:
     return Content.assemble(*((piece, "$text-accent" if index % 2 else "") for index, piece in enumerate(pieces)))
 
 
+def wrap_after(sign: Content, text: Content, width: int) -> list[Content]:
+    """Return the rows of a text that follows a sign. Its further rows are indented by the width of the sign."""
+    room = width - sign.cell_length
+    wrapped = text.wrap(room) if room > 0 else []
+    first, *others = wrapped or [text]
+    indent = Content(" " * sign.cell_length)
+    return [sign + first.rstrip(), *(indent + row.rstrip() for row in others)]
+
+
 def remove_emphasis(markdown: str) -> str:
     """Return Markdown without the asterisks around emphasised words."""
     return _EMPHASIS.sub(r"\1\3", markdown)

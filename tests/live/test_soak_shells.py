@@ -140,7 +140,7 @@ async def open_console(settings, engine):
         await until(lambda: app.session.state.backend is not None, 60)
         app.open_step("etcd-nodelist")
         await until(lambda: bool(app.screen.query(ShellArea)))
-        tester.app.screen.add_class("-shell")
+        tester.app.screen.focus_manager.set_shell(is_shown=True)
         for name in settings.node_names:
             shell = await tester.area.open(name, "postgres")
             await until(lambda shell=shell: shell._parser._marks.at_prompt, 60)  # type: ignore[misc]

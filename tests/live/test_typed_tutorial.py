@@ -13,6 +13,7 @@ from pghalab.course.steps import ActionStep, QuestionStep
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import save_settings
+from tests.lesson_screen import is_done_in_shell
 from tests.live.subjects import ATTEMPTS, COURSE
 from tests.shell_learner import ENTER, ShellLearner
 
@@ -113,7 +114,7 @@ def type_page(learner, page, way, who, command, attempt, names):
         learner.press(command.replace("\n", ENTER) + ENTER)
     learner.wait_until_done(page)
     assert learner.wait_for_prompt() == who, learner.screen
-    learner.until(lambda screen: "✓ this step is done" in screen, "the line below the shell")
+    learner.until(is_done_in_shell, "the line below the shell")
 
 
 def type_lines(learner, text):

@@ -12,6 +12,7 @@ from textual.widgets import OptionList, Static
 from pghalab.app import PghalabApp
 from pghalab.lab.types import CommandResult, Output
 from pghalab.screens.lesson.screen import LessonScreen
+from pghalab.widgets.lesson.key_hints import KeyHints
 from tests import waiting
 from tests.fake_lab.backend import Bench
 
@@ -62,7 +63,11 @@ class Console(Bench):
 
 async def until(pilot, condition, seconds=60.0):
     """Wait until a condition holds, and everything is drawn."""
-    await waiting.until(condition, seconds)
+    try:
+        await waiting.until(condition, seconds)
+    except TimeoutError as error:
+        error.add_note(painted(pilot))
+        raise
     await pilot.pause()
 
 
@@ -76,6 +81,21 @@ def shown(console):
     return "\n".join(str(part.content) for part in console.app.screen.query(Static) if part.display)
 
 
+def painted(console):
+    """Return the text that the terminal shows."""
+    return "\n".join(strip.text for strip in console.app.screen._compositor.render_strips())
+
+
+def offered(console):
+    """Return the keys in the last line of a lesson."""
+    return str(console.app.screen.query_one(KeyHints).content)
+
+
+def alerts(console):
+    """Return the alerts of a lesson."""
+    return str(console.app.screen.query_one("#alerts", Static).content)
+
+
 def notified(console):
     """Return all notices so far."""
     return "\n".join(note.message for note in console.app._notifications)
@@ -85,7 +105,8 @@ async def at_step(console, pilot, step):
     """Open a step, wait until it is on the screen, and return the screen."""
     await opened(console, pilot)
     console.app.open_step(step)
-    await until(pilot, lambda: isinstance(console.app.screen, LessonScreen) and "step " in shown(console))
+    await until(pilot, lambda: isinstance(console.app.screen, LessonScreen) and console.app.screen.has_parts)
+    await until(pilot, lambda: offered(console))
     return console.app.screen
 
 

@@ -13,7 +13,7 @@ from pghalab.session.events import EstimatesReceived
 from pghalab.widgets.lesson.estimate import EstimateCard
 from pghalab.widgets.lesson.step import StepView
 from tests.fake_lab.board import BashTerminal
-from tests.ui.console import Console, at_step, shown, until
+from tests.ui.console import Console, at_step, offered, shown, until
 from tests.ui.test_presentation import console, presentation
 
 __all__ = ["console"]
@@ -70,7 +70,7 @@ async def test_estimate_is_typed_and_compared(folder, tmp_path):
             CommandResult("exited", 0, 0.1),
         ]
         field = screen.query_one(Input)
-        await until(pilot, lambda: field.has_focus and "leave the field" in str(view.border_subtitle))
+        await until(pilot, lambda: field.has_focus and "leave the field" in offered(console))
         # None of these keys reaches the lesson.
         await pilot.press("enter")
         await until(pilot, lambda: "Type a whole number" in shown(console))
@@ -82,7 +82,7 @@ async def test_estimate_is_typed_and_compared(folder, tmp_path):
         assert "Hint 1 of 1" in shown(console) and field.value == "1,n. ?v" and field.has_focus
         # Escape leaves the field first, then the lesson.
         await pilot.press("escape")
-        await until(pilot, lambda: view.has_focus and "n: skip the question" in str(view.border_subtitle))
+        await until(pilot, lambda: view.has_focus and "n: skip the question" in offered(console))
         await pilot.press("tab", "5", "0", "0", "enter")
         await until(pilot, lambda: view.has_focus and "You said 500 rows." in shown(console))
         assert console.app.session.state.steps["one-guess"] == "done"
@@ -135,10 +135,10 @@ async def test_same_guess_is_asked_only_once(folder, tmp_path, has_guessed):
         if has_guessed:
             await until(pilot, lambda: "You have guessed that before. You said 500 rows." in shown(console))
             assert not choices.display
-            await until(pilot, lambda: "Enter: continue" in str(screen.step_view.border_subtitle))
+            await until(pilot, lambda: "Enter: continue" in offered(console))
             # An instructor who presents the question needs the vote.
             session.progress_actions.set_presented_question("one-again")
-            await until(pilot, lambda: choices.display and "n: skip" in str(screen.step_view.border_subtitle))
+            await until(pilot, lambda: choices.display and "n: skip" in offered(console))
             session.progress_actions.set_presented_question("")
             await until(pilot, lambda: not choices.display)
         else:

@@ -17,7 +17,7 @@ from pghalab.session.repair import find_repair, find_step_to_continue
 from pghalab.widgets.lesson.why import WhyView
 from tests.fake_lab.backend import Ran
 from tests.ui import views
-from tests.ui.console import COURSE, Console, at_step, notified, opened, shown, until
+from tests.ui.console import COURSE, Console, at_step, notified, offered, opened, painted, shown, until
 from tests.ui.test_shell_pane import entered, leave
 
 LESSON = """\
@@ -90,7 +90,7 @@ async def test_solution_appears_with_the_last_hint(console):
         assert "etcd is running" not in shown(console), "the check would name the fault"
         assert "The member is still missing." in shown(console)
         assert [str(one.id) for one in screen.step_view.query(Button) if one.display] == ["run", "stop"]
-        assert "r: solution" in screen.step_view.border_subtitle
+        assert "r: solution" in offered(console)
         await pilot.press("t", "y", "h", "h")
         assert "Hint 2 of 3" in shown(console) and SOLUTION not in shown(console)
         assert screen.hint_controller._diagnosis is None, "it would name the fault"
@@ -206,17 +206,10 @@ async def test_small_terminal_shows_the_task_above_the_shell(console):
         task = screen.query_one("#task")
         assert not task.display
         await pilot.press("s")
-        await until(pilot, lambda: task.size.height == 1)
-        assert task.render_line(0).text.rstrip() == "postgres@pgha1 $ pkill -x etcd"
+        await until(pilot, lambda: task.display and "▌pkill -x etcd" in painted(console))
         screen.go_to("third-repair")
-        await until(pilot, lambda: task.render_line(0).text.rstrip() == "A member is missing")
-        assert SOLUTION not in shown(console)
-        await pilot.resize_terminal(120, 40)
-        await until(pilot, lambda: not task.display)
-        await pilot.resize_terminal(80, 24)
-        await until(pilot, lambda: task.display)
-        screen.go_to("first-read")
-        await until(pilot, lambda: not task.display)
+        await until(pilot, lambda: "A member is missing" in painted(console) and "pkill" not in painted(console))
+        assert task.display and SOLUTION not in shown(console)
 
 
 async def test_why_is_offered_when_the_exercise_is_solved(console):
@@ -228,7 +221,7 @@ async def test_why_is_offered_when_the_exercise_is_solved(console):
         assert "What broke?" not in shown(console)
         await pilot.press("n")
         await until(pilot, lambda: TASK in shown(console))
-        assert "Why?" not in shown(console)
+        assert "▶ Why?" not in shown(console)
         console.start_etcd("pgha1")
         console.app.session.step_watcher.check_soon()
         await until(pilot, lambda: "▶ Why? (W) Does it return by itself?" in shown(console))

@@ -10,7 +10,7 @@ from pghalab.course.progress.step_status import StepStatus
 from pghalab.lab.types import CommandResult
 from pghalab.widgets.lesson.checks import ChecksView
 from pghalab.widgets.lesson.output import OutputView
-from tests.ui.console import Console, at_step, shown, until
+from tests.ui.console import Console, at_step, offered, painted, shown, until
 from tests.ui.test_shell_pane import entered
 from tests.unit.course.test_goals import DEAD, LEADS, STEP, results
 
@@ -83,12 +83,12 @@ async def test_reasons_appear_after_an_attempt(console):
         await pilot.press("r")
         await until(pilot, lambda: "✗ failed" in shown(console))
         assert str(view.content).split("\n") == [
-            "○ The first member is up",
+            "✗ The first member is up",
             "  etcd is not running on pgha1; expected: running",
             "! etcd is not running on pgha2; expected: running",
         ]
         assert shown(console).count("etcd is not running on pgha1") == 1
-        assert "C: checks" in str(screen.step_view.border_subtitle)
+        assert "C: checks" in offered(console)
         await pilot.press("C")
         assert str(view.content).startswith("Checks  0 of 1 pass")
         await pilot.press("C")
@@ -101,13 +101,11 @@ async def test_title_and_goal_stay_beside_the_shell_and_output_stands_once(conso
     async with console.app.run_test(size=(120, 40)) as pilot:
         screen = await at_step(console, pilot, "one-start")
         view = screen.step_view
-        goals = screen.query_one(ChecksView)
-        title = screen.query_one("StepView > .title")
         await until(pilot, lambda: view.max_scroll_y > 5)
         terminal = await entered(console, pilot)
-        await until(pilot, lambda: goals.region.height and view.content_region.contains_region(goals.region))
-        assert view.scroll_y > 0 and title.region.y == view.content_region.y
-        assert str(screen.query_one(".hints").content).startswith("Stuck? Ctrl-], then h shows")
+        await until(pilot, lambda: "○ The first member is up" in painted(console))
+        assert screen.step.title in painted(console)
+        assert "Ctrl-]: lesson and hints" in offered(console)
         terminal.begin("start etcd")
         terminal.say(b"it has started\r\n")
         console.start_etcd("pgha1", "pgha2")
@@ -155,7 +153,7 @@ async def test_protecting_check_appears_if_it_alone_keeps_the_step_open():
 async def test_hidden_fault_is_explained_only_in_the_words_of_the_lesson():
     own_words = CheckResult("x", False, "The shop is still closed.", "", number=4)
     status = StepStatus(results=(*results(False, False, False), own_words))
-    assert await draw(status, brief=True) == [f"○ {DEAD}", "  The shop is still closed.", f"○ {LEADS}"]
+    assert await draw(status, brief=True) == [f"✗ {DEAD}", "  The shop is still closed.", f"✗ {LEADS}"]
 
 
 async def test_long_advice_is_whole_and_indented():

@@ -6,8 +6,8 @@ from textual import events
 from pghalab.widgets.shell.terminal import TerminalView
 from tests.fake_lab.board import BECOMES, BashTerminal
 from tests.fake_lab.course import write_course
-from tests.ui.console import Console, at_step, notified, shown, until
-from tests.ui.test_shell_pane import LEAVE, area, line, post
+from tests.ui.console import Console, alerts, at_step, notified, offered, shown, until
+from tests.ui.test_shell_pane import LEAVE, area, post
 
 GO_ON = "ctrl+o"
 START = """id: start-{node}
@@ -58,7 +58,7 @@ async def wait_for_prompt(console, pilot, node):
 
 async def finish_step(console, pilot):
     post(console, "start etcd\r")
-    await until(pilot, lambda: line(console).startswith("✓ this step is done · Ctrl+O continues"))
+    await until(pilot, lambda: "Ctrl+O: continue" in offered(console))
 
 
 async def test_key_opens_the_next_page_and_the_shell_of_its_node(create_console):
@@ -70,7 +70,7 @@ async def test_key_opens_the_next_page_and_the_shell_of_its_node(create_console)
         await pilot.press(GO_ON)
         await wait_for_prompt(console, pilot, "pgha2")
         assert screen.step.id == "start-pgha2"
-        assert line(console).startswith("○ to do")
+        assert "continue" not in offered(console)
         assert first.typed == b"start etcd\r"
 
         await finish_step(console, pilot)
@@ -121,9 +121,9 @@ async def test_key_leads_from_a_wrong_shell_to_the_right_one(create_console):
         screen = await at_step(console, pilot, "start-pgha1")
         await open_shell(console, pilot)
         screen.go_to("start-pgha2")
-        await until(pilot, lambda: "This step needs postgres@pgha2" in line(console))
+        await until(pilot, lambda: "This step needs postgres@pgha2" in alerts(console))
         screen.set_focus(area(console).view)
-        await until(pilot, lambda: "Ctrl+O opens that shell" in line(console))
+        await until(pilot, lambda: "Ctrl+O: open the right shell" in offered(console))
         await pilot.press(GO_ON)
         await wait_for_prompt(console, pilot, "pgha2")
 
@@ -185,4 +185,4 @@ async def test_last_line_of_the_shell_is_about_the_open_step(create_console):
         await finish_step(console, pilot)
         await pilot.press(LEAVE, "n", "s")
         await until(pilot, lambda: "step 2 of 2" in shown(console) and area(console).has_focus_within)
-        assert line(console).startswith("○ to do")
+        assert "continue" not in offered(console)

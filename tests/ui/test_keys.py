@@ -22,7 +22,7 @@ from pghalab.screens.lab_menu import LabMenuScreen
 from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.widgets.keys import KeyLine
 from pghalab.widgets.shell.terminal import TerminalView
-from tests.ui.console import Console, at_step, notified, opened, shown, until
+from tests.ui.console import Console, at_step, notified, offered, opened, painted, shown, until
 
 
 def line(console):
@@ -41,11 +41,8 @@ async def test_keys_of_the_settings_work_and_are_named_everywhere(folder):
         await until(pilot, lambda: "no action 'home.fly'" in shown(console))
         assert line(console)["Live"] == "f10"
         screen = await at_step(console, pilot, "second-start")
-        await until(pilot, lambda: "F10: next" in (screen.step_view.border_subtitle or ""))
-        keys = line(console)
-        assert list(keys)[:4] == ["Continue", "Hint", "Shell", "Next"], "in their usual order"
-        assert keys["Hint"] == "n"
-        assert "Stuck? n shows a hint" in shown(console)
+        await until(pilot, lambda: "F10: next" in offered(console))
+        assert "n: hint" in offered(console)
         await pilot.press("r", "h")
         assert not console.app.session.task_runner.busy and screen.step_view.hints_shown == 0
         await pilot.press("n", "question_mark")
@@ -81,17 +78,23 @@ async def test_key_of_another_layout_is_explained(folder):
         assert notified(console).count("layout") == 1
 
 
+async def test_keys_of_the_home_screen_can_be_clicked(folder):
+    console = Console(folder)
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        await opened(console, pilot)
+        await until(pilot, lambda: "Help" in line(console))
+        places = {key.label: at for at, key in console.app.screen.query_one(KeyLine).visible_keys}
+        await pilot.click(KeyLine, offset=(places["Help"] - 1, 0))
+        assert isinstance(console.app.screen, HomeScreen), "between two keys there is none"
+        await pilot.click(KeyLine, offset=(places["Help"], 0))
+        await until(pilot, lambda: isinstance(console.app.screen, HelpScreen))
+
+
 async def test_line_of_keys_is_complete_and_can_be_clicked(folder):
     console = Console(folder)
     async with console.app.run_test(size=(80, 24)) as pilot:
         screen = await at_step(console, pilot, "first-question")
-        bar = screen.query_one(KeyLine)
-
-        def row():
-            return screen._compositor.render_strips()[bar.region.y].text
-
-        await until(pilot, lambda: "Next" in line(console))
-        assert "Stop" not in line(console)
+        assert "stop" not in offered(console)
         # No binding is active while the terminal window has no focus.
         console.app.post_message(AppBlur())
         await until(pilot, lambda: not console.app.app_focus)
@@ -107,19 +110,15 @@ async def test_line_of_keys_is_complete_and_can_be_clicked(folder):
         console.app.session.task_runner.run_step("second-start")
         await until(pilot, lambda: "◐ running" in shown(console))
         console.app.post_message(AppFocus())
-        await until(pilot, lambda: "Stop" in line(console))
+        await until(pilot, lambda: "x: stop" in offered(console))
         console.start_etcd()
         ended.set()
-        await until(pilot, lambda: "Stop" not in line(console))
+        await until(pilot, lambda: "x: stop" not in offered(console))
         for width in (60, 120, 80):
             await pilot.resize_terminal(width, 24)
-            await until(pilot, lambda: "esc Home ? Help" in row() and row().endswith("▏^p palette "))
-            assert all(row()[at:].startswith(f"{key.name} {key.label}") for at, key in bar.visible_keys)
-            assert ("Leave shell" in line(console)) is (width > 60)
-        places = {key.label: at for at, key in bar.visible_keys}
-        await pilot.click(KeyLine, offset=(places["Help"] - 1, 0))
-        assert console.app.screen is screen, "between two keys there is none"
-        await pilot.click(KeyLine, offset=(places["Help"], 0))
+            await until(pilot, lambda: painted(console).endswith("Escape: home  ?: help "))
+            assert ("r: run again" in offered(console)) is (width > 60)
+        await pilot.click(offset=(76, 23))
         await until(pilot, lambda: isinstance(console.app.screen, HelpScreen))
         text = shown(console)
         places = [text.index(words) for words in ("Do the step", "Other keys", "Presenter's notes", "Doctor")]

@@ -33,7 +33,7 @@ from tests.fake_lab.files import edit_patroni_yaml, put_recorded_logs
 from tests.fake_lab.sources import cluster_of_three
 from tests.substitution import substitute
 from tests.ui import views
-from tests.ui.console import COURSE, Console, at_step, notified, opened, shown, until
+from tests.ui.console import COURSE, Console, at_step, notified, offered, opened, shown, until
 from tests.ui.test_home import CONFIGURED
 
 THIRD = """\
@@ -155,7 +155,7 @@ async def test_enter_walks_through_a_lesson(folder):
         assert screen.query_one(".after").display and not screen.query_one(".correction").display
         await pilot.press("O")
         assert screen.query_one(".correction").display and Layout.load(layout_file()).source_text
-        await until(pilot, lambda: "Enter: continue" in screen.step_view.border_subtitle)
+        await until(pilot, lambda: "Enter: continue" in offered(console))
         await pilot.press("enter")
         await until(pilot, lambda: screen.step.id == "second-edit")
         assert console.runner.ran == [Ran("second-start")]
@@ -169,7 +169,7 @@ async def test_keys_of_a_step(folder):
     console = Console(folder)
     async with console.app.run_test(size=(120, 40)) as pilot:
         screen = await at_step(console, pilot, "second-start")
-        await until(pilot, lambda: "h shows a hint (3)" in shown(console))
+        await until(pilot, lambda: "h: hint" in offered(console))
         await pilot.press("h")
         assert "Hint 1 of 3" in shown(console) and "Hint 2 of 3" not in shown(console)
         await pilot.press("o")
@@ -203,9 +203,9 @@ async def test_enter_runs_only_a_visible_command(folder, lessons):
         for keys in (["2", "enter"], ["2", "z", "r"]):
             await pilot.press(*keys)
             await until(pilot, lambda: areas(screen) == ["StepView"] and screen.maximized is None)
-        await until(pilot, lambda: "Enter: show the command" in view.border_subtitle)
+        await until(pilot, lambda: "Enter: show the command" in offered(console))
         await pilot.press("enter")
-        await until(pilot, lambda: view.is_command_visible and "Enter: run" in view.border_subtitle)
+        await until(pilot, lambda: view.is_command_visible and "Enter: run" in offered(console))
         assert console.runner.ran == []
         await pilot.press("enter")
         await until(pilot, lambda: len(console.runner.ran) == 1)
@@ -351,7 +351,9 @@ async def test_question_waits_while_the_user_types_in_a_shell(folder):
         console.app.session.cluster_watcher.pause(True)
         screen = await at_step(console, pilot, "second-start")
         await pilot.press("r", "s")
-        await until(pilot, lambda: console.lab.nodes["pgha1"].shells and "? Run it again? Press r." in shown(console))
+        await until(
+            pilot, lambda: console.lab.nodes["pgha1"].shells and "again? Press Ctrl-], then r." in shown(console)
+        )
         (terminal,) = console.lab.nodes["pgha1"].shells
         await pilot.press(*"yes")
         await until(pilot, lambda: terminal.typed.endswith(b"yes"))
@@ -552,7 +554,7 @@ async def test_fast_steps_leave_no_parts_behind(folder):
             for _ in range(4 * number):
                 await asyncio.sleep(0)
         await until(pilot, lambda: screen.query_one(StepView).ready and "What is read" in shown(console))
-        assert console.app.is_running and len(screen.query(".title")) == 1
+        assert console.app.is_running and len(screen.query("StepView > LessonText")) == 1
 
 
 async def test_saved_lesson_is_shown_at_the_same_step(folder, tmp_path, monkeypatch):

@@ -3,7 +3,7 @@
 import pytest
 
 from pghalab.cluster.map.drawing import draw_map
-from pghalab.cluster.map.strip import draw_strip
+from pghalab.cluster.map.summary import draw_changes, draw_summary
 from pghalab.cluster.tables import format_cell
 from tests.map_states import NAMES, load_state
 from tests.ui.console import Console, at_step, until
@@ -25,8 +25,11 @@ async def show_states(console, pilot, draw):
 
 @pytest.mark.parametrize(
     ("size", "draw"),
-    [((80, 24), lambda cluster: draw_strip(cluster, 78)), ((120, 40), lambda cluster: draw_map(cluster, 45))],
-    ids=["strip", "column"],
+    [
+        ((80, 24), lambda cluster: [draw_summary(cluster, 39), *draw_changes(cluster, 78)]),
+        ((120, 40), lambda cluster: draw_map(cluster, 45)),
+    ],
+    ids=["summary", "column"],
 )
 async def test_lesson_shows_each_state(folder, size, draw):
     console = Console(folder)

@@ -9,13 +9,13 @@ from textual.widgets import Static
 
 from pghalab.screens.cluster import ClusterScreen
 from pghalab.screens.lesson.shells import ShellArea
-from pghalab.widgets.cluster_map import MapStrip, MapView
+from pghalab.widgets.cluster_map import MapView
 from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.step import StepView
 from pghalab.widgets.live_pane import LivePane, PaneColumn
 from pghalab.widgets.outline import Outline
 from tests.ui import views
-from tests.ui.console import Console, at_step, notified, opened, shown, until
+from tests.ui.console import Console, at_step, notified, opened, painted, shown, until
 from tests.ui.test_lesson import areas
 from tests.ui.test_shell_pane import area, drawn, entered
 
@@ -28,7 +28,7 @@ async def begun(console, pilot):
     """Open a lesson beside a running cluster, and return its screen."""
     screen = await at_step(console, pilot, "second-start")
     console.feed(views.nodes(), views.etcd(), views.patroni(), *[views.event("pgha1 leads")] * 30)
-    await until(pilot, lambda: screen.has_class("-live"))
+    await until(pilot, lambda: screen.query_one("#map").cluster.nodes.value)
     return screen
 
 
@@ -51,7 +51,7 @@ async def test_each_pane_has_a_key(folder):
             pane = screen.query_one(f"#{name}", LivePane)
             await pilot.press(key)
             await until(pilot, lambda pane=pane: pane.has_focus and in_sight(pane))
-            assert str(pane.query_one(".pane-title", Static).content).startswith(f"[{key}] {pane.TITLE}")
+            assert str(pane.query_one(".pane-title", Static).content).startswith(f"━ [{key}] {pane.TITLE}")
         await pilot.press("8")
         await until(pilot, lambda: isinstance(screen.focused, OutputView) and screen.query_one(StepView).size.width)
         await pilot.press("3")
@@ -169,24 +169,24 @@ def at_top(view):
 
 async def test_step_keeps_its_place_when_the_size_changes(folder):
     console = Console(folder)
-    async with console.app.run_test(size=(120, 14)) as pilot:
+    async with console.app.run_test(size=(120, 13)) as pilot:
         screen = await begun(console, pilot)
         view = screen.query_one(StepView)
         column = screen.query_one(PaneColumn)
-        await until(pilot, lambda: view.max_scroll_y > 6)
-        view.scroll_to(y=5, animate=False)
-        await until(pilot, lambda: view.scroll_y == 5)
+        await until(pilot, lambda: view.max_scroll_y > 4)
+        view.scroll_to(y=3, animate=False)
+        await until(pilot, lambda: view.scroll_y == 3)
         before = at_top(view)
-        for size in ((80, 12), (200, 14), (120, 14)):
+        for size in ((80, 12), (200, 13), (120, 13)):
             await pilot.resize_terminal(*size)
             await until(pilot, lambda size=size: console.app.size == size and view.size.width)
             assert at_top(view) == before, size
-        assert view.scroll_y == 5
+        assert view.scroll_y == 3
         # A size at which everything fits needs no scrolling, and loses no place.
         await pilot.resize_terminal(120, 50)
         await until(pilot, lambda: view.max_scroll_y == 0 and column.size.width)
-        await pilot.resize_terminal(120, 14)
-        await until(pilot, lambda: view.max_scroll_y > 6 and view.scroll_y == 5)
+        await pilot.resize_terminal(120, 13)
+        await until(pilot, lambda: view.max_scroll_y > 4 and view.scroll_y == 3)
 
 
 async def test_focus_selection_and_places_survive_a_small_size(folder):
@@ -194,10 +194,10 @@ async def test_focus_selection_and_places_survive_a_small_size(folder):
     async with console.app.run_test(size=LARGE) as pilot:
         screen = await begun(console, pilot)
         column, view, outline = (screen.query_one(kind) for kind in (PaneColumn, StepView, Outline))
-        title = view.query(".title").first(Static)
+        title = screen.query_one("#title")
         await pilot.press("7", "G")
         await until(pilot, lambda: column.scroll_y == column.max_scroll_y > 0)
-        screen.selections = {title: Selection(Offset(0, 0), Offset(10, 0))}
+        screen.selections = {title: Selection(Offset(2, 0), Offset(10, 0))}
         at = column.scroll_y
         selected = screen.get_selected_text()
         assert selected
@@ -249,30 +249,31 @@ async def test_shell_keeps_its_text_and_selection(folder):
 
 
 @pytest.mark.parametrize("watched", ["patroni", "etcd"])
-async def test_map_and_watched_pane_are_whole_beside_the_shell(folder, watched):
+async def test_map_and_all_members_are_whole_beside_the_shell(folder, watched):
     console = Console(folder)
     async with console.app.run_test(size=LARGE) as pilot:
         screen = await begun(console, pilot)
         console.feed(views.writes())
         column = screen.query_one(PaneColumn)
-        step = screen.query_one(StepView)
+        step = screen.query_one("#lesson")
+        names = ("map", "patroni", "etcd")
         column.put_first([watched])
         await entered(console, pilot)
         await until(pilot, lambda: "rows/s" in shown(console) or " lost" in shown(console))
         assert step.scrollable_content_region.width >= 68 and step.size.height >= 20, "the lesson stays readable"
-        assert all(column.region.contains_region(screen.query_one(f"#{name}").region) for name in ("map", watched))
+        assert all(column.region.contains_region(screen.query_one(f"#{name}").region) for name in names)
 
 
-async def test_small_terminal_has_the_strip_above_lesson_and_shell(folder):
+async def test_cluster_has_one_line_in_a_small_terminal(folder):
     console = Console(folder)
+    summary = "★ pgha1  ● pgha2  ● pgha3  etcd ●●●●●"
     async with console.app.run_test(size=SMALL) as pilot:
-        screen = await begun(console, pilot)
-        strip = screen.query_one(MapStrip)
-        await until(pilot, lambda: strip.size.height == 3 and "pgha2 ← pgha1" in str(strip.content))
+        await begun(console, pilot)
         await entered(console, pilot)
-        assert strip.size.height == 3 and screen.query_one(ShellArea).size.height >= 14
+        top, title, *_ = painted(console).splitlines()
+        assert summary in top and title.startswith("─ Start etcd")
         await pilot.press("f12", "0")
-        await until(pilot, lambda: not strip.size.height and "╭" in str(screen.query_one("#map MapView").content))
+        await until(pilot, lambda: "╭" in painted(console) and summary not in painted(console))
 
 
 async def test_quiet_cluster_repaints_no_map(folder, monkeypatch):
@@ -289,13 +290,3 @@ async def test_quiet_cluster_repaints_no_map(folder, monkeypatch):
         assert updates == []
         console.feed(views.patroni(leader="pgha2"))
         await until(pilot, lambda: updates)
-
-
-async def test_top_line_is_red_while_the_shop_cannot_write(folder):
-    console = Console(folder)
-    async with console.app.run_test(size=SMALL) as pilot:
-        top = (await begun(console, pilot)).query_one("#top")
-        await until(pilot, lambda: "pgha1 accepts writes" in str(top.content))
-        assert not top.has_class("-alarm")
-        console.feed(views.writes(check=1))
-        await until(pilot, lambda: top.has_class("-alarm") and "the shop cannot write" in str(top.content))

@@ -88,7 +88,7 @@ async def test_pane_shows_its_age_only_when_it_is_stale():
         nodes.show(cluster)
         events.show(cluster)
         title = events.query_one(".pane-title", Static)
-        assert text(nodes).splitlines()[0].endswith("──") and str(title.content).endswith("──")
+        assert text(nodes).splitlines()[0].endswith("━━") and str(title.content).endswith("──")
         clock.now += 10.5
         nodes.tick()
         assert nodes.state == "stale" and "! STALE 10 s" in text(nodes)

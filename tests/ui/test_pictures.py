@@ -12,12 +12,11 @@ from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.screens.lesson.shells import ShellArea
 from pghalab.session.events import VotesCounted
 from pghalab.session.snapshots import DISABLE_VARIABLE
-from pghalab.widgets.lesson.step import StepView
 from pghalab.widgets.live_pane import LivePane
 from pghalab.widgets.shell.shell_pane import Tab
 from tests.notes_host import notes_host
 from tests.ui import views
-from tests.ui.console import Console, opened, shown, until
+from tests.ui.console import Console, offered, opened, shown, until
 from tests.ui.test_presentation import console, present
 from tests.ui.test_presenter_notes import STATUS
 from tests.ui.test_presenter_notes import shown as notes_shown
@@ -50,7 +49,7 @@ def before(console, *keys):
         console.feed(("patroni", replace(patroni, taken_at=985.0)))
         console.feed(views.event("pgha1 is the leader, timeline 1"))
         console.feed(views.event("pgha5 does not answer, 4 of 5 alive", good=False, kind="etcd", at=60.0))
-        await until(pilot, lambda: "4 of 5, quorum" in shown(console))
+        await until(pilot, lambda: "4 of 5" in shown(console))
         await pilot.pause()
 
     return run
@@ -101,8 +100,7 @@ def test_lesson_shell_and_cluster(folder, snap_compare, size, theme, monkeypatch
         (terminal,) = [one for node in console.lab.nodes.values() for one in node.shells]
         terminal.say(SHELL.lstrip("\n").replace("\n", "\r\n").encode())
         await until(pilot, lambda: area.view is not None and area.view.accepts_pastes and not area.view.backlog)
-        step = console.app.screen.query_one(StepView)
-        await until(pilot, lambda: "Typing goes to the shell" in (step.border_subtitle or ""))
+        await until(pilot, lambda: "Ctrl-]: lesson" in offered(console))
 
     assert snap_compare(console.app, terminal_size=size, run_before=run)
 

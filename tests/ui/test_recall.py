@@ -8,7 +8,7 @@ from pghalab.screens.dialogs import EditCommand
 from pghalab.session.events import CommandTyped
 from pghalab.widgets.lesson.command import CommandView
 from tests.fake_lab.staged_lesson import play_on
-from tests.ui.console import Console, at_step, until
+from tests.ui.console import Console, at_step, offered, until
 from tests.ui.test_presentation import present
 from tests.ui.test_shell_pane import entered, leave
 
@@ -64,10 +64,6 @@ def command(console, view=".command"):
     return str(console.app.screen.query_one(view, CommandView).content)
 
 
-def keys(console):
-    return console.app.screen.step_view.border_subtitle or ""
-
-
 def ran(console):
     return [run.step for run in console.runner.ran]
 
@@ -89,11 +85,13 @@ async def test_typed_command_is_asked_for_and_enter_shows_it_before_it_runs(cons
         await leave(console, pilot)
         await at_page(console, pilot, "pgha2")
         assert command(console).startswith(f"postgres@pgha2 $ {ASKED}\n") and "haproxy" not in command(console)
-        assert ASKED in command(console, "#task") and "haproxy" not in command(console, "#task")
-        await until(pilot, lambda: "Enter: show the command" in keys(console) and "s: type it" in keys(console))
+        await pilot.press("s")
+        await until(pilot, lambda: command(console, "#task CommandView") == ASKED)
+        await leave(console, pilot)
+        await until(pilot, lambda: "Enter: show the command" in offered(console) and "s: type it" in offered(console))
         await pilot.press("enter")
-        await until(pilot, lambda: "Enter: run" in keys(console))
-        assert command(console) == command(console, "#task") == "postgres@pgha2 $ start haproxy"
+        await until(pilot, lambda: "Enter: run" in offered(console))
+        assert command(console) == "postgres@pgha2 $ start haproxy"
         assert not console.app.session.task_runner.runs.get("own/pgha2")
         await pilot.press("enter")
         await until(pilot, lambda: console.app.session.state.is_done("own/pgha2"))
@@ -107,9 +105,9 @@ async def test_typed_command_is_asked_for_and_enter_shows_it_before_it_runs(cons
         await until(pilot, lambda: "start haproxy -D" in command(console))
 
         await at_page(console, pilot, "pgha4")
-        await until(pilot, lambda: "Enter: show the task" in keys(console))
+        await until(pilot, lambda: "Enter: show the task" in offered(console))
         await pilot.press("enter")
-        await until(pilot, lambda: "Enter: show the command" in keys(console))
+        await until(pilot, lambda: "Enter: show the command" in offered(console))
         assert ASKED in command(console), "the user has not read the task yet"
     saved = Progress.load(console.folder / "progress.json").record("own/pgha1")
     assert saved.by_heart == ["start haproxy", "start haproxy -v"]

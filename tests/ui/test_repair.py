@@ -5,13 +5,12 @@ from __future__ import annotations
 import shutil
 
 import pytest
-from textual.widgets import Static
 
 from pghalab.lab.types import CommandResult
 from pghalab.screens.dialogs import Confirm
 from tests.fake_lab.backend import Ran
 from tests.ui import views
-from tests.ui.console import COURSE, Console, at_step, notified, opened, shown, until
+from tests.ui.console import COURSE, Console, alerts, at_step, notified, offered, opened, shown, until
 
 LESSON = """\
 ---
@@ -68,11 +67,6 @@ def console(folder, tmp_path):
     return console
 
 
-def banner(console):
-    part = console.app.screen.query_one("#banner", Static)
-    return str(part.content) if part.display else ""
-
-
 async def asks(console, pilot):
     await until(pilot, lambda: isinstance(console.app.screen, Confirm))
     return shown(console)
@@ -100,7 +94,7 @@ async def test_lesson_is_prepared_after_a_question(console):
         await until(pilot, lambda: "What is read" in shown(console))
         screen.go_to("fourth-stop")
         words = "! The lesson “A test of third” is unfinished. Press B to prepare this lesson."
-        await until(pilot, lambda: banner(console) == words)
+        await until(pilot, lambda: words in alerts(console))
         assert "Your place is “A test of third”, step 1. Press M to return there." in shown(console)
         assert console.app.session.state.steps["fourth-stop"] == "todo", "it was the other lesson that stopped etcd"
         # The step would be refused, so its key asks the same question.
@@ -109,14 +103,14 @@ async def test_lesson_is_prepared_after_a_question(console):
             assert "“Put everything back”" in await asks(console, pilot)
             await pilot.press(answer)
             await until(pilot, lambda: console.app.screen is screen)
-        await until(pilot, lambda: "Prepare the lesson: done" in notified(console) and not banner(console))
+        await until(pilot, lambda: "Prepare the lesson: done" in notified(console) and "Press B" not in alerts(console))
         assert console.runner.ran == [Ran("third-stop"), Ran("third-end", free_subnet=True)]
 
 
 async def test_finished_step_runs_again_after_a_question(console):
     async with console.app.run_test(size=(120, 40)) as pilot:
-        screen = await at_step(console, pilot, "second-start")
-        await until(pilot, lambda: "✓ done" in shown(console) and "r: run again" in screen.step_view.border_subtitle)
+        await at_step(console, pilot, "second-start")
+        await until(pilot, lambda: "✓ done" in shown(console) and "r: run again" in offered(console))
         console.end_etcd("pgha2")
         await pilot.press("r")
         question = await asks(console, pilot)
@@ -156,7 +150,7 @@ async def test_banner_is_whole_in_a_small_terminal(console):
     async with console.app.run_test(size=(120, 40)) as pilot:
         await at_step(console, pilot, "first-read")
         console.feed(views.nodes(etcd=2), views.etcd(alive=2))
-        await until(pilot, lambda: "2 of 5 members alive, 3 needed. Press B" in banner(console))
+        await until(pilot, lambda: "2 of 5 members alive, 3 needed. Press B" in alerts(console))
         await pilot.resize_terminal(80, 24)
-        await until(pilot, lambda: console.app.screen.query_one("#banner").size.height == 2)
-        assert "2 of 5 members alive, 3 needed. Press B" in banner(console)
+        await until(pilot, lambda: console.app.screen.query_one("#alerts").size.height == 2)
+        assert "2 of 5 members alive, 3 needed. Press B" in alerts(console)

@@ -53,7 +53,7 @@ async def test_areas_of_a_lesson(folder):
         await until(pilot, lambda: screen.focused is view)
         await scrolls(pilot, view)
         await pilot.press("g", "space")
-        await until(pilot, lambda: view.scroll_y == view.scrollable_content_region.height)
+        await until(pilot, lambda: view.scroll_y == min(view.max_scroll_y, view.size.height) > 1)
         await pilot.press("2")
         await scrolls(pilot, screen.query_one(PaneColumn))
         await pilot.press("3")

@@ -11,12 +11,10 @@ from dataclasses import replace
 import pytest
 from textual import events
 from textual.keys import _character_to_key
-from textual.widgets import Static
 
 from pghalab.lab.types import LabError, LinkChanged
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.lesson.shells import ShellArea
-from pghalab.widgets.keys import KeyLine
 from pghalab.widgets.live_pane import MapPane
 from pghalab.widgets.shell.shell_pane import Tab
 from pghalab.widgets.shell.terminal import TerminalView
@@ -24,7 +22,7 @@ from tests.fake_lab.board import BECOMES, BashTerminal
 from tests.fake_lab.shop_lesson import SHOP, write_shop
 from tests.substitution import substitute
 from tests.ui import views
-from tests.ui.console import COURSE, Console, at_step, held_back, notified, shown, until
+from tests.ui.console import COURSE, Console, alerts, at_step, held_back, notified, offered, shown, until
 
 READY = b"\x1b[?2004h"
 """bash reads its line and accepts bracketed pastes."""
@@ -33,11 +31,6 @@ LEAVE = "ctrl+right_square_bracket"
 
 def area(console):
     return console.app.screen.query_one(ShellArea)
-
-
-def line(console):
-    """Return the line above the shell."""
-    return str(area(console).query_one("#shell-line", Static).content)
 
 
 def drawn(console):
@@ -74,7 +67,7 @@ async def test_shell_gets_every_key_except_leave(folder):
     async with console.app.run_test(size=(120, 40)) as pilot:
         screen = await at_step(console, pilot, "second-start")
         terminal = await entered(console, pilot)
-        assert isinstance(console.app.focused, TerminalView) and "Ctrl-] leaves" in line(console)
+        assert isinstance(console.app.focused, TerminalView) and "Ctrl-]: lesson" in offered(console)
         assert terminal.who[1:] == ("postgres", "pgha1"), "the user and node of the step's command"
         await until(pilot, lambda: terminal.sizes[-1] == area(console).view.content_size)
         await pilot.press("l", "s", "space", "n", "question_mark", "ctrl+q", "ctrl+p", "escape", "enter")
@@ -175,10 +168,10 @@ async def test_shell_is_always_that_of_the_step(folder, tmp_path):
         await until(pilot, lambda: area(console).shell is not None and area(console).shell.node == "pgha2")
         second = area(console).shell
         area(console).select_shell(first.number)
-        assert line(console).startswith("! This step needs postgres@pgha2")
+        assert "! This step needs postgres@pgha2" in alerts(console)
         await leave(console, pilot)
         await pilot.press("s")
-        assert area(console).shell is second and "This step needs" not in line(console)
+        assert area(console).shell is second and "This step needs" not in alerts(console)
 
 
 async def test_shell_follows_the_leader_and_a_wrong_kill_is_named(folder, tmp_path):
@@ -192,7 +185,7 @@ async def test_shell_follows_the_leader_and_a_wrong_kill_is_named(folder, tmp_pa
         terminal = await entered(console, pilot)
         assert area(console).shell.node == "pgha3"
         console.feed_leader("pgha2")
-        await until(pilot, lambda: line(console).startswith("! This step needs postgres@pgha2"))
+        await until(pilot, lambda: "! This step needs postgres@pgha2" in alerts(console))
 
         # The checks never answer.
         _, console.runner.evaluate = held_back(console.runner.evaluate)
@@ -220,16 +213,16 @@ async def test_command_that_needs_roots_environment_gets_another_shell(folder, t
     async with console.app.run_test(size=(120, 40)) as pilot:
         screen = await at_step(console, pilot, "second-start")
         login = await entered(console, pilot)
-        await leave(console, pilot)
         screen.go_to("second-optional")
-        await until(pilot, lambda: "This shell lacks a variable" in line(console))
+        await until(pilot, lambda: "This shell lacks a variable" in alerts(console))
+        await leave(console, pilot)
         console.lab.nodes["pgha1"].opens = BashTerminal
         await pilot.press(key)
         shells = console.lab.nodes["pgha1"].shells
         await until(pilot, lambda: len(shells) == 2 and shells[1].who[1] == "postgres")
         assert shells[1].typed.startswith(f"{BECOMES}\r".encode()), "only root can pass its environment with sudo -E"
         assert login.typed == b""
-        await until(pilot, lambda: "lacks" not in line(console))
+        await until(pilot, lambda: "lacks" not in alerts(console))
         if key == "i":
             await until(pilot, lambda: shells[1].line == b"cat /etc/hosts")
 
@@ -261,16 +254,15 @@ async def test_typed_command_completes_the_step(folder):
         console.start_etcd()
         terminal.finish()
         await until(pilot, lambda: "done by your command in postgres@pgha1" in shown(console))
-        assert "typed in postgres@pgha1" in shown(console)
-        await until(pilot, lambda: line(console).startswith("✓ this step is done · Ctrl+O continues"))
+        await until(pilot, lambda: "Ctrl+O: continue" in offered(console))
         await leave(console, pilot)
-        await until(pilot, lambda: line(console) == "s returns to the shell")
+        await until(pilot, lambda: "Enter: continue" in offered(console))
         # A shell that connects to another node gets that node's name.
         terminal.begin("ssh a-node-with-a-longer-name")
         terminal.who = ("00000000000000aa", "root", "a-node-with-a-longer-name")
         terminal.prompt()
         (tab,) = area(console).query(Tab)
-        label = "● root@a-node-with-a-longer-name"
+        label = "root@a-node-with-a-longer-name via pgha1"
         await until(pilot, lambda: str(tab.label) == label and tab.content_size.width >= len(label))
         terminal.end(0)
         await until(pilot, lambda: area(console).shell is None and not screen.has_class("-shell"))
@@ -300,9 +292,11 @@ async def test_shell_survives_other_screens_and_a_restart_of_its_node(folder):
 
         link("down", "ssh does not answer")
         terminal.end(None)
-        await until(pilot, lambda: "✗ ssh does not answer · it reopens when the node is back" in line(console))
+        await until(pilot, lambda: "✗ ssh does not answer · it reopens when the node is back" in alerts(console))
         link("up")
-        await until(pilot, lambda: len(node.shells) == 2 and "Ctrl-] leaves" in line(console))
+        await until(
+            pilot, lambda: len(node.shells) == 2 and "Ctrl-]: lesson" in offered(console) and "✗" not in alerts(console)
+        )
         node.shells[1].say(b"fresh\r\n")
         await until(pilot, lambda: "fresh" in drawn(console) and "This is a new shell" in drawn(console))
 
@@ -332,17 +326,17 @@ async def test_several_shells(folder):
         await pilot.press("ctrl+pageup")
         await until(pilot, lambda: area(console).shell is not second)
         assert [tab.has_class("-front") for tab in screen.query(Tab)] == [True, False]
-        await until(pilot, lambda: not screen.query_one(KeyLine).visible)
+        await until(pilot, lambda: "Ctrl-]: lesson" in offered(console))
         console.lab.nodes["pgha1"].shells[0].end(0)
         await until(pilot, lambda: len(list(screen.query(Tab))) == 1 and area(console).has_focus_within)
         await pilot.pause()
-        assert not screen.query_one(KeyLine).visible, "the other shell has the keys"
+        assert "Ctrl-]: lesson" in offered(console), "the other shell has the keys"
         other[0].say(b"picked")
         await until(pilot, lambda: area(console).view.find("picked") == (1, 1))
         await pilot.press("ctrl+shift+c")
         await until(pilot, lambda: console.app.clipboard == "picked")
         await leave(console, pilot)
-        await until(pilot, lambda: screen.query_one(KeyLine).visible)
+        await until(pilot, lambda: "Enter: run" in offered(console))
         await pilot.click("#shell-new")
         await until(pilot, lambda: console.app.screen is not screen)
 
@@ -354,7 +348,7 @@ async def test_shell_fills_a_small_terminal(folder):
         console.feed(views.nodes(), views.etcd())
         terminal = await entered(console, pilot, "4")
         view = area(console).view
-        assert view is not None and not screen.query_one("#areas").display and view.content_size.height >= 15
+        assert view is not None and not screen.step_view.display and view.content_size.height >= 12
         assert view.content_size.width == 80
         await pilot.resize_terminal(120, 40)
         await until(pilot, lambda: terminal.sizes[-1][0] == 120)
@@ -368,7 +362,7 @@ async def test_shell_fills_a_small_terminal(folder):
         await pilot.press("s")
         await until(pilot, lambda: isinstance(console.app.focused, TerminalView))
         await pilot.press(LEAVE)
-        await until(pilot, lambda: screen.query_one("#areas").display)
+        await until(pilot, lambda: screen.step_view.display)
 
 
 async def test_no_shell_on_a_missing_node(folder):

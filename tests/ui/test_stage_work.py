@@ -5,12 +5,10 @@ import asyncio
 import pytest
 
 from pghalab.lab.types import CommandResult, Output
-from pghalab.screens.base import ActivityLine
 from pghalab.session.steps.stage_work import ENTER_PAUSE_SECONDS
-from pghalab.widgets.lesson.stage_line import StageLine
 from tests.fake_lab.shop_lesson import SHOP, write_shop
 from tests.fake_lab.staged_lesson import LESSON, play_on
-from tests.ui.console import Console, at_step, held_back, notified, shown, until
+from tests.ui.console import Console, alerts, at_step, held_back, notified, painted, shown, until
 
 
 @pytest.fixture
@@ -29,12 +27,6 @@ def console(folder, tmp_path):
     made.end_etcd(*made.lab.nodes)
     play_on(made.lab)
     return made
-
-
-def progress(console):
-    """Return the line of progress; empty if it is hidden."""
-    line = console.app.screen.query_one(StageLine)
-    return str(line.content) if line.display else ""
 
 
 def ran(console):
@@ -77,7 +69,7 @@ async def test_stage_work_with_a_result_is_a_page_that_waits(console):
         await until(pilot, lambda: state.is_done("solve"))
         await pilot.press("enter")
         # It has neither a text nor a result.
-        await until(pilot, lambda: progress(console) == "✓ Clean up")
+        await until(pilot, lambda: alerts(console) == "✓ Clean up")
         assert state.is_done("clean") and screen.step.id == "staged-the-end"
         assert "Clean up" not in notified(console)
 
@@ -91,10 +83,10 @@ async def test_enter_by_habit_does_not_run_the_next_command(shop):
         gate, shop.runner.recognise_cluster = held_back(shop.runner.recognise_cluster)
         await pilot.press("enter")
         await at_page(shop, pilot, "kill")
-        assert progress(shop).startswith("◐ Open the shop") and not shop.app.screen.query_one(ActivityLine).display
+        assert alerts(shop).startswith("◐ Open the shop") and alerts(shop).count("◐") == 1
         await pilot.press("enter")
         gate.set()
-        await until(pilot, lambda: progress(shop) == "✓ Fill the shop · read the step, then press Enter")
+        await until(pilot, lambda: alerts(shop) == "✓ Fill the shop · read the step, then press Enter")
         await pilot.press("enter")
         assert ran(shop) == ["open", "fill"] and not session.task_runner.busy
         now[0] += ENTER_PAUSE_SECONDS
@@ -109,9 +101,10 @@ async def test_browsing_runs_nothing_and_a_key_catches_up(shop, key):
         for browse, page in (("n", "kill"), ("p", "shop-begin"), ("n", "kill")):
             await pilot.press(browse)
             await at_page(shop, pilot, page)
-        assert progress(shop).startswith("○ First: Open the shop") and not ran(shop)
+        assert alerts(shop).startswith("○ First: Open the shop") and not ran(shop)
+        assert "victim" not in painted(shop), "the node has no name until the stage work has chosen it"
         await pilot.press(key)
-        await until(pilot, lambda: progress(shop) == "✓ Fill the shop")
+        await until(pilot, lambda: shop.app.state.is_done("fill") and "◐" not in alerts(shop))
         assert ran(shop) == ["open", "fill"]
         if key in ("s", "i"):
             # The stage work has chosen the node.
@@ -143,14 +136,14 @@ async def test_failed_stage_work_can_be_read_and_repeated(shop):
         works = node.script
         node.script = lambda *_: [Output("stderr", "no room\n"), CommandResult("exited", 1, 0.1)]
         await pilot.press("enter")
-        await until(pilot, lambda: progress(shop) == "✗ Open the shop · failed · Enter shows why")
+        await until(pilot, lambda: alerts(shop) == "✗ Open the shop · failed · Enter shows why")
         assert shop.app.screen.step.id == "kill"
         await pilot.press("enter")
         await at_page(shop, pilot, "open")
         await until(pilot, lambda: "The shop is closed." in shown(shop))
         node.script = works
         await pilot.press("enter")
-        await until(pilot, lambda: progress(shop) == "✓ Fill the shop")
+        await until(pilot, lambda: shop.app.state.is_done("fill") and "◐" not in alerts(shop))
         assert shop.app.screen.step.id == "kill" and ran(shop) == ["open", "open", "fill"]
 
 
@@ -177,7 +170,9 @@ async def test_stage_work_waits_for_the_preparation(shop):
         prepared = asyncio.Event()
         assert session.task_runner.run_lab_command("Prepare lesson 1", lambda backend, report: prepared.wait())
         await pilot.press("enter")
-        await until(pilot, lambda: progress(shop) == "○ Open the shop · after “Prepare lesson 1”")
+        await until(
+            pilot, lambda: alerts(shop).startswith("◐ Prepare lesson 1") and shop.app.session.stage_work.is_busy
+        )
         assert not ran(shop)
         prepared.set()
         await until(pilot, lambda: session.state.is_done("fill"))

@@ -9,7 +9,6 @@ from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import StepCardSpec
 from pghalab.session.live_run import LiveRun
 from pghalab.session.steps.step_command import StepCommand
-from pghalab.widgets.lesson.command import CommandView
 from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.step_card import StepCard
 from tests.ui.console import until
@@ -88,13 +87,3 @@ async def test_card_can_be_emptied_while_its_output_is_laid_out():
         assert app.query_one(OutputView).text == "two"
         await app.card.remove_children()
         await pilot.pause()
-
-
-async def test_long_command_counts_the_rows_that_it_leaves_out():
-    app = App()
-    view = CommandView(max_rows=3)
-    async with app.run_test() as pilot:
-        await app.mount(view)
-        view.show(StepCommand("postgres@pgha1", "ls\n" * 5))
-        await until(pilot, lambda: view.size.height == 3)
-        assert view.render_line(2).text.rstrip() == "⋯ 3 more lines in the lesson"

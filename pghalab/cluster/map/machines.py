@@ -18,6 +18,7 @@ MIN_SHOWN_LAG_BYTES: Final = 100_000
 """Bytes from which a lag is shown. The servers are asked at different moments, which looks like a small lag."""
 NOTHING: Final = Cell("")
 NO_MACHINE: Final = Cell("no machine", "quiet")
+NO_DATABASE: Final = Cell("no database", "quiet")
 POWER_OFF: Final = Cell("power off", "bad", "bad", bold=True)
 SHORT_TEXTS: Final = {
     "standby leader": "standby",
@@ -175,7 +176,7 @@ def _describe_node(row: NodeHealth, cluster: ClusterState) -> tuple[Cell, Cell] 
             # A tunnel accepts every connection, so a timeout does not prove that there is a server.
             return Cell("no answer", "warn"), Cell("?", "quiet")
         etcd = _describe_etcd(row, cluster)
-        return (etcd, Cell("no database", "quiet")) if etcd else (Cell("empty", "quiet"), NOTHING)
+        return (etcd, NO_DATABASE) if etcd else (Cell("empty", "quiet"), NOTHING)
     if row.postgres == "stopped" and row.patroni in ("stopped", "none"):
         return Cell("stopped", "bad", "bad", bold=True), NOTHING
     return None

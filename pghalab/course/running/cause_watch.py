@@ -61,9 +61,16 @@ async def watch_causes(
 
 
 async def follow_errors(
-    runner: Runner, step: Step, is_waiting: Callable[[], bool], show: Callable[[Diagnosis], object]
+    runner: Runner,
+    step: Step,
+    is_waiting: Callable[[], bool],
+    show: Callable[[Diagnosis], object],
+    clear: Callable[[], object] = lambda: None,
 ) -> None:
-    """Call `show` once with each error of etcd, Patroni or PostgreSQL for which a step is waiting, until cancelled."""
+    """Call `show` once with each error of etcd, Patroni or PostgreSQL for which a step is waiting, until cancelled.
+
+    `clear` is called whenever the logs show no error.
+    """
     shown: set[tuple[str, tuple[str, ...]]] = set()
     first_seen: dict[tuple[str, tuple[str, ...]], float] = {}
     since = time.monotonic()
@@ -73,6 +80,8 @@ async def follow_errors(
             since = time.monotonic()
             continue
         diagnoses = await runner.diagnostician.find_program_errors(step)
+        if not diagnoses and not first_seen:
+            clear()
         is_stalled = bool(shown) or time.monotonic() - since >= SILENT_SECONDS
         if is_stalled and not any(diagnosis.has_lead for diagnosis in diagnoses):
             diagnoses += await runner.diagnostician.find_differences(step)

@@ -373,7 +373,7 @@ class AudienceShells(ShellPane):
     """Shows one shell. It gets the presenter's keys only while the presenter has taken it over."""
 
     DEFAULT_CSS = """
-    AudienceShells #shell-tabs, AudienceShells #shell-line { display: none; }
+    AudienceShells #shell-tabs { display: none; }
     """
     ALLOW_MAXIMIZE = False
     QUIET = True

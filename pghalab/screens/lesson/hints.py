@@ -16,17 +16,12 @@ from pghalab.course.running.cause_watch import follow_errors
 from pghalab.screens.lesson.controller import LessonController
 from pghalab.session.live_run import LiveRun
 from pghalab.session.shells.command_tracker import TYPED_ELSEWHERE
-from pghalab.widgets.keys import format_keys
 
 if TYPE_CHECKING:
     from pghalab.screens.lesson.screen import LessonScreen
 
 DIAGNOSE_FROM = 2
 """The number of the hint that also starts a diagnosis. The first hint is a nudge, the last one is the command."""
-ERROR_SECONDS = 20.0
-"""Seconds for which a program's error is shown above a shell."""
-EVIDENCE_LINES = 3
-"""The lines of the likeliest difference."""
 
 
 class HintController(LessonController):
@@ -89,20 +84,17 @@ class HintController(LessonController):
 
         with suppress(TimeoutError):
             async with asyncio.timeout(step.kind.timeout + step.max_wait()):
-                await follow_errors(state.backend.runner, step, is_waiting, self._show_error)
+                clear = partial(self._screen.step_view.show_error, "")
+                await follow_errors(state.backend.runner, step, is_waiting, self._show_error, clear)
 
     def _show_error(self, error: Diagnosis) -> None:
         screen = self._screen
         if screen.step_view.concealed:
             # In an exercise, the learner gets the program's words, and draws the conclusion.
             text = error.evidence[0] if error.evidence and not error.has_lead else error.problem
-            screen.notify(text, severity="error", timeout=ERROR_SECONDS, markup=False)
-            return
-        self.diagnose()
-        if screen.focus_manager.is_page_covered:
-            keys = format_keys(screen, "{typing.go-on} shows more.")
-            text = "\n".join([error.problem, *error.evidence[:EVIDENCE_LINES], keys])
-            screen.notify(text, severity="error", timeout=ERROR_SECONDS, markup=False)
+            screen.step_view.show_error(text)
+        else:
+            self.diagnose()
 
     def diagnose(self, *, asked: bool = False) -> None:
         """Show which of the step's common mistakes are present. If `asked`, report also that there are none."""

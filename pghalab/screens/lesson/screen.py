@@ -7,26 +7,27 @@ from typing import ClassVar
 from textual import on, work
 from textual.app import ComposeResult
 from textual.binding import BindingType
-from textual.containers import Horizontal
-from textual.content import Content
+from textual.containers import Horizontal, Vertical
+from textual.events import Click, Key, Resize
 from textual.widget import Widget
 from textual.widgets import OptionList
 
 from pghalab.cluster.models import ClusterState
-from pghalab.course.goals import list_goals, list_other_failures
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.progress.course_progress import describe_place
 from pghalab.course.steps import ReadStep, is_page
-from pghalab.screens.base import ActivityLine, SessionMessage, on_session_event
+from pghalab.screens.base import SessionMessage, on_session_event
 from pghalab.screens.lesson.details import DetailController
+from pghalab.screens.lesson.display import DisplayController
+from pghalab.screens.lesson.focus import FocusManager
 from pghalab.screens.lesson.hints import HintController
-from pghalab.screens.lesson.layout import FocusManager, LessonHead
+from pghalab.screens.lesson.layout import MIN_FRAMED_ROWS, THREE_PANES_COLUMNS, TWO_PANES_COLUMNS
 from pghalab.screens.lesson.navigation import Navigator
 from pghalab.screens.lesson.shells import ShellArea
 from pghalab.screens.lesson.step import StepController
 from pghalab.screens.lesson.step_typing import TypingController
 from pghalab.screens.own_cluster import offer_own_cluster
 from pghalab.screens.pane_screen import PaneScreen
+from pghalab.screens.resize_guard import ResizeGuard
 from pghalab.session.events import (
     ClusterSeen,
     CommandTyped,
@@ -42,40 +43,52 @@ from pghalab.session.events import (
     SessionEvent,
     StageWorkChanged,
     StatesChanged,
+    StepAttempted,
     TaskStarted,
 )
-from pghalab.session.repair import SETTLE_SECONDS
 from pghalab.session.steps.exercise_log import list_own_commands
 from pghalab.session.steps.recall import ask_for_known, save_typed
 from pghalab.session.steps.step_command import StepCommand
 from pghalab.session.steps.story_visibility import is_failure_under_way
-from pghalab.theme import OK, QUIET, WARN
-from pghalab.widgets.key_links import link_keys
-from pghalab.widgets.keys import KeyLine, bindings
-from pghalab.widgets.lesson.command import CommandView
+from pghalab.widgets.common import StableStatic
+from pghalab.widgets.keys import bindings
+from pghalab.widgets.lesson.cluster_changes import ClusterChanges
 from pghalab.widgets.lesson.estimate import EstimateCard
-from pghalab.widgets.lesson.misplaced_notice import MisplacedNotice
+from pghalab.widgets.lesson.key_hints import KeyHints
 from pghalab.widgets.lesson.question import QuestionCard
-from pghalab.widgets.lesson.stage_line import StageLine
 from pghalab.widgets.lesson.step import StepView
+from pghalab.widgets.lesson.task import TaskView
+from pghalab.widgets.lesson.top_line import TopLine
 from pghalab.widgets.live_pane import LivePane, PaneColumn
 from pghalab.widgets.outline import Outline
-from pghalab.widgets.text import paragraph, plain
+from pghalab.widgets.pane_title import PaneTitle
 
 SAMPLE_NAMES = "pgha1 192.168.50.10 {{auth_method}}"
 """A text with a lab's own names. If its rendering changes, the step must be rendered again."""
-TASK_ROWS = 10
-"""The most rows that a command takes from the shell of a small terminal."""
-MAX_TASK_CHARACTERS = 240
-"""The text of an exercise stays above that shell if it fits into three rows."""
+
+
+class LessonPane(Vertical):
+    """The step's title with its page or its task."""
+
+    ALLOW_MAXIMIZE = True
+
+    def on_resize(self) -> None:
+        """Let the screen fit the task to the new width."""
+        self.post_message(StepView.Changed())
 
 
 class LessonScreen(PaneScreen):
     """Shows one step beside the live cluster. Its controllers handle the keys that act on the step or leave it."""
 
     CSS_PATH = "lesson.tcss"
-    HORIZONTAL_BREAKPOINTS: list[tuple[int, str]] | None = [(0, "-one"), (100, "-two"), (160, "-three")]  # noqa: RUF012
-    VERTICAL_BREAKPOINTS: list[tuple[int, str]] | None = [(0, "-low"), (12, "-short"), (30, "-high")]  # noqa: RUF012
+    HORIZONTAL_BREAKPOINTS: list[tuple[int, str]] | None = [  # noqa: RUF012
+        (0, "-one"),
+        (TWO_PANES_COLUMNS, "-two"),
+        (THREE_PANES_COLUMNS, "-three"),
+    ]
+    VERTICAL_BREAKPOINTS: list[tuple[int, str]] | None = [(0, "-low"), (MIN_FRAMED_ROWS, "-short"), (30, "-high")]  # noqa: RUF012
+    ALLOW_IN_MAXIMIZED_VIEW = "#foot"
+    AUTO_FOCUS = ""
 
     BINDINGS: ClassVar[list[BindingType]] = [*bindings("lesson"), *bindings("typing"), *bindings("panes")]
     NAME: ClassVar[str] = "lesson"
@@ -84,13 +97,13 @@ class LessonScreen(PaneScreen):
         super().__init__()
         self._step_id = step_id
         self.focus_manager = FocusManager(self)
-        self.add_class(f"-area-{self.focus_manager.area}", update=False)
+        self.display_controller = DisplayController(self)
         self.hint_controller = HintController(self)
         self.navigator = Navigator(self)
         self.step_controller = StepController(self)
-        self._typing_controller = TypingController(self)
+        self.typing_controller = TypingController(self)
         self._detail_controller = DetailController(self)
-        self._was_busy = False
+        self._is_composed = False
         self._names = ""
         """The names and kept values with which the current step was rendered."""
         self._rows_seen = 0.0
@@ -118,28 +131,36 @@ class LessonScreen(PaneScreen):
         """The widget of the current step."""
         return self.query_one(StepView)
 
+    @property
+    def has_parts(self) -> bool:
+        """Whether all widgets exist. When the console closes, they are removed one by one."""
+        return self._is_composed and self.app.is_running and self.is_attached
+
     def compose(self) -> ComposeResult:
-        """The head, the running command, the three areas, the shells and the keys."""
-        yield LessonHead()
-        yield ActivityLine()
-        yield StageLine()
-        yield MisplacedNotice()
+        """The top line, the three areas, the shells, the alerts and the keys."""
+        yield TopLine()
         with Horizontal(id="areas"):
             yield Outline(id="outline")
-            yield StepView(id="lesson")
+            with LessonPane(id="lesson"):
+                yield PaneTitle(id="title")
+                yield StepView(id="page")
+                yield TaskView(id="task")
+                yield ClusterChanges()
             yield PaneColumn(id="live")
-        yield CommandView(max_rows=TASK_ROWS, id="task")
         yield ShellArea(self.console.session, id="shell")
-        yield KeyLine({"shell.leave": "Leave shell"})
+        with Vertical(id="foot"):
+            yield StableStatic("", id="alerts")
+            yield KeyHints()
 
     def on_mount(self) -> None:
         """Show the step, and update elapsed times every second."""
+        self._is_composed = True
+        self.screen_layout_refresh_signal.subscribe(self, ResizeGuard().check, immediate=True)
         # The areas own this timer: when the console closes, they are removed before the screen.
         self.query_one("#areas").set_interval(1.0, self._tick)
         self.watch(self.step_view, "scroll_y", self._note_rows_seen, init=False)
         self.focus_manager.show("lesson")
         self.step_view.show_corrections(self.console.pane_layout.source_text)
-        self._show_head()
         self._show_step()
 
     # Display
@@ -158,9 +179,8 @@ class LessonScreen(PaneScreen):
             offer_own_cluster(self.console, step)
         self._names = self._render_names()
         self.query_one(PaneColumn).put_first(step.watch)
-        self.query_one(LessonHead).set_class(step.disrupts, "-disrupts")
-        place = describe_place(self.course, session.state.route, self.lesson)
-        await self.step_view.show(self.lesson, step, session.state.text, place)
+        self.query_one(TaskView).show_first_rows()
+        await self.step_view.show(self.lesson, step, session.state.text)
         self._rows_seen = 0.0
         self._show_outline()
         self.query_one(Outline).point_at(f"step:{step.id}")
@@ -171,8 +191,8 @@ class LessonScreen(PaneScreen):
         if not self.is_active:
             # The lesson changed below another screen.
             session.state.shown = visible_step
-        # The line at the top depends on the lesson that is shown.
-        self._show_head()
+        # The alerts depend on the lesson that is shown.
+        self._update_display()
         self.focus_manager.focus_step(is_done=session.state.is_done(step.id))
         if again and step.id in session.task_runner.runs:
             self.call_after_refresh(self.step_view.show_results)
@@ -188,8 +208,8 @@ class LessonScreen(PaneScreen):
     def has_unseen_rows(self) -> bool:
         """Return whether the end of the page has not been on the screen yet."""
         view = self.step_view
-        self._note_rows_seen()
-        return view.ready and view.step is self.step and view.virtual_size.height - self._rows_seen > 1
+        seen = max(self._rows_seen, view.scroll_y + view.scrollable_content_region.height)
+        return view.ready and view.step is self.step and view.virtual_size.height - seen > 1
 
     def _render_names(self) -> str:
         state = self.console.session.state
@@ -197,11 +217,10 @@ class LessonScreen(PaneScreen):
 
     def _tick(self) -> None:
         """Update ages and elapsed times if the screen is open."""
-        # A console that is closing can remove the stage line before the areas and their timer.
-        if self.app.is_running and self in self.app.screen_stack:
+        if self.has_parts and self in self.app.screen_stack and not self.is_covered:
             self.query_one(PaneColumn).tick()
             self.step_view.tick()
-            self.show_stage_work()
+            self._update_display()
 
     def _show_outline(self) -> None:
         state = self.console.session.state
@@ -214,7 +233,7 @@ class LessonScreen(PaneScreen):
         session = self.console.session
         step = self.step
         state = session.state
-        self.step_view.show_status(state.statuses[step.id], done_by=state.describe_completion(step.id))
+        self.step_view.show_status(state.statuses[step.id])
         is_due = state.is_done(step.id) or isinstance(step.kind, ReadStep)
         # The answer could name a fault that the user is looking for.
         self.step_view.offer_why(offered=is_due and not state.in_exercise)
@@ -225,7 +244,7 @@ class LessonScreen(PaneScreen):
         self.step_view.show_predictions(state.predictions_at(step))
         self._show_run()
         self.step_view.show_own_commands(list_own_commands(state, step))
-        self._show_head()
+        self._update_display()
 
     def _show_run(self) -> None:
         """Show only the run of the step."""
@@ -237,29 +256,13 @@ class LessonScreen(PaneScreen):
             may_run=not session.state.read_only,
             busy=task_runner.busy,
             hides_checks=seeks_fault or session.state.hides_checks(self.step),
+            is_checking=session.command_tracker.is_checking(self.step),
         )
         self._show_command()
-        self.show_stage_work()
-        self._update_keys()
-
-    @on_session_event(StageWorkChanged)
-    def show_stage_work(self) -> None:
-        """Show the progress of the stage work that leads to the page."""
-        self.query_one(StageLine).show(self.console.session, self.step)
 
     def _show_command(self) -> None:
-        """Show the command that the step has run, or would run now: in the lesson, and above a shell that hides it."""
-        step = self.step
-        command = self.find_command()
-        task = self.query_one("#task", CommandView)
-        self.step_view.show_command(command)
-        if step.kind.exercise:
-            task.show(None, self._describe_exercise())
-        elif command.asked:
-            task.show(command, link_keys(self, "Stuck? {shell.leave}, then {lesson.onward} shows the command.", QUIET))
-        else:
-            task.show(command, Content("\n").join(self._list_obstacles()))
-        task.set_class(step.kind.exercise or bool(command.text), "-some")
+        """Show the command that the step has run, or would run now."""
+        self.step_view.show_command(self.find_command())
 
     def find_command(self) -> StepCommand:
         """Return the step's command. Its known parts are asked for, until it runs or the user wants to see it."""
@@ -274,52 +277,45 @@ class LessonScreen(PaneScreen):
         self._revealed = self._step_id
         self._show_command()
 
-    def _describe_exercise(self) -> Content:
-        """Return the task of the exercise with its goals, unless they would name a hidden fault."""
-        state = self.console.session.state
-        step = self.step
-        is_hidden = self.step_view.concealed and state.repairs_hidden_fault(step)
-        goals = () if is_hidden else list_goals(step, state.statuses[step.id])
-        lines = [
-            plain(f"{'✓' if goal.reached else '○'} {state.text(goal.text)}", OK if goal.reached else "")
-            for goal in goals
-        ]
-        if not lines:
-            return plain(state.text(step.title), "bold")
-        task = [paragraph(state.text(step.prose))] if 0 < len(step.prose) <= MAX_TASK_CHARACTERS else []
-        return Content("\n").join([*task, *lines, *self._list_obstacles()])
-
-    def _list_obstacles(self) -> list[Content]:
-        """Return why the step is still open although its goals are reached, in the lesson's own words."""
-        status = self.console.session.state.statuses[self.step.id]
-        if status.done or not all(goal.reached for goal in list_goals(self.step, status)):
-            return []
-        reasons = dict.fromkeys(result.saw for result in list_other_failures(self.step, status) if result.is_reworded)
-        return [paragraph(f"! {reason}").stylize(WARN) for reason in reasons] if self.step.has_goals else []
-
-    def _update_keys(self) -> None:
-        """Update the keys at the bottom when a run begins or ends."""
-        busy = self.console.session.task_runner.busy
-        if self._was_busy != busy:
-            self._was_busy = busy
-            self.refresh_bindings()
-
     def has_story(self, cluster: ClusterState) -> bool:
         """Return whether a failure is under way."""
         return is_failure_under_way(self.console.session.state, cluster)
 
-    def _show_head(self) -> None:
-        session = self.console.session
-        self.query_one(LessonHead).show(
-            self.build_headline(), session.state, offers_recording=self.console.offers_recording
-        )
-        self.query_one(MisplacedNotice).show(session.command_tracker.find_misplaced(self._step_id))
+    @on(Resize)
+    @on(StepView.Changed)
+    @on(PaneScreen.Notified)
+    @on_session_event(ObstacleChanged, TaskStarted, StageWorkChanged)
+    def _update_display(self) -> None:
+        self.display_controller.update()
+
+    def apply_layout(self) -> None:
+        """Hide the panes that the user has hidden, and give their room to the others."""
+        super().apply_layout()
+        self._update_display()
+
+    def watch_maximized(self, maximized: Widget | None) -> None:
+        """Save which pane is enlarged, and offer the key that restores it."""
+        super().watch_maximized(maximized)
+        self._update_display()
+
+    def on_descendant_focus(self) -> None:
+        """Mark the pane that has got the focus."""
+        if self.has_parts:
+            self.focus_manager.follow_focus()
+
+    def on_click(self, event: Click) -> None:
+        """Leave the shell after a click on the task. A selection in it leaves the keys where they are."""
+        is_on_task = event.widget is not None and self.query_one(TaskView) in event.widget.ancestors_with_self
+        if is_on_task and not self.get_selected_text():
+            self.focus_manager.show("lesson")
+
+    def note_key(self, event: Key) -> None:
+        """Send the key where the screen shows that it goes."""
+        self.focus_manager.direct_key(event.key)
 
     @on_session_event(ClusterSeen)
-    def _roles_seen(self, message: SessionMessage[ClusterSeen]) -> None:
-        """Show the lab's condition, and name the current leader and replicas in the command."""
-        self._show_head()
-        # The command may name the leader.
+    def _roles_seen(self) -> None:
+        """Name the current leader and replicas in the command."""
         self._show_command()
 
     @on_session_event(CourseRead)
@@ -335,7 +331,6 @@ class LessonScreen(PaneScreen):
     @on_session_event(OutputContinued)
     def _output_continued(self) -> None:
         self.step_view.show_output()
-        self.show_stage_work()
 
     @on_session_event(StatesChanged, LabOpened, ControlChanged, LabErrorChanged, LabCommandFinished)
     def _states_changed(self, _: SessionMessage[SessionEvent]) -> None:
@@ -347,15 +342,6 @@ class LessonScreen(PaneScreen):
         self.hint_controller.diagnose_typed_command()
         self.hint_controller.repeat_diagnosis()
 
-    @on_session_event(StatesChanged)
-    def _show_head_when_settled(self, message: SessionMessage[StatesChanged]) -> None:
-        if message.event.done:
-            self.query_one("#areas").set_timer(SETTLE_SECONDS, self._show_head)
-
-    @on_session_event(ObstacleChanged, TaskStarted, LabCommandFinished)
-    def _obstacle_changed(self) -> None:
-        self._show_head()
-
     @on_session_event(CommandTyped)
     def _command_typed(self, message: SessionMessage[CommandTyped]) -> None:
         # A presentation types its commands itself.
@@ -365,6 +351,12 @@ class LessonScreen(PaneScreen):
         self.show_state()
         self.hint_controller.repeat_diagnosis()
         self.hint_controller.watch_programs()
+
+    @on_session_event(StepAttempted)
+    def _step_attempted(self, message: SessionMessage[StepAttempted]) -> None:
+        # In an exercise, only the last hint starts a diagnosis.
+        if message.event.step == self._step_id and not self.step_view.concealed and not self.is_covered:
+            self.hint_controller.diagnose()
 
     @on_session_event(TaskStarted)
     def _task_started(self) -> None:
@@ -383,13 +375,14 @@ class LessonScreen(PaneScreen):
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Return whether an action can be used now. None shows its key greyed out, False hides it."""
         if action == "go_on_typing":
-            return self._typing_controller.takes_key
+            return self.typing_controller.takes_key
         return self.step_controller.check_action(action)
 
     def shows(self, step_id: str) -> bool:
         """Return whether this step is visible, even beside a shell or as a line of progress."""
         stage_work = self.console.session.stage_work
-        return (self._step_id == step_id and self.step_view.is_on_screen) or stage_work.leads_to(self.step, step_id)
+        is_open = self._step_id == step_id and self.query_one("#lesson").is_on_screen
+        return is_open or stage_work.leads_to(self.step, step_id)
 
     @property
     def shows_running_command(self) -> bool:
@@ -432,7 +425,7 @@ class LessonScreen(PaneScreen):
 
     def action_go_on_typing(self) -> None:
         """Continue without leaving the shell."""
-        self._typing_controller.advance()
+        self.typing_controller.advance()
 
     # The step's command
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any, cast
 
 from textual import on
@@ -14,17 +14,18 @@ from textual.screen import Screen
 from pghalab.course.models import Step
 from pghalab.course.steps import CommandTarget
 from pghalab.course.templating import find_placeholders
-from pghalab.lab.types import LabError, User
+from pghalab.lab.types import LabError, Listener, User
 from pghalab.out import clear, say
 from pghalab.screens.base_app import BaseApp
 from pghalab.screens.dialogs import Choose
-from pghalab.session.events import ClusterSeen, RunFinished, SessionEvent, StatesChanged, StepOpened
+from pghalab.session.events import SessionEvent, StatesChanged
 from pghalab.session.live_run import LiveRun
+from pghalab.session.shells.member_table import MemberTableFilter
 from pghalab.session.shells.open_shells import Shell
 from pghalab.session.shells.step_shell import has_variables, needs_root_environment
-from pghalab.theme import OK, QUIET, WARN
+from pghalab.theme import BAD, WARN
 from pghalab.widgets.key_links import link_keys
-from pghalab.widgets.keys import KeyLine, format_keys
+from pghalab.widgets.keys import format_keys
 from pghalab.widgets.shell.shell_pane import ShellPane
 from pghalab.widgets.shell.terminal import TerminalView
 from pghalab.widgets.text import plain
@@ -38,6 +39,8 @@ class ShellArea(ShellPane):
 
     _shown_run: LiveRun | None = None
     """The last typed command that the lesson scrolled to."""
+    _was_ready = False
+    """Whether the last output has left the current shell at an empty prompt."""
     _entered_for: tuple[str, tuple[str, User] | None] | None = None
     """The step, and the node and user of its shell, when the user last entered a shell."""
 
@@ -48,48 +51,34 @@ class ShellArea(ShellPane):
         assert isinstance(self.screen, LessonScreen)
         return self.screen
 
-    @property
-    def _has_lesson(self) -> bool:
-        """Whether the lesson's other parts still exist. When the console closes, they are removed before the shells."""
-        return all(self._lesson.query(name) for name in ("LessonHead", "#areas", "KeyLine"))
+    def output_listener(self, view: TerminalView) -> Listener:
+        """Return a listener that fits Patroni's table into the terminal, and notices when a prompt comes or goes."""
+        tables = MemberTableFilter()
 
-    def on_descendant_focus(self) -> None:
-        """Update the keys that are shown."""
-        self._show_typing()
+        def draw(data: bytes) -> Awaitable[object] | None:
+            shell = self.shell
+            is_ready = shell is not None and shell.is_idle and not shell.has_input
+            if is_ready != self._was_ready:
+                self._was_ready = is_ready
+                self.call_later(self._update_tabs)
+            return view.receive(tables.feed(data, self.app.size.width))
 
-    def on_descendant_blur(self) -> None:
-        """Update the keys that are shown. The focus may have moved to another shell."""
-        self._show_typing()
+        return draw
 
-    def _show_typing(self) -> None:
-        """Hide the lesson's keys while a shell gets every key."""
-        if self._has_lesson:
-            typing = self.has_focus_within
-            if typing and not self._lesson.step_view.is_typing and not self._lesson.focus_manager.is_reading:
-                self._lesson.step_view.show_results()
-            self._lesson.query_one(KeyLine).visible = not typing
-            self._lesson.step_view.show_typing(typing)
-            self._update_tabs()
+    def _update_tabs(self) -> None:
+        super()._update_tabs()
+        self._lesson.display_controller.update()
 
     @on(TerminalView.Typed)
     def _on_typed(self, event: TerminalView.Typed) -> None:
         event.stop()
-        if self._has_lesson and self._lesson.focus_manager.is_reading:
-            self.set_reading(is_reading=False)
-            self._lesson.step_view.show_results()
-
-    def set_reading(self, *, is_reading: bool) -> None:
-        """Put the page first, or the shell again."""
-        self._lesson.focus_manager.set_reading(is_reading=is_reading)
-        self._update_tabs()
+        if self._lesson.has_parts and self._lesson.focus_manager.is_reading:
+            self._lesson.focus_manager.set_reading(is_reading=False)
 
     def _handle_event(self, event: SessionEvent) -> None:
         super()._handle_event(event)
         if isinstance(event, StatesChanged):
             self.call_later(self._show_typed_run)
-        if isinstance(event, (StepOpened, ClusterSeen, RunFinished)):
-            # The node of a command changes with the leader.
-            self.call_later(self._update_tabs)
 
     @property
     def is_wrong_shell(self) -> bool:
@@ -104,29 +93,30 @@ class ShellArea(ShellPane):
         needed = session.get_shell_location(step)
         if needed is None or self._is_holding:
             return ""
-        key = "{typing.go-on}" if self.has_focus_within else "{lesson.shell}"
         node, user = needed
         if needed != shell.location:
-            return f"! This step needs {user}@{node} · {key} opens that shell · {{shell.leave}} leaves"
+            return f"This step needs {user}@{node}."
         if not has_variables(session.state, shell, step):
-            return f"! This shell lacks a variable · {key} opens one that has it · {{shell.leave}} leaves"
+            return "This shell lacks a variable that the step needs."
         return ""
 
-    def _describe_keys(self) -> Content:
-        if not self.has_focus_within:
-            return link_keys(self, "{lesson.shell} returns to the shell", QUIET)
-        step_id = self._lesson.step.id
-        run = self._session.task_runner.runs.get(step_id)
-        if self._session.state.is_done(step_id):
-            head = plain("✓ this step is done", OK) + link_keys(self, " · {typing.go-on} continues", OK)
-        elif run is not None and run.outcome == "failed" and self._lesson.focus_manager.is_page_covered:
-            head = plain("✗ not done yet", WARN) + link_keys(self, " · {typing.go-on} shows why", WARN)
-        elif self._lesson.focus_manager.is_page_covered:
-            head = link_keys(self, "○ to do · {typing.go-on} shows the page", QUIET)
-        else:
-            head = link_keys(self, "○ to do · then {typing.go-on} continues", QUIET)
-        others = " · {lesson.next-shell} next shell" if len(self._tabs) > 1 else ""
-        return head + link_keys(self, f" · {{shell.leave}} leaves{others}", QUIET)
+    def describe_problem(self) -> Content:
+        """Return a warning about the shell that gets the keys; empty if there is none."""
+        shell = self.shell
+        if shell is None or self._lesson.focus_manager.area != "shell":
+            return Content("")
+        if shell.state == "lost":
+            return plain(f"✗ {shell.reason} · it reopens when the node is back", BAD)
+        if shell.state == "closed":
+            return plain(f"✗ {shell.reason} · ", BAD) + link_keys(self, "Press {lesson.shell} for a new shell.", BAD)
+        # Other steps are checked by their effect, whatever program the user is in.
+        if shell.untracked_reason and self._lesson.step.reads_output:
+            return plain(f"! Commands are not tracked: {shell.untracked_reason}. Exit it first.", WARN)
+        if warning := self._describe_wrong_shell(shell):
+            return plain(f"! {warning}", WARN)
+        if below := self._below.get(shell.number, 0):
+            return link_keys(self, f"↓ {below} lines below · {{shell.page-down}} scrolls", WARN)
+        return Content("")
 
     def _show_typed_run(self) -> None:
         """Scroll once to the output of the command that the user typed, and to its comparison."""
@@ -208,16 +198,16 @@ class ShellArea(ShellPane):
         """Return to the lesson or the cluster. Without a shell, the lesson gets its space back."""
         screen = self._lesson
         if self.shell is None:
-            screen.remove_class("-shell")
+            screen.focus_manager.set_shell(is_shown=False)
         if screen.focus_manager.area == "shell" or screen.maximized is self:
             screen.focus_manager.minimize_and_show(to)
 
     def hide(self) -> bool:
         """Hide the shells, which keep running. Return False if they were hidden already."""
         screen = self._lesson
-        if not screen.has_class("-shell"):
+        if not screen.focus_manager.has_shell:
             return False
-        screen.remove_class("-shell")
+        screen.focus_manager.set_shell(is_shown=False)
         screen.focus_manager.minimize_and_show("lesson")
         screen.show_notice("The shell keeps running. Press {lesson.shell} to return to it.")
         return True
@@ -225,7 +215,7 @@ class ShellArea(ShellPane):
     @on(ShellPane.Left)
     def _on_left(self, event: ShellPane.Left) -> None:
         event.stop()
-        if self._has_lesson:
+        if self._lesson.has_parts:
             self.leave(event.to)
 
     @on(TerminalView.Copied)

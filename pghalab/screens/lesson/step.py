@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
 from functools import partial
 
 from pghalab.course.models import Lesson
-from pghalab.course.steps import is_page
+from pghalab.course.steps import EVERY_NODE, ReadStep, is_page
 from pghalab.lab.types import LabError
 from pghalab.screens.dialogs import Confirm, ConfirmChange, EditCommand
 from pghalab.screens.lesson.controller import LessonController
+from pghalab.screens.lesson.keys import EnterAction, PageKind, PageState, decide_enter
 from pghalab.screens.lesson.shells import ShellArea
 from pghalab.screens.own_cluster import offer_own_cluster
 from pghalab.session.live_run import LiveRun
@@ -122,38 +124,86 @@ class StepController(LessonController):
             self._screen.show_state()
             self._screen.step_view.show_results()
 
-    def advance(self) -> None:
-        """Run the page's command, once it is visible. If none is left, show the rest of the page, then the next."""
-        if self._screen.focus_manager.is_shell_focused or self._screen.focus_manager.reveal_step():
-            return
+    def read_page(self) -> PageState:
+        """Return the facts that decide the effect of the keys."""
+        screen = self._screen
         session = self._session
         step = self._step
-        view = self._screen.step_view
-        if offer_own_cluster(self._screen.console, step):
-            return
+        view = screen.step_view
+        status = session.state.statuses[step.id]
+        run = session.task_runner.runs.get(step.id)
         progress = session.stage_work.get_progress(step)
-        has_more = self._screen.has_unseen_rows()
-        if progress is not None and progress.state in ("failed", "stopped"):
-            self._screen.go_to(progress.step.id)
-        elif is_page(step) and step.kind.acts and not session.state.is_done(step.id):
-            self._run_on_enter()
-        elif has_more:
-            view.scroll_page_down(animate=False)
-        else:
-            self._screen.navigator.go_on()
+        kind = self._find_kind()
+        return PageState(
+            kind=kind,
+            area=screen.focus_manager.area,
+            is_visible=not screen.focus_manager.is_page_covered,
+            is_zoomed=screen.maximized is not None,
+            is_due=is_page(step) and step.kind.acts and not status.done,
+            is_running=run is not None and run.active,
+            is_busy=session.task_runner.busy,
+            is_read_only=session.state.read_only,
+            is_optional=step.optional and not status.done,
+            is_concealed=view.concealed,
+            is_asked=view.is_asking,
+            is_command_visible=view.is_command_visible,
+            is_in_field=view.is_in_field,
+            needs_answer=run is not None and run.question(status) in ("change", "without"),
+            has_failed=step.has_goals and run is not None and run.outcome == "failed" and not status.done,
+            has_failed_stage_work=progress is not None and progress.state in ("failed", "stopped"),
+            has_hint=kind != "text" and not status.done and view.hints_shown < len(step.hints),
+            has_shell=screen.focus_manager.has_shell,
+            has_unseen_rows=screen.has_unseen_rows(),
+            has_rows_below=view.max_scroll_y - view.scroll_y > 1,
+            shows_checks=step.has_goals and view.checks_shown,
+        )
 
-    def _run_on_enter(self) -> None:
-        is_held = self._session.stage_work.hold_enter(self._step)
-        self._screen.show_stage_work()
-        if is_held or self._catch_up():
-            return
-        if not self._screen.step_view.is_command_visible:
-            self._screen.step_view.scroll_to_command()
-        elif self._screen.find_command().asked:
-            self._screen.reveal_command()
-            self._screen.call_after_refresh(self._screen.step_view.scroll_to_command)
-        else:
-            self.run_step()
+    def _find_kind(self) -> PageKind:
+        state = self._session.state
+        step = self._step
+        card = step.kind.card
+        if card is None:
+            is_answered = state.is_done(step.id) or state.find_earlier_guess(step) is not None
+            return "text" if isinstance(step.kind, ReadStep) or is_answered else "question"
+        if card.copyable and step.kind.target.node != EVERY_NODE:
+            return "command"
+        return "wait" if card.subject == "wait" else "work"
+
+    def advance(self) -> None:
+        """Carry out Enter."""
+        screen = self._screen
+        # The key can arrive before the page has shown its command.
+        page = replace(self.read_page(), is_asked=bool(screen.find_command().asked))
+        action = decide_enter(page)
+        if action == "show page":
+            screen.focus_manager.reveal_step()
+        elif action != "nothing" and not offer_own_cluster(screen.console, self._step):
+            self._carry_out(action)
+
+    def _carry_out(self, action: EnterAction) -> None:
+        screen = self._screen
+        view = screen.step_view
+        progress = self._session.stage_work.get_progress(self._step)
+        match action:
+            case "show failure" if progress is not None:
+                screen.go_to(progress.step.id)
+            case "scroll":
+                view.scroll_page_down(animate=False)
+            case "continue":
+                screen.navigator.go_on()
+            case _ if self._waits_for_stage_work():
+                screen.display_controller.update()
+            case "scroll to command":
+                view.scroll_to_command()
+            case "reveal":
+                screen.reveal_command()
+                screen.call_after_refresh(view.scroll_to_command)
+            case "run":
+                self.run_step()
+
+    def _waits_for_stage_work(self) -> bool:
+        """Start the stage work that is due, and return whether the command has to wait for it."""
+        return self._session.stage_work.hold_enter(self._step) or self._catch_up()
 
     def edit_command(self) -> None:
         """Edit the command, then run it."""

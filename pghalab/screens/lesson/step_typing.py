@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from pghalab.course.steps import EVERY_NODE, ReadStep
+from pghalab.course.steps import EVERY_NODE, ReadStep, WaitStep
 from pghalab.screens.lesson.controller import LessonController
+from pghalab.screens.lesson.keys import ShellState
 from pghalab.screens.lesson.shells import ShellArea
+from pghalab.widgets.lesson.task import TaskView
 
 
 class TypingController(LessonController):
@@ -20,13 +22,31 @@ class TypingController(LessonController):
         if not self._screen.focus_manager.is_shell_focused:
             return True
         shell = self._shells.shell
-        return shell is not None and shell.is_idle
+        return shell is None or shell.state == "opening" or shell.is_idle
+
+    def read_shell(self) -> ShellState:
+        """Return the facts that decide the effect of the keys in the shell."""
+        screen = self._screen
+        shells = self._shells
+        if screen.focus_manager.is_page_covered:
+            has_rows_below = screen.query_one(TaskView).has_rows_below and not self._is_finished
+        else:
+            has_rows_below = screen.step_view.count_rows_below() > 0
+        return ShellState(
+            is_ready=shells.shell is not None and shells.is_at_empty_prompt(shells.shell),
+            is_wrong=shells.is_wrong_shell,
+            has_rows_below=has_rows_below,
+            has_others=shells.count > 1,
+        )
 
     def advance(self) -> None:
         """Show the rest of the page. Then go to the next one if the step is done, or else to the step's shell."""
         screen = self._screen
         is_in_shell = screen.focus_manager.is_shell_focused
         shell = self._shells.shell
+        if is_in_shell and (shell is None or shell.state == "opening"):
+            # The key was pressed twice, and the first one is still opening the shell.
+            return
         if is_in_shell and shell is not None and not self._shells.is_at_empty_prompt(shell):
             # bash would run the line for this key.
             screen.show_notice("Run or delete the text at the prompt first.")
@@ -38,6 +58,8 @@ class TypingController(LessonController):
             self._open_next_page()
         elif self._has_command and not is_in_shell:
             screen.step_controller.enter_shell()
+        elif self._step.kind.stage_work or isinstance(self._step.kind, WaitStep):
+            self._run_work()
         elif is_in_shell:
             self._look_for_mistakes()
         elif self._step.kind.acts:
@@ -67,14 +89,26 @@ class TypingController(LessonController):
             return screen.step_view.show_next_rows()
         if self._is_finished and not (step.after or step.mark):
             return False
+        task = screen.query_one(TaskView)
+        if task.has_rows_below and not self._is_finished:
+            task.show_next_rows()
+            screen.display_controller.update()
+            return True
+        task.show_first_rows()
         screen.minimize()
-        self._shells.set_reading(is_reading=True)
+        screen.focus_manager.set_reading(is_reading=True)
         if self._is_finished or screen.step_view.has_typed:
             screen.step_view.show_results()
         else:
             screen.step_view.scroll_home(animate=False)
         self._look_for_mistakes()
         return True
+
+    def _run_work(self) -> None:
+        """Run a step in which there is nothing to type, unless an earlier press has started it."""
+        if self._session.state.running_step != self._step.id:
+            self._screen.focus_manager.minimize_and_show("lesson")
+            self._screen.step_controller.advance()
 
     def _look_for_mistakes(self) -> None:
         """Diagnose the lab after an attempt. In an exercise, only the last hint does that."""
@@ -89,7 +123,7 @@ class TypingController(LessonController):
             # It was the last page, and the end of the route covers it.
             return
         if self._has_command:
-            self._shells.set_reading(is_reading=True)
             self._shells.enter()
+            screen.focus_manager.set_reading(is_reading=not screen.display_controller.fits_whole_task())
         else:
             screen.focus_manager.return_to_page()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 
 from textual.content import Content
 
@@ -13,14 +14,31 @@ from pghalab.course.progress.step_status import StepStatus
 from pghalab.text import shorten
 from pghalab.theme import BAD, OK, QUIET, WARN
 from pghalab.widgets.common import StableStatic
-from pghalab.widgets.text import format_node_names, paragraph, plain
+from pghalab.widgets.text import format_node_names, paragraph, plain, wrap_after
 
 MAX_REASONS = 3
 """The most reasons below a goal. The list of checks has all."""
 MAX_EXPECTED_CHARACTERS = 70
-"""Below a goal, a longer expectation would push the command off the screen. The list of checks has it."""
-_Row = tuple[Content, Content]
-"""A sign, and a text whose further lines are indented by the width of the sign."""
+"""Below a goal, the expectation is left out if it or the finding is longer. The list of checks has it."""
+
+
+@dataclass(frozen=True, slots=True)
+class GoalLine:
+    """A goal or another finding, with the sign of its state and the reasons for it."""
+
+    sign: Content
+    text: Content
+    reasons: Sequence[Content] = ()
+
+
+def draw_goals(goals: Sequence[GoalLine], width: int) -> list[Content]:
+    """Return the rows of the goals, each with its reasons below it."""
+    rows = []
+    for goal in goals:
+        rows += wrap_after(goal.sign, goal.text, width)
+        for reason in goal.reasons:
+            rows += wrap_after(Content("  "), reason, width)
+    return rows
 
 
 class ChecksView(StableStatic):
@@ -32,7 +50,9 @@ class ChecksView(StableStatic):
 
     def __init__(self) -> None:
         super().__init__()
-        self._rows: list[_Row] = []
+        self.lines: list[GoalLine] = []
+        """The goals or the checks that are shown."""
+        self._shows_goals = False
         self._passed: set[tuple[int, str | None]] = set()
         """The checks that have passed while the goals were shown, by number and node."""
 
@@ -44,6 +64,7 @@ class ChecksView(StableStatic):
         *,
         running: bool = False,
         untried: bool = False,
+        is_typed: bool = False,
         has_begun: bool = False,
         brief: bool = False,
     ) -> None:
@@ -51,7 +72,7 @@ class ChecksView(StableStatic):
 
         Before an attempt, a failure is explained only if its check has passed before: others cannot pass yet. A check
         without a goal is also explained if it alone keeps the step open. `has_begun`: the user has typed other commands
-        or asked for a hint, so the open goals are explained.
+        or asked for a hint, so the open goals are explained. `is_typed`: no card shows that the checks are running.
         """
         self._passed |= {(result.number, result.node) for result in status.results if result.ok}
 
@@ -62,19 +83,24 @@ class ChecksView(StableStatic):
             return _list_reasons([result for result in shown if result.number == shown[0].number or result.is_reworded])
 
         goals = list_goals(step, status)
-        self._rows = []
+        self.lines = []
+        self._shows_goals = True
         for goal in goals:
-            self._rows.append(_format_goal(goal, text, running=running))
             reasons = [] if goal.reached else explain(goal.failures, is_due=has_begun or not untried)
-            style = QUIET if running or untried else ""
+            style = QUIET if running else WARN
             if running:
                 # While the checks wait, the later ones fail only because the first one does.
                 reasons = reasons[:1]
-            self._rows += [(Content("  "), reason.stylize(style)) for reason in reasons]
+            has_failed = not untried and any(result.known for result in goal.failures)
+            sign, sentence = _format_goal(goal, text, running=running, has_failed=has_failed)
+            if running and is_typed and not goal.reached:
+                sentence += Content.styled(" · checking", WARN)
+            self.lines.append(GoalLine(sign, sentence, [reason.stylize_before(style) for reason in reasons]))
         if not status.done:
             is_due = all(goal.reached for goal in goals) or not (untried or running)
             sign = Content.styled("! ", WARN)
-            self._rows += [(sign, reason) for reason in explain(list_other_failures(step, status), is_due=is_due)]
+            others = explain(list_other_failures(step, status), is_due=is_due)
+            self.lines += [GoalLine(sign, reason) for reason in others]
         self.display = True
         self._wrap_rows()
 
@@ -83,19 +109,11 @@ class ChecksView(StableStatic):
 
     def on_resize(self) -> None:
         """Wrap the goals again."""
-        if self._rows:
+        if self._shows_goals:
             self._wrap_rows()
 
     def _wrap_rows(self) -> None:
-        lines = []
-        for sign, text in self._rows:
-            width = self.content_size.width - sign.cell_length
-            wrapped = text.wrap(width) if width > 0 else []
-            first, *others = wrapped or [text]
-            indent = Content(" " * sign.cell_length)
-            lines.append(sign + first.rstrip())
-            lines += [indent + line.rstrip() for line in others]
-        self.set_text(Content("\n").join(lines))
+        self.set_text(Content("\n").join(draw_goals(self.lines, self.content_size.width)))
 
     def show(
         self,
@@ -112,7 +130,8 @@ class ChecksView(StableStatic):
         `untried`: the step was never run. `brief`: show only how many checks pass, and the lesson's own words for the
         others, because a finding could give away the solution.
         """
-        self._rows = []
+        self.lines = []
+        self._shows_goals = False
         if not expected:
             self.display = bool(why_none)
             self.set_text(Content.assemble(("No check: ", QUIET), plain(why_none, QUIET)))
@@ -122,6 +141,7 @@ class ChecksView(StableStatic):
         if brief:
             heading = text.split("\n")[0]
             text = Content("\n").join([heading, *_list_own_words(status)])
+        self.lines = [GoalLine(Content(""), line) for line in text.split("\n")]
         self.set_text(text)
 
 
@@ -130,11 +150,12 @@ def describe_status(status: StepStatus) -> str:
     return "done" if status.done else "to do"
 
 
-def _format_goal(goal: Goal, text: Callable[[str], str], *, running: bool) -> _Row:
+def _format_goal(goal: Goal, text: Callable[[str], str], *, running: bool, has_failed: bool) -> tuple[Content, Content]:
     sentence = paragraph(text(goal.text))
+    if not goal.reached and running:
+        return Content.styled("◐ ", WARN), sentence
     if not goal.reached:
-        sign = Content.styled("◐ ", WARN) if running else Content("○ ")
-        return sign, sentence
+        return Content.styled("✗ ", BAD) if has_failed else Content("○ "), sentence
     has_changed = any(result.known for result in goal.failures)
     return Content.styled("✓ ", OK), sentence + Content.styled(" · has changed since" if has_changed else "", QUIET)
 
@@ -159,7 +180,7 @@ def _describe_failure(same: Sequence[CheckResult], *, brief: bool = False) -> Co
     if result.is_reworded:
         return paragraph(result.saw)
     finding = Content.assemble((_name_nodes(same), "bold"), plain(shorten(result.saw)))
-    is_long = brief and len(result.wanted) > MAX_EXPECTED_CHARACTERS
+    is_long = brief and max(len(result.saw), len(result.wanted)) > MAX_EXPECTED_CHARACTERS
     if not result.known or result.names_expectation or is_long:
         return finding
     return Content.assemble(finding, ("; expected: ", QUIET), plain(shorten(result.wanted)))

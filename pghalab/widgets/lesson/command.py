@@ -71,42 +71,49 @@ def _split_words(line: str, width: int) -> Iterator[str]:
                 yield from chop_cells(part, width)
 
 
+def _split(command: StepCommand, parts: Sequence[str] = ()) -> list[StepCommand]:
+    """Return the parts of a command that get a prompt of their own."""
+    if not command.text:
+        return []
+    if command.asked:
+        parts = split_commands(command.text)
+    return [replace(command, text=part) for part in parts] or [command]
+
+
+def _list_lines(command: StepCommand) -> list[Content]:
+    sign = "#" if command.who.startswith("root") else "$"
+    prompt = clean(f"{name_unknown(command.who)} {sign} ") if command.who else ""
+    if command.text in command.asked:
+        text = _format_purpose(command.asked[command.text])
+    else:
+        text = _format_command(clean(command.text).rstrip("\n"), has_unknown=bool(command.unknown))
+    return Content.assemble((prompt, f"bold {ACCENT}"), text).split("\n")
+
+
+def count_command_rows(command: StepCommand, width: int) -> int:
+    """Return the rows of a command in a `CommandView` of this inner width."""
+    return sum(len(wrap_command(line.plain, width)) for part in _split(command) for line in _list_lines(part))
+
+
 class CommandView(Static):
     """Shows a command, a remark, or both."""
 
     DEFAULT_CSS = "CommandView { height: auto; width: 1fr; background: $boost; padding: 0 1; }"
 
-    def __init__(self, *, max_rows: int | None = None, id: str | None = None, classes: str | None = None) -> None:  # noqa: A002
-        """With `max_rows`, the last row of a longer command counts the rows that are left out."""
-        super().__init__("", id=id, classes=classes)
-        self._max_rows = max_rows
+    def __init__(self, *, classes: str | None = None) -> None:
+        super().__init__("", classes=classes)
         self._lines: list[Content] = []
         self._remarks: list[Content] = []
         self._shown = Content("")
 
     def show(self, command: StepCommand | None, remark: Content | None = None, parts: Sequence[str] = ()) -> None:
         """Show the command, or each of its `parts` after a prompt. The remark follows as ordinary text."""
-        if command is None or not command.text:
-            self.show_all([], remark)
-            return
-        if command.asked:
-            parts = split_commands(command.text)
-        if not parts:
-            parts = [command.text]
-        self.show_all([replace(command, text=part) for part in parts], remark)
+        self.show_all([] if command is None else _split(command, parts), remark)
 
     def show_all(self, commands: Sequence[StepCommand], remark: Content | None = None) -> None:
         """Show several commands, each after its own prompt."""
-        self._lines = []
+        self._lines = [line for command in commands for line in _list_lines(command)]
         self._remarks = [remark] if remark else []
-        for command in commands:
-            sign = "#" if command.who.startswith("root") else "$"
-            prompt = clean(f"{name_unknown(command.who)} {sign} ") if command.who else ""
-            if command.text in command.asked:
-                line = _format_purpose(command.asked[command.text])
-            else:
-                line = _format_command(clean(command.text).rstrip("\n"), has_unknown=bool(command.unknown))
-            self._lines += Content.assemble((prompt, f"bold {ACCENT}"), line).split("\n")
         text = Content("\n").join([*self._lines, *self._remarks])
         if not text.is_same(self._shown):
             self._shown = text
@@ -118,9 +125,6 @@ class CommandView(Static):
         for line in self._lines:
             ends = list(accumulate(map(len, wrap_command(line.plain, width))))
             rows += [(WRAP_MARK if at else "", row) for at, row in enumerate(line.divide(ends[:-1]))]
-        if self._max_rows is not None and len(rows) > self._max_rows:
-            more = len(rows) - self._max_rows + 1
-            rows[-more:] = [("", Content.styled(f"⋯ {more} more lines in the lesson", QUIET))]
         return [*rows, *(("", line) for remark in self._remarks for line in remark.split("\n"))]
 
     def _wrap(self, width: int) -> Content:

@@ -105,6 +105,7 @@ class OutputView(ScrollView, ScrollKeys, can_focus=True):
         self._wrap_width = 0
         self._whole = True
         self._follow = True
+        self._offers_key = True
         self._place: int | None = None
         """The line at the top, or `END`, while the lines are wrapped for another width."""
 
@@ -130,6 +131,12 @@ class OutputView(ScrollView, ScrollKeys, can_focus=True):
             if grows or not self.size.height:
                 # The position of the end is known only after the layout.
                 self.call_after_refresh(self.scroll_end, animate=False, x_axis=False)
+
+    def show_typing(self, is_typing: bool) -> None:
+        """Name the key that shows the folded lines only while it works."""
+        self._offers_key = not is_typing
+        self._wrap(self._wrap_width)
+        self.refresh()
 
     def on_resize(self) -> None:
         """Wrap the lines for the new width."""
@@ -200,7 +207,7 @@ class OutputView(ScrollView, ScrollKeys, can_focus=True):
         self._wrap_width = width
         if self._wraps:
             height = 0 if self._whole else self._folded_height
-            shows_all = f": {key(self, 'lesson.wide')} shows all"
+            shows_all = f": {key(self, 'lesson.wide')} shows all" if self._offers_key else ""
             self._rows = lay_out(self._lines, width, height=height, mentions=self._mentions, key=shows_all)
         else:
             self._rows = [OutputRow(line, line=number) for number, line in enumerate(self._lines)]

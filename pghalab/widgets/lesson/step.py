@@ -6,11 +6,12 @@ import time
 from collections.abc import Callable, Sequence
 from functools import partial
 from itertools import takewhile
-from typing import TYPE_CHECKING, TypeVar, cast
+from typing import TYPE_CHECKING, TypeVar
 
 from textual.content import Content
 from textual.events import Key
 from textual.geometry import Region
+from textual.message import Message
 from textual.widget import Widget
 from textual.widgets import Collapsible, Static
 
@@ -18,16 +19,16 @@ from pghalab.actions.console import PLACES
 from pghalab.course.estimates import Prediction
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.step_status import StepStatus
-from pghalab.course.steps import EVERY_NODE, EstimateStep, QuestionStep, ReadStep
+from pghalab.course.steps import EstimateStep, QuestionStep, ReadStep
 from pghalab.session.live_run import LiveRun, hides_solution
 from pghalab.session.steps.step_command import StepCommand
 from pghalab.text import clean
-from pghalab.theme import ACCENT, BAD, QUIET, WARN, state_symbol
+from pghalab.theme import ACCENT, BAD, QUIET, WARN
 from pghalab.widgets.common import KeyScroll, StableStatic, replace_children
 from pghalab.widgets.diagnosis import render_advice
-from pghalab.widgets.key_links import build_key_button, link_keys
+from pghalab.widgets.key_links import add_leave_key
 from pghalab.widgets.keys import format_keys, keys
-from pghalab.widgets.lesson.checks import ChecksView, describe_status
+from pghalab.widgets.lesson.checks import ChecksView, GoalLine
 from pghalab.widgets.lesson.estimate import EstimateCard, format_predictions
 from pghalab.widgets.lesson.lesson_text import LessonText
 from pghalab.widgets.lesson.output import OutputView
@@ -35,6 +36,7 @@ from pghalab.widgets.lesson.output_layout import find_output_words
 from pghalab.widgets.lesson.question import QuestionCard, QuorumTable
 from pghalab.widgets.lesson.step_card import StepCard
 from pghalab.widgets.lesson.step_widgets import create_widget
+from pghalab.widgets.lesson.task_result import TaskResult
 from pghalab.widgets.lesson.why import WhyView, find_reasons
 from pghalab.widgets.text import paragraph, plain
 
@@ -47,50 +49,53 @@ RESULTS = "StepCard, StepCard OutputView, ChecksView, .predictions, .after, .cor
 """The widgets that show the result of a run."""
 SETTLED_AFTER_SECONDS = 0.9
 """Seconds after which a widget that did not move is considered in place."""
-ROWS_BEFORE_RESULT = 3
-"""The rows of an output that stay above the first one that the step names, such as the head of a table."""
+TABLE_HEAD_ROWS = 3
+"""The rows of a table that stay above the first one that the step names."""
 JUST_BEGUN_SECONDS = 1.0
 """Seconds within which a run counts as just started."""
-_CONTINUE = "{lesson.onward}: continue · {lesson.previous}: back"
 
 
 class StepView(KeyScroll, can_focus=True):
     """Shows one step."""
 
-    ALLOW_MAXIMIZE = True
+    ALLOW_MAXIMIZE = False
     SCOPED_CSS = False
     DEFAULT_CSS = """
-    StepView { padding: 0 1; scrollbar-size-vertical: 1; scrollbar-gutter: stable;
-        border-bottom: solid $panel; border-subtitle-align: left;
-        border-subtitle-color: $foreground 70%; }
-    StepView > .title { height: auto; width: 1fr; margin: 0 0 1 0; }
+    StepView { padding: 0 1; scrollbar-size-vertical: 1; scrollbar-gutter: stable; }
     StepView > Markdown { margin: 0; padding: 0; background: transparent; height: auto; max-width: 96; }
     StepView > Markdown MarkdownFence { margin: 0 0 1 0; max-height: 40; }
     StepView > Markdown MarkdownFence > Label { width: 100%; padding: 0 1; }
     StepView > Markdown MarkdownTableContent { keyline: none; grid-gutter: 0 1; }
     StepView > Markdown MarkdownTableContent > .header { text-style: bold underline; }
-    StepView > .correction { height: auto; width: 1fr; margin: 1 0 0 0; border-left: thick $warning; padding: 0 1; }
-    StepView > .hints { height: auto; width: 1fr; margin: 1 0 0 0; }
-    StepView > .diagnoses { height: auto; width: 1fr; margin: 1 0 0 0; border-left: thick $warning; padding: 0 1;
+    StepView > .correction { height: auto; width: 1fr; margin: 1 0 0 0; border-left: outer $warning; padding: 0 1; }
+    StepView > .hints { height: auto; width: 1fr; margin: 1 0 0 0; display: none; }
+    StepView > .diagnoses { height: auto; width: 1fr; margin: 1 0 0 0; border-left: outer $warning; padding: 0 1;
         display: none; }
     StepView > Collapsible { margin: 1 0 0 0; padding: 0; border-top: none; background: transparent; }
-    StepView > .after { height: auto; margin: 1 0 0 0; border-left: thick $success; padding: 0 0 0 1; display: none; }
-    StepView > .predictions { height: auto; width: 1fr; margin: 1 0 0 0; border-left: thick $success; padding: 0 1;
+    StepView > .after { height: auto; margin: 1 0 0 0; border-left: outer $success; padding: 0 0 0 1; display: none; }
+    StepView > .predictions { height: auto; width: 1fr; margin: 1 0 0 0; border-left: outer $success; padding: 0 1;
         display: none; }
-    StepView > .notes { height: auto; width: 1fr; margin: 1 0 0 0; border-left: thick $accent; padding: 0 1; }
-    .-shell.-two StepView > .title, .-shell.-three StepView > .title { dock: top; margin: 0; }
+    StepView > .notes { height: auto; width: 1fr; margin: 1 0 0 0; border-left: outer $accent; padding: 0 1; }
+    StepView.-typing > Collapsible.-collapsed { display: none; }
     .-shell.-two StepView.-typed StepCard OutputView.-some,
     .-shell.-three StepView.-typed StepCard OutputView.-some { display: none; }
     """
+
+    class Changed(Message):
+        """The results, the hints or the position have changed, on which the task and the keys depend."""
+
+        def can_replace(self, message: Message) -> bool:
+            """Let one message stand for several in a row."""
+            return isinstance(message, StepView.Changed)
 
     def __init__(self, *, id: str | None = None) -> None:  # noqa: A002
         super().__init__(id=id)
         self.step: Step | None = None
         self._notes_shown = False
         self._corrections_shown = False
-        self._checks_shown = False
+        self.checks_shown = False
         self._hides_checks = False
-        self._is_asking = False
+        self.is_asking = False
         """Whether the step asks for a command instead of showing it."""
         self.has_typed = False
         """Whether the user has typed a command during this step."""
@@ -103,8 +108,12 @@ class StepView(KeyScroll, can_focus=True):
         """The number of hints that are shown."""
         self._text: Callable[[str], str] = str
         self._status: StepStatus | None = None
-        self._title = ""
-        """The status in words, as it is shown."""
+        self._is_checking = False
+        self.diagnoses: Sequence[Diagnosis] = ()
+        self.diagnosed = False
+        """Whether the result of a diagnosis is shown, even an empty one."""
+        self._error = ""
+        """The error of a program, which an exercise shows instead of a diagnosis."""
         self._run: LiveRun | None = None
         self._follows_results = False
         """Whether the view scrolls with the results of a run, until the user scrolls."""
@@ -113,35 +122,33 @@ class StepView(KeyScroll, can_focus=True):
         """The positions of the results at the last tick."""
         self._results_moved_at = 0.0
         """When these positions last changed, as `time.monotonic`."""
-        self._next_keys: Content | None = None
-        """The keys that continue, as they are shown."""
         self.is_typing = False
         """Whether a shell beside the step has the focus."""
 
     def show_typing(self, typing: bool) -> None:
         """Show whether a shell or the step gets the keys."""
         self.is_typing = typing
-        self._show_hint_offer()
-        self._show_next_keys()
+        self.set_class(typing, "-typing")
+        self._show_typing()
+
+    def _show_typing(self) -> None:
+        for card in self._list_parts(StepCard):
+            card.show_typing(self.is_typing)
+        for why in self._list_parts(WhyView):
+            why.show_typing(self.is_typing)
+        for expected in self._list_parts(Collapsible):
+            expected.title = self._name_expected()
+
+    def _name_expected(self) -> str:
+        key = "" if self.is_typing else " ({lesson.expected})"
+        return format_keys(self, f"What a healthy lab prints{key}")
 
     def note_command(self) -> None:
         """Note that the user has typed a command. Even if it is not the step's own, it may be an attempt."""
         self.has_typed = True
 
-    def _show_hint_offer(self) -> None:
-        if not self.ready or self.hints_shown:
-            return
-        for hints in self.query_children(".hints").results(Static):
-            hints.update(self._offer_hint())
-
-    def _offer_hint(self) -> Content:
-        """Return the keys that show a hint from where the focus is."""
-        count = len(self.step.hints) if self.step is not None else 0
-        first = "{shell.leave}, then " if self.is_typing else ""
-        return link_keys(self, f"Stuck? {first}{{lesson.hint}} shows a hint ({count}).", QUIET)
-
-    async def show(self, lesson: Lesson, step: Step, text: Callable[[str], str], place: str = "") -> None:
-        """Show another step; `text` inserts the lab's names into lesson text. `place` is the lesson's on the route."""
+    async def show(self, lesson: Lesson, step: Step, text: Callable[[str], str]) -> None:
+        """Show another step; `text` inserts the lab's names into lesson text."""
         if self.step is None or step.id != self.step.id:
             self._is_opening = True
             self.has_typed = False
@@ -149,8 +156,9 @@ class StepView(KeyScroll, can_focus=True):
         self._text = text
         self.hints_shown = 0
         self._status = None
-        page = f"step {lesson.number_page(step)} of {len(lesson.pages)}"
-        self._head = " · ".join(filter(None, (text(lesson.title), place, page)))
+        self.diagnoses = ()
+        self.diagnosed = False
+        self._error = ""
         self._run = None
         self._follows_results = False
         self.ready = False
@@ -158,6 +166,8 @@ class StepView(KeyScroll, can_focus=True):
             await replace_children(self, partial(self._create_parts, lesson, step))
             self.scroll_home(animate=False)
         self.ready = True
+        if self.is_typing:
+            self._show_typing()
 
     def _list_parts(self, kind: type[Part]) -> list[Part]:
         """Return the children of this type; none while another step is being loaded."""
@@ -167,7 +177,7 @@ class StepView(KeyScroll, can_focus=True):
     def _create_parts(self, lesson: Lesson, step: Step) -> list[Widget]:
         first = step is lesson.steps[0]
         prose = "\n\n".join(part for part in (lesson.intro if first else "", step.prose) if part.strip())
-        parts: list[Widget] = [Static("", classes="title")]
+        parts: list[Widget] = []
         if prose:
             parts.append(LessonText(self._text(prose)))
         if step.widget:
@@ -183,10 +193,9 @@ class StepView(KeyScroll, can_focus=True):
             expected = OutputView(wraps=False)
             expected.add_class("expect")
             expected.show(self.get_expected_lines(step))
-            title = format_keys(self, "What a healthy lab prints ({lesson.expected})")
-            parts.append(Collapsible(expected, title=title, collapsed=True))
+            parts.append(Collapsible(expected, title=self._name_expected(), collapsed=True))
         if step.hints:
-            parts.append(Static(self._offer_hint(), classes="hints"))
+            parts.append(Static("", classes="hints"))
         if any(isinstance(lesson_step.kind, EstimateStep) for lesson_step in lesson.steps):
             parts.append(StableStatic("", classes="predictions"))
         if step.after:
@@ -200,7 +209,10 @@ class StepView(KeyScroll, can_focus=True):
             correction.display = self._corrections_shown and isinstance(step.kind, ReadStep)
             parts.append(correction)
         if step.notes:
-            head = (format_keys(self, "Presenter's notes ({lesson.notes} hides them)\n"), f"bold {ACCENT}")
+            head = (
+                format_keys(self, "Presenter's notes ({lesson.notes} in the lesson hides them)\n"),
+                f"bold {ACCENT}",
+            )
             notes = Static(Content.assemble(head, paragraph(self._text(step.notes))), classes="notes")
             notes.display = self._notes_shown
             parts.append(notes)
@@ -247,51 +259,39 @@ class StepView(KeyScroll, can_focus=True):
         """Show the command that the step has run, or would run now."""
         for card in self._list_parts(StepCard):
             card.show_command(command)
-        self._is_asking = bool(command.asked)
-        self._show_next_keys()
+        self.is_asking = bool(command.asked)
+        self._post_change()
 
     def show_own_commands(self, commands: Sequence[tuple[str, str]]) -> None:
         """Show the commands that the user has typed for an exercise, each with its shell."""
         for card in self._list_parts(StepCard):
             card.show_own_commands(commands, ran_solution=self._run is not None and not self._run.typed)
 
-    def show_status(self, status: StepStatus, *, done_by: str = "") -> None:
-        """Show the step's status and, once it is done, the explanation of its output.
-
-        `done_by`: a text that begins with `done` and names who did it.
-        """
+    def show_status(self, status: StepStatus) -> None:
+        """Show the explanation of the step's output once it is done."""
         if self.step is None or not self.ready:
             return
-        sign, style = state_symbol(status.state)
-        words = done_by or describe_status(status)
-        changed = self._status is None or (self._status.state, self._title) != (status.state, words)
+        changed = self._status is None or self._status.state != status.state
         self._status = status
-        self._title = words
         if not changed:
             return
-        optional = " · optional ({lesson.skip} skips it)" if self.step.optional else ""
-        for title in self.query_children(".title").results(Static):
-            title.update(
-                Content.assemble(
-                    (self._head + "\n", QUIET),
-                    plain(self._text(self.step.title), "bold"),
-                    plain(f"  {sign} {words}", style),
-                    link_keys(self, optional, QUIET),
-                )
-            )
         for after in self.query_children(".after"):
             after.display = status.done
         self._update_corrections()
         self._update_concealed()
-        for hints in self.query_children(".hints"):
-            hints.display = not status.done or self.hints_shown > 0
         if status.done:
+            self._error = ""
             self.show_diagnoses((), asked=False)
         # Whether there is more text below is known only after the layout.
-        self.call_after_refresh(self._show_next_keys)
+        self.call_after_refresh(self._post_change)
 
-    def show_run(self, run: LiveRun | None, *, may_run: bool, busy: bool, hides_checks: bool = False) -> None:
-        """Show the state of the run and the goals or checks. `hides_checks`: no finding may name the fault."""
+    def show_run(
+        self, run: LiveRun | None, *, may_run: bool, busy: bool, hides_checks: bool, is_checking: bool
+    ) -> None:
+        """Show the state of the run and the goals or checks.
+
+        `hides_checks`: no finding may name the fault. `is_checking`: the findings are older than the last command.
+        """
         if self.step is None or not self.ready:
             return
         status = self._status or StepStatus()
@@ -308,13 +308,13 @@ class StepView(KeyScroll, can_focus=True):
         # The shell shows the same output, but without marks.
         self.set_class(is_in_shell and not self.step.mark, "-typed")
         self._hides_checks = hides_checks
+        self._is_checking = is_checking
         self._update_concealed()
         # The reason stands below its goal. If a node cannot be checked, the run's reason adds what to do.
         is_explained = self.step.has_goals and run is not None and all(result.known for result in run.results)
         for card in self.query_children(StepCard):
             card.show(run, may_run=may_run, busy=busy, status=status, hides_checks=hides_checks or is_explained)
         self._show_checks()
-        self._show_next_keys()
         if self._follows_results:
             self.call_after_refresh(self._scroll_to_results)
 
@@ -335,7 +335,12 @@ class StepView(KeyScroll, can_focus=True):
         running = run is not None and (run.active or run.awaits_effect)
         if run is not None and running:
             status = StepStatus(results=run.results)
-        shows_goals = step.has_goals and not self._checks_shown
+        if self._is_checking and not status.done:
+            running = True
+            status = StepStatus(results=tuple(result for result in status.results if result.ok))
+        # A check would repeat the program's error in other words.
+        is_explained = bool(self._error) or any(diagnosis.evidence for diagnosis in self.diagnoses)
+        shows_goals = step.has_goals and not self.checks_shown
         for view in self.query_children(ChecksView):
             if shows_goals:
                 view.show_goals(
@@ -345,8 +350,9 @@ class StepView(KeyScroll, can_focus=True):
                     running=running,
                     # A run that was refused or stopped early has not tried anything.
                     untried=run is None or not run.results,
+                    is_typed=run is None or not run.active,
                     has_begun=(self.has_typed or self.hints_shown > 0) and not running,
-                    brief=self._hides_checks,
+                    brief=self._hides_checks or is_explained,
                 )
             else:
                 view.show(
@@ -360,6 +366,20 @@ class StepView(KeyScroll, can_focus=True):
             # The checks of stage work are about the lab's machinery, which matters only if it fails.
             if step.kind.stage_work and not step.has_goals:
                 view.display = view.display and run is not None and run.outcome == "failed"
+        self._post_change()
+
+    def create_result(self, width: int) -> TaskResult:
+        """Return the goals, the problems and the last hint, for the task above a shell."""
+        goals = [
+            GoalLine(line.sign, add_leave_key(self, line.text), [add_leave_key(self, text) for text in line.reasons])
+            for view in self._list_parts(ChecksView)
+            if view.display
+            for line in view.lines
+        ]
+        problems = [(problem, add_leave_key(self, advice)) for problem, advice in self._list_problems("")]
+        is_open = self._status is not None and not self._status.done
+        hint = add_leave_key(self, self._format_hint(self.hints_shown)) if self.hints_shown and is_open else None
+        return TaskResult(width, goals, problems, hint)
 
     def set_answer_hidden(self, *, hidden: bool) -> None:
         """Hide the right answer to the question, or show it."""
@@ -373,7 +393,7 @@ class StepView(KeyScroll, can_focus=True):
         if guess is not None:
             for hints in self.query_children(".hints"):
                 hints.display = False
-        self._show_next_keys()
+        self._post_change()
 
     def recall_answer(self, choice: int) -> None:
         """Show the answer of an earlier visit."""
@@ -407,12 +427,7 @@ class StepView(KeyScroll, can_focus=True):
         if self.step is None or not self.ready or self.hints_shown >= len(self.step.hints):
             return False
         self.hints_shown += 1
-        hints = self.step.hints[: self.hints_shown]
-        total = len(self.step.hints)
-        lines = [
-            Content.assemble((f"Hint {number} of {total}  ", f"bold {WARN}"), paragraph(self._text(hint)))
-            for number, hint in enumerate(hints, 1)
-        ]
+        lines = map(self._format_hint, range(1, self.hints_shown + 1))
         target = self.query_one(".hints", Static)
         target.update(Content("\n").join(lines))
         target.display = True
@@ -422,27 +437,46 @@ class StepView(KeyScroll, can_focus=True):
         self.call_after_refresh(target.scroll_visible, animate=False)
         return True
 
-    @property
-    def diagnosed(self) -> bool:
-        """Whether a diagnosis of the lab is shown."""
-        return any(view.display for view in self.query_children(".diagnoses"))
+    def _format_hint(self, number: int) -> Content:
+        assert self.step is not None
+        head = f"Hint {number} of {len(self.step.hints)}  "
+        return Content.assemble((head, f"bold {WARN}"), paragraph(self._text(self.step.hints[number - 1])))
+
+    def show_error(self, error: str) -> None:
+        """Show the error of a program without a diagnosis; an empty one removes it."""
+        if error != self._error:
+            self._error = error
+            self.show_diagnoses(self.diagnoses, asked=self.diagnosed, scroll=False)
+
+    def _list_problems(self, indent: str) -> list[tuple[Content, Content]]:
+        """Return each problem with its advice. In an exercise, the advice appears only with the solution."""
+        if not self.diagnoses:
+            return [(plain(self._error), Content(""))] if self._error else []
+        return [
+            (plain(diagnosis.problem), Content("") if self.concealed else render_advice(diagnosis.advice, indent))
+            for diagnosis in self.diagnoses
+        ]
 
     def show_diagnoses(self, diagnoses: Sequence[Diagnosis], *, asked: bool, scroll: bool = True) -> None:
         """Show mistakes that were found in the lab. If `asked`, report also that there are none.
 
-        `scroll` scrolls to them. In an exercise, the repair is shown only with the solution.
+        `scroll` scrolls to them.
         """
         if not self.ready:
             return
+        self.diagnoses = diagnoses
+        self.diagnosed = bool(diagnoses) or asked
+        self._show_checks()
+        problems = self._list_problems("  ")
         lines = []
-        if diagnoses:
+        if problems:
             lines.append(Content.styled("Problems found in the lab", f"bold {WARN}"))
         elif asked:
             lines.append(Content.styled("No common mistake found in the lab.", QUIET))
-        for diagnosis in diagnoses:
-            lines.append(Content.assemble(("✗ ", BAD), plain(diagnosis.problem)))
-            if not self.concealed:
-                lines.append(render_advice(diagnosis.advice, "  "))
+        for problem, advice in problems:
+            lines.append(Content.assemble(("✗ ", BAD), problem))
+            if advice:
+                lines.append(advice)
         for view in self.query_children(".diagnoses").results(Static):
             view.update(Content("\n").join(lines))
             view.display = bool(lines)
@@ -488,11 +522,11 @@ class StepView(KeyScroll, can_focus=True):
 
     def toggle_checks(self) -> bool:
         """Show the checks instead of the goals, or the goals again, in every step. Return whether checks are shown."""
-        self._checks_shown = not self._checks_shown
+        self.checks_shown = not self.checks_shown
         self._show_checks()
         for view in self.query_children(ChecksView):
             self.call_after_refresh(view.scroll_visible, animate=False)
-        return self._checks_shown
+        return self.checks_shown
 
     def show_results(self) -> None:
         """Scroll to the command, its checks and the explanation, and keep following as they grow."""
@@ -524,8 +558,9 @@ class StepView(KeyScroll, can_focus=True):
             return
         for output in self.query("StepCard OutputView.-some").results(OutputView):
             if output.display and output.size:
-                top = self._find_row(output) + max(0, output.first_named_row - ROWS_BEFORE_RESULT)
-                self.scroll_to(y=min(self.scroll_y, top - self.dock_gutter.top), animate=False, immediate=True)
+                before = TABLE_HEAD_ROWS if " | " in output.text else 1
+                top = self._find_row(output) + max(0, output.first_named_row - before)
+                self.scroll_to(y=min(self.scroll_y, top), animate=False, immediate=True)
 
     def _find_row(self, part: Widget) -> int:
         """Return the row of the page in which a widget begins."""
@@ -536,13 +571,13 @@ class StepView(KeyScroll, can_focus=True):
         """Scroll down to the text or the results that are below the screen. Return False if there are none."""
         if not self.ready:
             return True
-        rows = self._count_rows_below()
+        rows = self.count_rows_below()
         if rows > 0:
-            page = self.scrollable_content_region.height - self.dock_gutter.top - 1
+            page = self.scrollable_content_region.height - 1
             self.scroll_relative(y=min(rows, page), animate=False, immediate=True)
         return rows > 0
 
-    def _count_rows_below(self) -> float:
+    def count_rows_below(self) -> float:
         """Return how many rows of the text, the results and the diagnoses are below the screen."""
         end = 0
         for part in (
@@ -559,6 +594,16 @@ class StepView(KeyScroll, can_focus=True):
         """Whether the expected output is open."""
         return any(not part.collapsed for part in self._list_parts(Collapsible))
 
+    @property
+    def has_details(self) -> bool:
+        """Whether the user has opened the expected output or the presenter's notes."""
+        return self.expected_opened or (self._notes_shown and self.step is not None and bool(self.step.notes))
+
+    @property
+    def is_in_field(self) -> bool:
+        """Whether the field of an estimate gets the keys."""
+        return any(card.has_focus_within for card in self._list_parts(EstimateCard))
+
     def toggle_expected(self) -> bool:
         """Open or close the expected output; False when there is none."""
         for part in self._list_parts(Collapsible):
@@ -570,7 +615,6 @@ class StepView(KeyScroll, can_focus=True):
         """Update the elapsed time."""
         for card in self._list_parts(StepCard):
             card.tick()
-        self._show_next_keys()
         if self._follows_results:
             self._scroll_to_results()
             # Stop following once nothing has moved for a while. Ticks can be late, so compare times instead of counting
@@ -601,15 +645,15 @@ class StepView(KeyScroll, can_focus=True):
 
     def on_descendant_focus(self) -> None:
         """Update the keys: the lesson's keys do not work in a field."""
-        self._show_next_keys()
+        self._post_change()
 
     def on_descendant_blur(self) -> None:
         """Update the keys."""
-        self.call_after_refresh(self._show_next_keys)
+        self.call_after_refresh(self._post_change)
 
     def on_resize(self) -> None:
         """Update the hint about more text below."""
-        self.call_after_refresh(self._show_next_keys)
+        self.call_after_refresh(self._post_change)
 
     @property
     def keeps_place(self) -> bool:
@@ -619,62 +663,7 @@ class StepView(KeyScroll, can_focus=True):
     def watch_scroll_y(self, old_value: float, new_value: float) -> None:
         """Update the hint about more text below."""
         super().watch_scroll_y(old_value, new_value)
-        self._show_next_keys()
+        self._post_change()
 
-    def _show_next_keys(self) -> None:
-        """Show the keys that continue, in the line at the bottom that does not scroll."""
-        if self.step is None or self._status is None or not self.ready:
-            return
-        more = " · ↓ {scroll.page-down}: more" if self.max_scroll_y - self.scroll_y > 1 else ""
-        running = self._run is not None and self._run.active
-        question = self._run.question(self._status) if self._run is not None else ""
-        if any(card.has_focus_within for card in self._list_parts(EstimateCard)):
-            words = link_keys(self, "Enter: answer · {estimate.leave}: leave the field")
-        else:
-            if self.concealed:
-                text = "{lesson.shell}: shell · {lesson.hint}: hint · {lesson.run}: solution · {lesson.next}: next"
-            elif self._is_asking:
-                subject = "command" if self.is_command_visible else "task"
-                text = f"{{lesson.onward}}: show the {subject} · {{lesson.shell}}: type it · {{lesson.next}}: next"
-            elif any(card.earlier_guess is not None for card in self._list_parts(QuestionCard)):
-                text = _CONTINUE
-            else:
-                text = _next_keys(self.step, self._status, question, running=running, in_sight=self.is_command_visible)
-            button, _, others = text.partition(" · ")
-            if self.is_typing:
-                more = " · ↓ {typing.go-on}: more" if self._count_rows_below() > 0 else ""
-                others = "Typing goes to the shell"
-            elif self._checks_shown and self.step.has_goals:
-                others = f"{{lesson.checks}}: goals · {others}"
-            elif (
-                self.step.has_goals
-                and self._run is not None
-                and self._run.outcome == "failed"
-                and not self._status.done
-            ):
-                others = f"{{lesson.checks}}: checks · {others}"
-            words = build_key_button(self, button, has_key=not self.is_typing) + link_keys(self, f"{more} · {others}")
-        if self._next_keys is None or not words.is_same(self._next_keys):
-            self._next_keys = words
-            # Textual accepts more than its annotation says.
-            self.border_subtitle = cast(str, words)
-
-
-def _next_keys(step: Step, status: StepStatus, question: str, *, running: bool, in_sight: bool) -> str:
-    if question in ("change", "without"):
-        next_key = "{lesson.stop}: stop" if running else "{lesson.next}: next"
-        return f"{{lesson.run}}: answer the question · {next_key}"
-    if running:
-        # Not the key that stops: a second click on the button would press it.
-        return "running… · {lesson.stop}: stop · {lesson.next}: next · {lesson.previous}: back"
-    if isinstance(step.kind, ReadStep) or status.done:
-        again = " · {lesson.run}: run again" if step.kind.acts else ""
-        return _CONTINUE + again
-    if step.kind.card is None:
-        return "{lesson.next}: skip the question · {lesson.previous}: back"
-    if not in_sight:
-        return "{lesson.onward}: show the command · {lesson.next}: next · {lesson.previous}: back"
-    if step.kind.card.copyable and step.kind.target.node != EVERY_NODE:
-        return "{lesson.onward}: run · {lesson.shell}: type it · {lesson.next}: next · {lesson.previous}: back"
-    verb = "wait" if step.kind.card.subject == "wait" else "run"
-    return f"{{lesson.onward}}: {verb} · {{lesson.next}}: next · {{lesson.previous}}: back"
+    def _post_change(self) -> None:
+        self.post_message(self.Changed())

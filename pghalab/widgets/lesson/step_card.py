@@ -18,8 +18,8 @@ from pghalab.session.live_run import LiveRun
 from pghalab.session.steps.step_command import StepCommand
 from pghalab.theme import BAD, QUIET, WARN, state_symbol
 from pghalab.widgets.common import StableStatic
-from pghalab.widgets.key_links import link_keys
-from pghalab.widgets.keys import key, label
+from pghalab.widgets.key_links import add_leave_key, link_keys
+from pghalab.widgets.keys import format_keys, key, label
 from pghalab.widgets.lesson.checks import describe_status
 from pghalab.widgets.lesson.command import CommandView, name_unknown
 from pghalab.widgets.lesson.output import OutputView
@@ -57,10 +57,10 @@ class StepCard(Vertical):
     """Shows a step's command with its buttons, its state and its output."""
 
     DEFAULT_CSS = """
-    StepCard { height: auto; width: 1fr; border-left: thick $primary; padding: 0 0 0 1; }
-    StepCard.-done { border-left: thick $success; }
-    StepCard.-failed { border-left: thick $error; }
-    StepCard.-running { border-left: thick $warning; }
+    StepCard { height: auto; width: 1fr; border-left: outer $primary; padding: 0 0 0 1; }
+    StepCard.-done { border-left: outer $success; }
+    StepCard.-failed { border-left: outer $error; }
+    StepCard.-running { border-left: outer $warning; }
     StepCard .buttons { height: auto; width: 1fr; margin: 1 0 0 0; }
     StepCard .buttons Button { margin: 0 1 0 0; min-width: 6; }
     StepCard .buttons Button:disabled { opacity: 0.7; }
@@ -71,6 +71,8 @@ class StepCard(Vertical):
     StepCard OutputView.-some { display: block; }
     StepCard .compared { height: auto; width: 1fr; display: none; }
     StepCard .log { height: auto; width: 1fr; text-style: dim; display: none; }
+    StepCard .log.-some { display: block; }
+    StepCard.-typing .buttons, StepCard.-typing .log.-some { display: none; }
     """
 
     def __init__(self, card: StepCardSpec, words: OutputWords | None = None) -> None:
@@ -84,6 +86,7 @@ class StepCard(Vertical):
         self._status = StepStatus()
         self._concealed = False
         self._hides_checks = False
+        self._is_typing = False
 
     def compose(self) -> ComposeResult:
         """Create the command, the buttons and the output."""
@@ -181,21 +184,35 @@ class StepCard(Vertical):
         failed = run is not None and run.outcome in ("failed", "refused") and not status.done
         self.set_class(failed, "-failed")
         line = self.query_one(".status", StableStatic)
-        line.display = run is not None
+        # The title and the goals show the state of a typed command. Only its error is news.
+        line.display = run is not None and (not run.typed or bool(run.status) or not (hides_checks or status.done))
         self.query_one(TaskProgressBar).show(run.progress if run is not None and run.active else None)
         if run is None:
             return
-        line.set_text(self._describe_run(run))
+        self._show_result(run)
+        self._show_output(run)
+
+    def show_typing(self, is_typing: bool) -> None:
+        """Offer the card's keys only while no shell gets them."""
+        self._is_typing = is_typing
+        self.set_class(is_typing, "-typing")
+        self.query_one(OutputView).show_typing(is_typing)
+        if self._run is not None:
+            self._show_result(self._run)
+
+    def _show_result(self, run: LiveRun) -> None:
+        status = self._describe_run(run)
+        self.query_one(".status", StableStatic).set_text(add_leave_key(self, status) if self._is_typing else status)
         compared = self.query_one(".compared", StableStatic)
         compared.display = run.comparison is not None
         if run.comparison is not None:
-            compared.set_text(_describe_comparison(run.comparison, key(self, "lesson.wide")))
-        self._show_output(run)
+            wide = "{shell.leave}, then {lesson.wide}" if self._is_typing else "{lesson.wide}"
+            compared.set_text(_describe_comparison(run.comparison, format_keys(self, wide)))
 
     def tick(self) -> None:
         """Update the elapsed time, and show new output."""
         if self._run is not None and self._run.active:
-            self.query_one(".status", StableStatic).set_text(self._describe_run(self._run))
+            self._show_result(self._run)
             self.query_one(TaskProgressBar).show(self._run.progress)
             self._show_output(self._run)
 
@@ -231,7 +248,7 @@ class StepCard(Vertical):
             ]
         view.show(lines, whole=run.active)
         log = self.query_one(".log", StableStatic)
-        log.display = run.log is not None and bool(lines)
+        log.set_class(run.log is not None and bool(lines), "-some")
         self._show_log_keys(run)
         if not view.size.width:
             # The width of a new view is known only after the layout.

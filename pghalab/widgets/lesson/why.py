@@ -42,9 +42,15 @@ class WhyView(Static):
         super().__init__("")
         self._reasons = reasons
         self._is_open = False
+        self._key = "{lesson.why}"
 
     def on_mount(self) -> None:
         """Show the questions."""
+        self._show()
+
+    def show_typing(self, is_typing: bool) -> None:
+        """Name the keys that show the answers, from a shell or from the lesson."""
+        self._key = "{shell.leave}, then {lesson.why}" if is_typing else "{lesson.why}"
         self._show()
 
     def toggle(self) -> None:
@@ -55,7 +61,7 @@ class WhyView(Static):
         self.call_after_refresh(self.scroll_visible, animate=False)
 
     def _show(self) -> None:
-        title = format_keys(self, f"{'▼' if self._is_open else '▶'} Why? ({{lesson.why}})")
+        title = format_keys(self, f"{'▼' if self._is_open else '▶'} Why? ({self._key})")
         lines: list[Content] = []
         for reason in self._reasons:
             head = Content("") if lines else plain(f"{title} ", f"bold {ACCENT}")

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Iterator
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import ClassVar
@@ -20,38 +21,49 @@ from pghalab.lab.types import LabError, Listener, User
 from pghalab.session.events import SessionEvent, ShellClosed, ShellLost, ShellMarked, ShellOpened, StatesChanged
 from pghalab.session.session import Session
 from pghalab.session.shells.open_shells import Shell
-from pghalab.theme import BAD, OK, QUIET, WARN
-from pghalab.widgets.common import StableStatic
-from pghalab.widgets.key_links import link_keys
+from pghalab.theme import BAD, QUIET, WARN
 from pghalab.widgets.shell.terminal import TerminalView
 from pghalab.widgets.text import plain
 
 SIZE = (80, 24)
 """Columns and rows of a terminal before its layout."""
-_STATE_MARKS = {"opening": ("◐", WARN), "open": ("●", OK), "lost": ("✗", BAD), "closed": ("■", QUIET)}
+_STATE_MARKS = {"opening": ("◐ ", WARN), "open": ("", ""), "lost": ("✗ ", BAD), "closed": ("■ ", QUIET)}
+_TAB_MARGIN_COLUMNS = 3
+_NEW_TAB_COLUMNS = 8
+"""The button for another shell, and enough of the edge to show the focus."""
 
 
-class Tab(Button):
+class Tab(Button, can_focus=False):
     """The tab of one shell."""
 
     def __init__(self, shell: Shell) -> None:
-        super().__init__(_describe_shell(shell), compact=True)
+        super().__init__(compact=True)
         self.shell = shell
 
-    def show(self, *, front: bool) -> None:
-        """Show the user, the node and the state of the shell."""
-        named = _describe_shell(self.shell)
-        if named != self.label:
-            self.label = named
+    def show(self, name: str, *, front: bool) -> None:
+        """Show the shell's name, and its state unless it is open."""
+        label = Content.assemble(_STATE_MARKS[self.shell.state], plain(name))
+        if label != self.label:
+            self.label = label
             # Its width depends on the label.
             self.refresh(layout=True)
         self.set_class(front, "-front")
 
 
-def _describe_shell(shell: Shell) -> Content:
-    sign, style = _STATE_MARKS[shell.state]
-    node, user = shell.location
-    return Content.assemble((f"{sign} ", style), plain(f"{user}@{node}"))
+def name_shells(shells: Sequence[Shell]) -> list[str]:
+    """Return a name for each shell that no other has: its prompt, the login that has led to it, and a number."""
+    names = []
+    counts: Counter[str] = Counter()
+    for shell in shells:
+        node, user = shell.location
+        name = f"{user}@{node}"
+        if node != shell.node:
+            name += f" via {shell.node}"
+        elif user != shell.user:
+            name += f" via {shell.user}"
+        counts[name] += 1
+        names.append(name if counts[name] == 1 else f"{name} ({counts[name]})")
+    return names
 
 
 class ShellPane(Vertical):
@@ -59,12 +71,12 @@ class ShellPane(Vertical):
 
     DEFAULT_CSS = """
     ShellPane { height: 1fr; }
-    ShellPane #shell-tabs { height: 1; width: 1fr; background: $panel; }
-    ShellPane #shell-tabs Button { min-width: 4; margin: 0 1 0 0; }
-    ShellPane #shell-tabs Tab { color: $foreground 70%; background: $panel; }
-    ShellPane #shell-tabs Tab.-front { text-style: bold reverse; }
-    ShellPane #shell-line { height: 1; width: 1fr; padding: 0 1; text-wrap: nowrap; text-overflow: ellipsis;
-        link-style: none; }
+    ShellPane #shell-tabs { height: 1; width: 1fr; hatch: "─" $secondary 60%; }
+    ShellPane #shell-tabs.-focused { hatch: "━" $primary; }
+    ShellPane #shell-tabs Button { min-width: 3; margin: 0 0 0 1; color: $foreground 60%; background: $background;
+        text-style: none; }
+    ShellPane #shell-tabs Tab.-front { color: $foreground; text-style: bold; }
+    ShellPane #shell-tabs.-focused Tab.-front { color: $primary; text-style: bold reverse; }
     ShellPane TerminalView { display: none; }
     ShellPane TerminalView.-front { display: block; }
     """
@@ -96,10 +108,10 @@ class ShellPane(Vertical):
         """The last empty terminal that a shell has replaced. A key may still be in its queue."""
 
     def compose(self) -> ComposeResult:
-        """Create the tabs, the terminals and the status line."""
-        with Horizontal(id="shell-tabs"):
-            yield Button("+", id="shell-new", compact=True, action="screen.another_shell")
-        yield StableStatic("", id="shell-line")
+        """Create the edge with the tabs. Each shell adds its tab and its terminal."""
+        button = Button("+", id="shell-new", compact=True, action="screen.another_shell")
+        button.can_focus = False
+        yield Horizontal(button, id="shell-tabs")
 
     def on_mount(self) -> None:
         """Subscribe to the session's events."""
@@ -126,12 +138,28 @@ class ShellPane(Vertical):
         """The terminal of the current shell."""
         return self._views.get(self._selected)
 
+    @property
+    def count(self) -> int:
+        """The number of shells."""
+        return len(self._tabs)
+
+    def show_focus(self, *, has_keys: bool) -> None:
+        """Mark the edge while the shell gets the keys."""
+        edge = self.query_one("#shell-tabs")
+        edge.set_class(has_keys, "-focused")
+        # Textual does not repaint for another hatch.
+        edge.refresh()
+
+    def on_resize(self) -> None:
+        """Show the tabs that fit."""
+        self._update_tabs()
+
     def list_shells(self, node: str, user: User) -> list[Shell]:
         """Return the shells whose prompt belongs to this user and node, even after `ssh` or `su`.
 
         The current one comes first, and then the newest.
         """
-        tabs = sorted(reversed(self._tabs.values()), key=lambda tab: tab.shell.number != self._selected)
+        tabs = self._sort_tabs()
         return [tab.shell for tab in tabs if tab.shell.location == (node, user) and tab.shell.state != "closed"]
 
     def is_at_empty_prompt(self, shell: Shell) -> bool:
@@ -160,7 +188,7 @@ class ShellPane(Vertical):
         """Focus an empty terminal that keeps the following keys for the shell that is about to open."""
         if PLACEHOLDER not in self._views:
             self._views[PLACEHOLDER] = TerminalView(self._send_input)
-            self.mount(self._views[PLACEHOLDER], before="#shell-line")
+            self.mount(self._views[PLACEHOLDER])
         self._selected = PLACEHOLDER
         self._update_tabs()
         self.screen.set_focus(self._views[PLACEHOLDER])
@@ -200,7 +228,7 @@ class ShellPane(Vertical):
             self.select_shell(shell.number)
         await self.query_one("#shell-tabs").mount(tab, before="#shell-new")
         if not expected:
-            await self.mount(view, before="#shell-line")
+            await self.mount(view)
             self.select_shell(shell.number)
         return shell
 
@@ -256,42 +284,17 @@ class ShellPane(Vertical):
     def _update_tabs(self) -> None:
         for number, view in self._views.items():
             view.set_class(number == self._selected, "-front")
-        for number, tab in self._tabs.items():
-            tab.show(front=number == self._selected)
-        self.query_one("#shell-line", StableStatic).set_text(self._describe_status())
+        tabs = list(self._tabs.values())
+        for tab, name in zip(tabs, name_shells([tab.shell for tab in tabs]), strict=True):
+            tab.show(name, front=tab.shell.number == self._selected)
+        room = self.app.size.width - _NEW_TAB_COLUMNS
+        for tab in self._sort_tabs():
+            room -= len(str(tab.label)) + _TAB_MARGIN_COLUMNS
+            tab.display = room >= 0 or tab.shell.number == self._selected
 
-    def _describe_status(self) -> Content:
-        """Return the last line: a warning about the selected shell, or its keys."""
-        shell = self.shell
-        if shell is None:
-            return Content("")
-        if shell.state in ("lost", "closed"):
-            another = "{shell.leave}, then {lesson.another-shell} opens a new one"
-            back = "it reopens when the node is back" if shell.state == "lost" else another
-            return plain(f"✗ {shell.reason} · ", BAD) + link_keys(self, back, BAD)
-        if shell.untracked_reason:
-            warning = f"! Commands are not tracked: {shell.untracked_reason}. {self._describe_tracking()} · "
-            return plain(warning, WARN) + link_keys(self, _KEYS, WARN)
-        if warning := self._describe_wrong_shell(shell):
-            return link_keys(self, warning, WARN)
-        if below := self._below.get(shell.number, 0):
-            return link_keys(self, f"↓ {below} lines below · {{shell.page-down}} scrolls · {_KEYS}", WARN)
-        return self._describe_keys()
-
-    def _describe_keys(self) -> Content:
-        """Return the last line while there is nothing to warn about."""
-        return link_keys(self, _KEYS, QUIET)
-
-    def _describe_wrong_shell(self, shell: Shell) -> str:
-        """Return a warning if the next command belongs in another shell."""
-        return ""
-
-    def _describe_tracking(self) -> str:
-        """Describe how the step is still recognized as done."""
-        state = self._session.state
-        if state.shown and state.course.step(state.shown).reads_output:
-            return "Exit it first: this step checks the output of its command."
-        return "The step is still checked."
+    def _sort_tabs(self) -> list[Tab]:
+        """Return the current tab, and then the others from the newest to the oldest."""
+        return sorted(reversed(self._tabs.values()), key=lambda tab: tab.shell.number != self._selected)
 
     async def _shell_closed(self, event: ShellClosed) -> None:
         if event.number not in self._tabs:
@@ -359,4 +362,3 @@ PLACEHOLDER = 0
 """The number of the shell that is about to open."""
 PROMPT_POLL_SECONDS = 0.02
 """Seconds between two checks for a prompt."""
-_KEYS = "{shell.leave} leaves · {lesson.previous-shell} {lesson.next-shell} other shells · {shell.search} searches"

@@ -1,0 +1,113 @@
+"""The messages of the lesson screen. They all appear in one place, above the keys."""
+
+from __future__ import annotations
+
+from textual.content import Content
+
+from pghalab.cluster.render import list_warnings
+from pghalab.cluster.tables import join_cells
+from pghalab.screens.lesson.controller import LessonController
+from pghalab.screens.lesson.shells import ShellArea
+from pghalab.session.steps.stage_work import StageProgress
+from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN, line_content
+from pghalab.widgets.banner import describe_problem, describe_way_back, offer_build
+from pghalab.widgets.key_links import add_leave_key, link_keys
+from pghalab.widgets.text import paragraph, plain
+
+_NOTICE_STYLES = {"information": ACCENT, "warning": WARN, "error": BAD}
+_STOPS = "{lesson.stop} stops it"
+
+
+class AlertController(LessonController):
+    """Collects the messages about the lab, the shell and the last key."""
+
+    def list_alerts(self) -> list[Content]:
+        """Return the messages, the most urgent one first. Beside a task, there is room for only one lasting one."""
+        screen = self._screen
+        state = self._session.state
+        alerts = [
+            self._describe_mode(),
+            self._describe_misplaced() or screen.query_one(ShellArea).describe_problem(),
+            self._describe_work(),
+            self._describe_lab(),
+        ]
+        notice = self._describe_notice()
+        if self._is_typing:
+            first = next(filter(None, alerts), Content(""))
+            return [add_leave_key(screen, alert) for alert in (notice, first) if alert]
+        offer = describe_way_back(screen, state) or offer_build(screen, state)
+        return [alert for alert in (notice, *alerts, offer) if alert]
+
+    @property
+    def _is_typing(self) -> bool:
+        return self._screen.focus_manager.area == "shell"
+
+    def _describe_notice(self) -> Content:
+        notice = self._screen.console.notice
+        if notice is None or notice.has_expired:
+            return Content("")
+        if any(diagnosis.problem in notice.message for diagnosis in self._screen.step_view.diagnoses):
+            return Content("")
+        return plain(notice.message, _NOTICE_STYLES[notice.severity])
+
+    def _describe_mode(self) -> Content:
+        state = self._session.state
+        if state.paused:
+            return link_keys(self._screen, "‖ PAUSED. Press {lesson.pause} to continue.", f"bold {WARN}")
+        if state.read_only:
+            return plain("‖ READ-ONLY  ", f"bold {WARN}") + plain(state.read_only_reason, WARN)
+        return Content("")
+
+    def _describe_misplaced(self) -> Content:
+        mistakes = self._session.command_tracker.find_misplaced(self._step.id)
+        return Content("\n").join(
+            plain(f"! {mistake.problem} ", WARN) + paragraph(mistake.todo) for mistake in mistakes
+        )
+
+    def _describe_lab(self) -> Content:
+        screen = self._screen
+        state = self._session.state
+        if state.lab_error is not None:
+            return plain(f"✗ {str(state.lab_error).splitlines()[0]}", BAD)
+        problem = describe_problem(screen, state, offers_recording=screen.console.offers_recording)
+        # The key that repairs does not work during another task, which may be that very repair.
+        if problem and not self._session.task_runner.busy:
+            return problem
+        return line_content(join_cells(list_warnings(state.cluster)))
+
+    def _describe_work(self) -> Content:
+        """Return the running task that the page does not show, or else the stage work on the way to the page."""
+        task_runner = self._session.task_runner
+        if task_runner.busy and not self._screen.shows_running_command:
+            return self._add_key(plain(task_runner.activity(), WARN), "" if task_runner.stopping else _STOPS)
+        progress = self._session.stage_work.get_progress(self._step)
+        if progress is None or (progress.state == "done" and self._is_typing):
+            return Content("")
+        return self._describe_stage_work(progress)
+
+    def _describe_stage_work(self, progress: StageProgress) -> Content:
+        title = self._session.state.text(progress.step.title)
+        task_runner = self._session.task_runner
+        held_enter = self._session.stage_work.has_held_enter(self._step)
+        match progress.state:
+            case "due":
+                return self._add_key(plain(f"○ First: {title}", WARN), "{lesson.onward} lets pghalab do this")
+            case "queued":
+                return plain(f"○ {title} · after “{task_runner.running}”", QUIET)
+            case "running":
+                run = task_runner.active
+                head = plain(f"◐ {title} · {run.activity}" if run is not None else f"◐ {title}", WARN)
+                return head + plain(" · read the step meanwhile", WARN) if held_enter else self._add_key(head, _STOPS)
+            case "done":
+                rest = " · read the step, then press {lesson.onward}" if held_enter else ""
+                return plain("✓ ", OK) + plain(title, QUIET) + link_keys(self._screen, rest, WARN)
+            case "failed":
+                return self._add_key(plain(f"✗ {title} · failed", BAD), "{lesson.onward} shows why")
+            case "stopped":
+                return self._add_key(plain(f"■ {title} · stopped", WARN), "{lesson.onward} shows how far it got")
+
+    def _add_key(self, text: Content, key: str) -> Content:
+        if not key:
+            return text
+        first = "{shell.leave}, then " if self._is_typing else ""
+        return text + link_keys(self._screen, f" · {first}{key}", QUIET)

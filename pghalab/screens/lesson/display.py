@@ -1,0 +1,278 @@
+"""Bring the panes, the alerts and the keys of the lesson screen in line with the state."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from textual.content import Content
+
+from pghalab.course.progress.course_progress import describe_place
+from pghalab.screens.lesson.alerts import AlertController
+from pghalab.screens.lesson.controller import LessonController
+from pghalab.screens.lesson.keys import list_page_keys, list_shell_keys
+from pghalab.screens.lesson.layout import (
+    MIN_PAGE_ROWS,
+    MIN_SHELL_ROWS,
+    USUAL_SHELL_ROWS,
+    Panes,
+    Rows,
+    ScreenState,
+    choose_panes,
+    count_free_rows,
+    share_rows,
+)
+from pghalab.screens.lesson.shells import ShellArea
+from pghalab.theme import QUIET, state_symbol
+from pghalab.widgets.common import StableStatic
+from pghalab.widgets.key_links import link_keys
+from pghalab.widgets.keys import format_keys
+from pghalab.widgets.lesson.checks import describe_status
+from pghalab.widgets.lesson.cluster_changes import ClusterChanges
+from pghalab.widgets.lesson.key_hints import KeyHints
+from pghalab.widgets.lesson.task import TaskView
+from pghalab.widgets.lesson.task_text import TaskText
+from pghalab.widgets.lesson.top_line import TopLine
+from pghalab.widgets.live_pane import MapPane, PaneColumn
+from pghalab.widgets.pane_title import PaneTitle
+from pghalab.widgets.text import plain
+
+if TYPE_CHECKING:
+    from pghalab.screens.lesson.screen import LessonScreen
+
+MAX_ALERT_ROWS = 6
+MAX_WIDE_STORY_ROWS = 8
+MAX_STORY_ROWS = 5
+"""In a narrow terminal. The pane of the map has the whole story."""
+MAX_TASK_STORY_ROWS = 3
+"""The last decision with its line of the log, and the present state."""
+
+
+class DisplayController(LessonController):
+    """Measures the parts of the screen, and applies the decisions of `layout` and `keys` to the widgets."""
+
+    def __init__(self, screen: LessonScreen) -> None:
+        super().__init__(screen)
+        self._alert_controller = AlertController(screen)
+        self._alert_rows = 0
+        self._is_typing: bool | None = None
+
+    @property
+    def panes(self) -> Panes:
+        """The panes that are visible unless one is zoomed."""
+        return choose_panes(self._read_state())
+
+    def _read_state(self) -> ScreenState:
+        screen = self._screen
+        state = self._session.state
+        focus = screen.focus_manager
+        card = self._step.kind.card
+        width, height = screen.app.size
+        if screen.console.recorded is not None:
+            # The mark of the recording has a row of its own.
+            height -= 1
+        return ScreenState(
+            width,
+            height,
+            area=focus.area,
+            has_shell=focus.has_shell,
+            is_reading=focus.is_reading,
+            has_task=card is not None and card.copyable and not state.is_done(self._step.id),
+            has_details=screen.step_view.has_details,
+            has_cluster=state.cluster.nodes.value is not None and screen.query_one(PaneColumn).first is not None,
+            has_outline="outline" not in screen.console.pane_layout.hidden,
+            cluster_rows=screen.query_one(PaneColumn).member_rows,
+            alert_rows=self._alert_rows,
+        )
+
+    def update(self) -> None:
+        """Show the current state. A widget is repainted only if it changes."""
+        screen = self._screen
+        if not screen.has_parts:
+            return
+        self._show_alerts()
+        state = self._read_state()
+        panes = choose_panes(state)
+        screen.query_one("#lesson").display = panes.page or panes.task
+        screen.query_one("#outline").display = panes.outline
+        screen.query_one(PaneColumn).display = panes.cluster
+        screen.query_one(ShellArea).display = panes.shell
+        screen.query_one(TaskView).display = panes.task
+        screen.step_view.display = panes.page
+        self._show_typing(state.area == "shell")
+        if not self._has_page:
+            return
+        self._show_top_line(panes)
+        self._show_title(panes)
+        self._share_rows(state, panes)
+        self._show_keys()
+
+    @property
+    def _has_page(self) -> bool:
+        """Whether the step's page is loaded. Until then, its keys do not work, so the screen keeps the old title."""
+        view = self._screen.step_view
+        return view.ready and view.step is self._step
+
+    def _show_typing(self, is_typing: bool) -> None:
+        """Mark the shell while it gets the keys. The other panes do not offer theirs then."""
+        if is_typing == self._is_typing:
+            return
+        self._is_typing = is_typing
+        screen = self._screen
+        screen.query_one(ShellArea).show_focus(has_keys=is_typing)
+        screen.step_view.show_typing(is_typing)
+        screen.query_one(PaneColumn).show_typing(is_typing)
+        key = "" if is_typing else "[{lesson.area-outline}] "
+        screen.query_one("#outline").border_title = plain(format_keys(screen, f" {key}Outline"))
+
+    def _show_keys(self) -> None:
+        screen = self._screen
+        page = screen.step_controller.read_page()
+        line = screen.query_one(KeyHints)
+        if page.area == "shell":
+            shell = screen.typing_controller.read_shell()
+            line.show(list_shell_keys(page, shell), has_button=shell.is_ready and (shell.is_wrong or not page.is_due))
+        elif page.is_in_field:
+            line.show(list_page_keys(page), has_button=False)
+        elif page.is_zoomed:
+            line.show(list_page_keys(page), ["{app.help}: help"])
+        else:
+            line.show(list_page_keys(page), ["{lesson.home}: home", "{app.help}: help"])
+
+    def _show_alerts(self) -> None:
+        alerts = self._alert_controller.list_alerts()
+        width = max(1, self._screen.app.size.width - 2)
+        self._alert_rows = min(MAX_ALERT_ROWS, sum(len(alert.wrap(width)) for alert in alerts))
+        view = self._screen.query_one("#alerts", StableStatic)
+        view.set_class(bool(alerts), "-some")
+        view.styles.max_height = MAX_ALERT_ROWS
+        view.set_text(Content("\n").join(alerts))
+
+    def _shows_map(self, panes: Panes) -> bool:
+        pane = self._screen.query_one(MapPane)
+        return panes.cluster and pane.display and self._screen.maximized in (None, pane)
+
+    def _show_top_line(self, panes: Panes) -> None:
+        screen = self._screen
+        state = self._session.state
+        lesson = screen.lesson
+        screen.query_one(TopLine).show(
+            state.text(lesson.title),
+            describe_place(screen.course, state.route, lesson),
+            self._number_step(),
+            # A participant has only one lab.
+            lab="" if screen.console.policy.has_instructor else state.lab_name,
+            cluster=None if self._shows_map(panes) else screen.query_one(MapPane).cluster,
+        )
+
+    def _number_step(self) -> str:
+        lesson = self._screen.lesson
+        return f"step {lesson.number_page(self._step)} of {len(lesson.pages)}"
+
+    def _show_title(self, panes: Panes) -> None:
+        screen = self._screen
+        state = self._session.state
+        step = self._step
+        status = state.statuses[step.id]
+        sign, style = state_symbol(status.state)
+        title = plain(state.text(step.title), "bold")
+        words = state.describe_completion(step.id)
+        if not words or len(f"─ {title}  {sign} {words} ─") > self._width:
+            words = describe_status(status)
+        # The goals of a task show that it is open.
+        if status.done or not panes.task:
+            title += plain(f"  {sign} {words}", style)
+        if step.optional and not status.done:
+            title += plain(" · optional", QUIET)
+        has_focus = screen.focus_manager.area == "lesson"
+        # A zoomed pane covers the top line.
+        others = [] if screen.maximized is None else [self._number_step()]
+        if has_focus and not panes.cluster:
+            others.append("[{panes.map}] Map")
+        if has_focus and not panes.outline:
+            others.append("[{lesson.area-outline}] Outline")
+        links = Content("  ").join(link_keys(screen, name, "$secondary") for name in others)
+        screen.query_one("#title", PaneTitle).show(title, links, has_focus=has_focus)
+
+    def _share_rows(self, state: ScreenState, panes: Panes) -> None:
+        screen = self._screen
+        free = count_free_rows(state)
+        changes = screen.query_one(ClusterChanges)
+        needs = self._measure_cluster(state, panes)
+        if panes.task:
+            shell = USUAL_SHELL_ROWS - MIN_SHELL_ROWS if state.is_narrow else 0
+            rows, used = self._show_task(free, replace(needs, shell=shell))
+        else:
+            rows = share_rows(free, replace(needs, values=min(MIN_PAGE_ROWS, free * 2 // 3)))
+            used = free
+        changes.set_rows(rows.changes, rows.story)
+        screen.query_one(MapPane).set_class(rows.story > 0, "-without-story")
+        screen.query_one("#title").display = rows.title > 0
+        if not panes.shell:
+            screen.query_one("#areas").styles.height = "1fr"
+        else:
+            screen.query_one("#areas").styles.height = used if state.is_narrow else free
+
+    @property
+    def _width(self) -> int:
+        """The columns of the lesson. A pane that was hidden has none until the next layout."""
+        return self._screen.query_one("#lesson").content_size.width or self._screen.app.size.width
+
+    def _measure_cluster(self, state: ScreenState, panes: Panes) -> Rows:
+        """Return the rows that the title and the cluster need in the lesson's pane."""
+        screen = self._screen
+        if not (panes.page or panes.task) or "map" in screen.console.pane_layout.hidden or screen.maximized is not None:
+            return Rows(title=1)
+        changes = screen.query_one(ClusterChanges)
+        story = changes.count_story_rows(self._width)
+        if not state.is_narrow:
+            # Above a shell, the story would push the members out of the cluster's column.
+            return Rows(title=1, story=min(story, MAX_WIDE_STORY_ROWS) if panes.shell else 0)
+        # Only the step that causes a failure can spare rows for its story.
+        limit = MAX_TASK_STORY_ROWS if panes.shell else MAX_STORY_ROWS
+        story = min(story, limit) if self._step.disrupts else 0
+        return Rows(title=1, changes=changes.show(screen.query_one(MapPane).cluster, self._width), story=story)
+
+    def _create_text(self) -> TaskText:
+        screen = self._screen
+        step = self._step
+        text = self._session.state.text
+        view = screen.step_view
+        # After an exercise, its solution would look like another command to type.
+        needs_solution = self._has_page and not view.concealed and not self._session.state.is_done(step.id)
+        is_concealed = step.kind.exercise and not needs_solution
+        intro = screen.lesson.intro if step is screen.lesson.steps[0] else ""
+        command = screen.find_command()
+        if self._session.get_shell_location(step) is not None:
+            # The shell's title and its prompt name the node.
+            command = replace(command, who="")
+        return TaskText(text(intro), text(step.prose), None if is_concealed else command, self._width)
+
+    def _show_task(self, free: int, needs: Rows) -> tuple[Rows, int]:
+        """Show the task, and return the share of each part, and the rows that they really use."""
+        view = self._screen.step_view
+        text = self._create_text()
+        result = view.create_result(self._width)
+        needs = replace(
+            needs,
+            goals=result.goal_rows,
+            values=text.min_rows,
+            reason=result.reason_rows,
+            hint=result.hint_rows,
+            advice=result.advice_rows,
+            prose=text.whole_rows - text.min_rows,
+            spacing=text.max_rows - text.whole_rows,
+        )
+        rows = share_rows(free, needs)
+        lines = [*result.draw(rows.goals + rows.reason + rows.advice), *result.draw_hint(rows.hint)]
+        used = self._screen.query_one(TaskView).show(text, rows.values + rows.prose + rows.spacing, lines)
+        return rows, used + rows.title + rows.changes + rows.story
+
+    def fits_whole_task(self) -> bool:
+        """Return whether the task of a new step would show all text of its page."""
+        state = replace(self._read_state(), area="shell", has_shell=True, is_reading=False)
+        needs = self._measure_cluster(state, choose_panes(state))
+        step = self._step
+        goals = len({spec.goal for spec in step.checks if spec.goal})
+        rows = needs.title + needs.changes + needs.story + self._create_text().whole_rows + goals
+        return state.has_task and step.has_goals and not step.widget and rows <= count_free_rows(state)

@@ -1,0 +1,71 @@
+"""The short form of a page, which stands above the shell while the user types."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from textual.app import ComposeResult
+from textual.containers import Vertical, VerticalScroll
+from textual.content import Content
+
+from pghalab.widgets.common import StableStatic
+from pghalab.widgets.lesson.command import CommandView
+from pghalab.widgets.lesson.task_text import TaskText
+
+
+class TaskView(Vertical):
+    """Shows what to type, and below it the goals with their reason. The goals stay if a long task scrolls."""
+
+    DEFAULT_CSS = """
+    TaskView { height: 1fr; width: 1fr; display: none; }
+    TaskView > VerticalScroll { scrollbar-size-vertical: 1; }
+    TaskView StableStatic { height: auto; width: 1fr; padding: 0 0 0 1; text-wrap: nowrap; }
+    TaskView CommandView { padding: 0; border-left: outer $primary; background: $surface; text-style: bold; }
+    """
+
+    def compose(self) -> ComposeResult:
+        """Create the text, the command and the result."""
+        with VerticalScroll(can_focus=False):
+            yield StableStatic("", classes="prose")
+            yield CommandView()
+        yield StableStatic("", classes="result")
+
+    def show(self, text: TaskText, max_rows: int, result: Sequence[Content]) -> int:
+        """Show the text in at most `max_rows`, and then the result. Return the number of rows in use."""
+        prose = text.draw_prose(max_rows)
+        self._show_lines(".prose", prose)
+        self._show_lines(".result", result)
+        command = self.query_one(CommandView)
+        command.show(text.command)
+        command.display = text.command_rows > 0
+        # With all its rows, the text ends with an empty one.
+        rows = text.max_rows if max_rows >= text.max_rows else len(prose) + text.command_rows
+        scroll = self.query_one(VerticalScroll)
+        scroll.styles.height = min(rows, max_rows)
+        scroll.styles.overflow_y = "scroll" if rows > max_rows else "hidden"
+        return min(rows, max_rows) + len(result)
+
+    def _show_lines(self, selector: str, lines: Sequence[Content]) -> None:
+        view = self.query_one(selector, StableStatic)
+        view.styles.height = len(lines)
+        view.set_text(Content("\n").join(lines))
+
+    @property
+    def has_rows_below(self) -> bool:
+        """Whether the task continues below its visible part."""
+        scroll = self.query_one(VerticalScroll)
+        return (
+            self.display
+            and scroll.size.height > 0
+            and scroll.allow_vertical_scroll
+            and scroll.scroll_y < scroll.max_scroll_y
+        )
+
+    def show_next_rows(self) -> None:
+        """Scroll down by a page."""
+        scroll = self.query_one(VerticalScroll)
+        scroll.scroll_relative(y=scroll.size.height, animate=False, immediate=True)
+
+    def show_first_rows(self) -> None:
+        """Scroll to the beginning."""
+        self.query_one(VerticalScroll).scroll_to(y=0, animate=False, immediate=True, force=True)
