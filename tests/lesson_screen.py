@@ -21,6 +21,11 @@ def is_done_in_shell(screen):
     return is_typing(screen) and "Ctrl+O: continue" in read_keys(screen)
 
 
+def shows_empty_nodes(screen):
+    """Return whether the map or the top line shows running nodes without any service."""
+    return "│ empty" in screen or "etcd ○" in screen
+
+
 def read_shell(screen):
     """Return the rows of the shell and the alerts below it; empty if no shell is visible."""
     _, *below = _SHELL_EDGE.split(screen)

@@ -13,6 +13,7 @@ from typing import NamedTuple
 from playwright.async_api import async_playwright
 
 from tests.browser import Browser, chromium
+from tests.lesson_screen import shows_empty_nodes
 
 PLACES = 4
 LETTERS_PER_LINE = 25
@@ -80,7 +81,7 @@ async def _join(browser, address, name):
     page, shown = await Browser(await browser.new_context(viewport={"width": 1280, "height": 800}), []).open(address)
     await page.get_by_label("Your name").fill(name)
     await page.get_by_role("button", name="Join").click()
-    await shown.until_shown("5 of 5 nodes up")
+    await shown.until(lambda: shows_empty_nodes(shown.text))
     await shown.until_shown("Start etcd on pgha1")
     await page.keyboard.press("r")
     await shown.until(lambda: "✓ done" in shown.text, 60)

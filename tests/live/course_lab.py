@@ -118,7 +118,7 @@ class CourseLab:
         with Terminal(argv, env={"PYTHONPATH": str(ROOT), "TEXTUAL_ANIMATIONS": "none", **env}) as terminal:
             terminal.wait_for(f"{lesson.title} › {course.step(step).title[:12]}")
             terminal.press("c")
-            terminal.wait_for("Hint")
+            terminal.wait_for("· step ")
             again = 0.0
 
             def press_run():

@@ -18,6 +18,7 @@ from pghalab.classroom.labs.engine_labs import list_class_labs, list_other_labs
 from pghalab.classroom.store import class_folder
 from pghalab.session.steps.stage_work import ENTER_PAUSE_SECONDS
 from tests.browser import Browser, chromium
+from tests.lesson_screen import shows_empty_nodes
 from tests.live.course_lab import run_class
 
 pytestmark = pytest.mark.soak
@@ -50,7 +51,7 @@ async def join(browser, errors, address, name, **options):
     page, shown = await participant.open(address)
     await page.get_by_label("Your name").fill(name)
     await page.get_by_role("button", name="Join").click()
-    await shown.until_shown("5 of 5 nodes up")
+    await shown.until(lambda: shows_empty_nodes(shown.text))
     await shown.until_shown("Start etcd on pgha1")
     return page, shown
 

@@ -15,6 +15,7 @@ from playwright.async_api import async_playwright, expect
 from pghalab.classroom.swarm.image import IMAGE, build_class_image
 from pghalab.lab.settings import DEFAULT_IMAGE
 from tests.browser import Browser, chromium
+from tests.lesson_screen import shows_empty_nodes
 from tests.live.swarm_machines import swarm_of_two
 
 pytestmark = pytest.mark.soak
@@ -46,7 +47,7 @@ async def join(browser, errors, address, name):
     page, shown = await Browser(await browser.new_context(), errors).open(address)
     await page.get_by_label("Your name").fill(name)
     await page.get_by_role("button", name="Join").click()
-    await shown.until(lambda: "1 of 1 nodes up" in shown.text, 120)
+    await shown.until(lambda: "1 of 1 nodes up" in shown.text or shows_empty_nodes(shown.text), 120)
     return re.split("[/:]+", page.url)[1]
 
 

@@ -52,13 +52,13 @@ class Readers:
     def compare(self):
         """Fail if two readers contradict each other."""
         screen = self.app.screen
-        if not shows_step(screen) or not self.text(".title") or f"step:{screen.step.id}" not in self.outline:
+        if not shows_step(screen) or not self.text("#title") or f"step:{screen.step.id}" not in self.outline:
             # A lesson that was just opened is not drawn yet.
             return
         step = screen.step
         state = self.session.state
         run = self.session.task_runner.runs.get(step.id)
-        title = self.text(".title").split("\n")[1]
+        title = self.text("#title")
         shown = STATES[re.findall(rf"  ([{''.join(STATES)}]) ", title)[-1]]
         row = str(self.outline[f"step:{step.id}"])
         card = self.text(f"{StepCard.__name__} .status")
