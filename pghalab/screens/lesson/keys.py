@@ -106,6 +106,8 @@ def list_page_keys(page: PageState) -> list[str]:
     keys.append(_BACK)
     if page.kind not in ("text", "question") and not (page.is_due or page.is_busy or page.is_read_only):
         keys.append("{lesson.run}: run again")
+    if not page.is_due and not page.is_read_only:
+        keys.append("{lesson.shell}: shell")
     return list(dict.fromkeys(keys))
 
 
