@@ -28,7 +28,7 @@ from pghalab.lab.host.paths import lab_folder, layout_file
 from pghalab.policy import UNRESTRICTED, ConsolePolicy
 from pghalab.screens.base import ConsoleScreen, to_message
 from pghalab.screens.console_driver import ConsoleDriver
-from pghalab.screens.input_parser import EscapedKey
+from pghalab.screens.input_parser import EscapedKey, RenamedKey
 from pghalab.screens.pasted_lines import PastedLines
 from pghalab.screens.root_app import RootApp
 from pghalab.session.backend import Connect, RecordingInfo
@@ -222,6 +222,8 @@ class BaseApp(RootApp):
 
     def _resolve_key(self, event: Key) -> list[Key]:
         """Return the plain keys that an ambiguous combination stands for, unless it has an action."""
+        if isinstance(event, RenamedKey) and self._is_bound(event.pressed.key):
+            return [event.pressed]
         if event.key in _UNSHIFTED_KEYS and not self._is_bound(event.key):
             return [Key(event.key.removeprefix("shift+"), _UNSHIFTED_KEYS[event.key])]
         if isinstance(event, EscapedKey) and not self._is_bound(event.key):

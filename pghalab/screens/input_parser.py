@@ -16,7 +16,7 @@ from textual.constants import ESCAPE_DELAY
 from textual.events import Key
 from textual.message import Message
 
-from pghalab.screens.kitty_keys import normalize_sequence
+from pghalab.screens.kitty_keys import normalize_sequence, remove_alternates
 
 log = logging.getLogger(__name__)
 
@@ -49,8 +49,18 @@ class EscapedKey(Key):
         """The key after the Escape."""
 
 
+class RenamedKey(Key):
+    """A combination with two names, such as `alt+!` and `alt+shift+1`. A user's keymap can have either."""
+
+    def __init__(self, event: Key, pressed: Key) -> None:
+        super().__init__(event.key, event.character)
+        self.pressed = pressed
+        """The combination by the keys that were pressed."""
+
+
 # Textual derives this name from each class's own name, but widgets handle all keys in `on_key`.
 EscapedKey.handler_name = Key.handler_name
+RenamedKey.handler_name = Key.handler_name
 
 
 class InputParser:
@@ -105,8 +115,14 @@ class InputParser:
     def _parse(self, token: str) -> Iterator[Message]:
         try:
             text = token if self._in_paste else normalize_sequence(token)
-            if text:
-                yield from self._parser.feed(text)
+            events = list(self._parser.feed(text)) if text else []
+            combination = remove_alternates(token) if text != token else ""
+            as_pressed = list(self._parser.feed(combination)) if combination else []
+            match events, as_pressed:
+                case [Key() as event], [Key() as pressed] if event.key != pressed.key:
+                    yield RenamedKey(event, pressed)
+                case _:
+                    yield from events
         except (ValueError, ArithmeticError) as error:
             log.warning("dropped an escape sequence with an invalid number: %s", error)
             self._replace_parser()

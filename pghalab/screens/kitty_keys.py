@@ -25,6 +25,14 @@ _US_KEY_BY_CYRILLIC = dict(zip("йцукенгшщзхъфывапролдячс
 """For terminals that do not report the key of the US layout."""
 
 
+def remove_alternates(sequence: str) -> str:
+    """Return a combination as it is reported without alternate keys; empty for text and for other input."""
+    key = _KEY.fullmatch(sequence)
+    if key is None or key["text"] or not key["modifiers"]:
+        return ""
+    return f"\x1b[{key['code']};{key['modifiers']}u"
+
+
 def normalize_sequence(sequence: str) -> str:
     """Return the text that a key types, or else a sequence that Textual reads. Other input is returned unchanged.
 

@@ -18,6 +18,7 @@ from pghalab.lab.types import CommandResult
 from pghalab.screens.dialogs import About, Choose, Confirm, HelpScreen
 from pghalab.screens.doctor import DoctorScreen
 from pghalab.screens.home import HomeScreen
+from pghalab.screens.input_parser import InputParser
 from pghalab.screens.lab_menu import LabMenuScreen
 from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.widgets.keys import KeyLine
@@ -58,6 +59,17 @@ async def test_keys_of_the_settings_work_and_are_named_everywhere(folder):
         assert isinstance(console.app.focused, TerminalView)
         await pilot.press("ctrl+g", "K")
         await until(pilot, lambda: screen.step.id == "second-edit")
+
+
+async def test_own_combination_works_if_the_terminal_reports_alternate_keys(folder):
+    user_settings_file().parent.mkdir(parents=True, exist_ok=True)
+    user_settings_file().write_text('[keymap]\nlesson.hint = "alt+shift+1"\n')
+    console = Console(folder)
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        screen = await at_step(console, pilot, "second-start")
+        for event in InputParser().feed(b"\x1b[49:33;4u"):
+            console.app.post_message(event)
+        await until(pilot, lambda: screen.step_view.hints_shown == 1)
 
 
 async def test_key_of_another_layout_is_explained(folder):
