@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from textual.content import Content
 
+from pghalab.course.goals import list_goals
 from pghalab.course.progress.course_progress import describe_place
 from pghalab.screens.lesson.alerts import AlertController
 from pghalab.screens.lesson.controller import LessonController
@@ -54,7 +55,6 @@ class DisplayController(LessonController):
     def __init__(self, screen: LessonScreen) -> None:
         super().__init__(screen)
         self._alert_controller = AlertController(screen)
-        self._alert_rows = 0
         self._is_typing: bool | None = None
 
     @property
@@ -82,7 +82,6 @@ class DisplayController(LessonController):
             has_cluster=state.cluster.nodes.value is not None and screen.query_one(PaneColumn).first is not None,
             has_outline="outline" not in screen.console.pane_layout.hidden,
             cluster_rows=screen.query_one(PaneColumn).member_rows,
-            alert_rows=self._alert_rows,
         )
 
     def update(self) -> None:
@@ -90,8 +89,8 @@ class DisplayController(LessonController):
         screen = self._screen
         if not screen.has_parts:
             return
-        self._show_alerts()
-        state = self._read_state()
+        alert_rows = self._show_alerts()
+        state = replace(self._read_state(), alert_rows=alert_rows)
         panes = choose_panes(state)
         screen.query_one("#lesson").display = panes.page or panes.task
         screen.query_one("#outline").display = panes.outline
@@ -139,14 +138,15 @@ class DisplayController(LessonController):
         else:
             line.show(list_page_keys(page), ["{lesson.home}: home", "{app.help}: help"])
 
-    def _show_alerts(self) -> None:
+    def _show_alerts(self) -> int:
+        """Show the alerts, and return the number of their rows."""
         alerts = self._alert_controller.list_alerts()
         width = max(1, self._screen.app.size.width - 2)
-        self._alert_rows = min(MAX_ALERT_ROWS, sum(len(alert.wrap(width)) for alert in alerts))
         view = self._screen.query_one("#alerts", StableStatic)
         view.set_class(bool(alerts), "-some")
         view.styles.max_height = MAX_ALERT_ROWS
         view.set_text(Content("\n").join(alerts))
+        return min(MAX_ALERT_ROWS, sum(len(alert.wrap(width)) for alert in alerts))
 
     def _shows_map(self, panes: Panes) -> bool:
         pane = self._screen.query_one(MapPane)
@@ -270,9 +270,10 @@ class DisplayController(LessonController):
 
     def fits_whole_task(self) -> bool:
         """Return whether the task of a new step would show all text of its page."""
-        state = replace(self._read_state(), area="shell", has_shell=True, is_reading=False)
+        alert_rows = self._show_alerts()
+        state = replace(self._read_state(), area="shell", has_shell=True, is_reading=False, alert_rows=alert_rows)
         needs = self._measure_cluster(state, choose_panes(state))
         step = self._step
-        goals = len({spec.goal for spec in step.checks if spec.goal})
+        goals = len(list_goals(step, self._session.state.statuses[step.id]))
         rows = needs.title + needs.changes + needs.story + self._create_text().whole_rows + goals
         return state.has_task and step.has_goals and not step.widget and rows <= count_free_rows(state)

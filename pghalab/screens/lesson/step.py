@@ -133,7 +133,7 @@ class StepController(LessonController):
         status = session.state.statuses[step.id]
         run = session.task_runner.runs.get(step.id)
         progress = session.stage_work.get_progress(step)
-        kind = self._find_kind()
+        kind = self.find_kind()
         return PageState(
             kind=kind,
             area=screen.focus_manager.area,
@@ -158,7 +158,8 @@ class StepController(LessonController):
             shows_checks=step.has_goals and view.checks_shown,
         )
 
-    def _find_kind(self) -> PageKind:
+    def find_kind(self) -> PageKind:
+        """Return what the open page expects of the user."""
         state = self._session.state
         step = self._step
         card = step.kind.card

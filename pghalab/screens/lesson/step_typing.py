@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pghalab.course.steps import EVERY_NODE, ReadStep, WaitStep
+from pghalab.course.steps import WaitStep
 from pghalab.screens.lesson.controller import LessonController
 from pghalab.screens.lesson.keys import ShellState
 from pghalab.screens.lesson.shells import ShellArea
@@ -69,15 +69,12 @@ class TypingController(LessonController):
 
     @property
     def _is_finished(self) -> bool:
-        state = self._session.state
-        step = self._step
-        return state.is_done(step.id) or isinstance(step.kind, ReadStep) or state.find_earlier_guess(step) is not None
+        return self._session.state.is_done(self._step.id) or self._screen.step_controller.find_kind() == "text"
 
     @property
     def _has_command(self) -> bool:
         """Whether the step has a command that can be typed in one shell."""
-        card = self._step.kind.card
-        return card is not None and card.copyable and self._step.kind.target.node != EVERY_NODE
+        return self._screen.step_controller.find_kind() == "command"
 
     def _show_unread(self) -> bool:
         """Show a page that the shell covers, or its next rows. Return False if nothing is left to read."""
