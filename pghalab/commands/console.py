@@ -28,13 +28,13 @@ def console(
     connect: Connect | None = None,
     recorded: RecordingInfo | None = None,
     notice: str = "",
-    demo_options: Sequence[str] = (),
+    demo_arguments: Sequence[str] = (),
 ) -> int:
     """Open the console of a lab and return its exit status; raises LabError.
 
     `on_open` is called once the lab is open. `recorded` describes the recording that `connect` opens, if any.
-    `notice` is an error to show at the start. `demo_options` are repeated in the command that continues an unfinished
-    presentation.
+    `notice` is an error to show at the start. `demo_arguments` are repeated in the command that continues an
+    unfinished presentation.
     """
     require_terminal()
     if lab == advice.NIGHT_LAB:
@@ -61,15 +61,16 @@ def console(
         demo = ""
         # A night is always presented from its alert.
         if app.unfinished_lessons and lab != advice.NIGHT_LAB:
-            demo = format_demo_command(state.course, app.unfinished_lessons, demo_options)
+            demo = format_demo_command(state.course, app.unfinished_lessons, demo_arguments)
         out.say(describe_leaving(state.cluster, demo))
     return status
 
 
-def format_demo_command(course: Course, lessons: Sequence[Lesson], options: Sequence[str] = ()) -> str:
-    """Return the command that presents these lessons of a course, ready to paste."""
-    names = [] if len(lessons) == len(course.lessons) else [lesson.id for lesson in lessons]
-    return advice.complete_commands(shlex.join(["pghalab", "demo", *names, *options]))
+def format_demo_command(course: Course, lessons: Sequence[Lesson], arguments: Sequence[str] = ()) -> str:
+    """Return the command that presents these lessons, ready to paste; `arguments` are those that started them."""
+    if not arguments and len(lessons) < len(course.lessons):
+        arguments = [lesson.id for lesson in lessons]
+    return advice.complete_commands(shlex.join(["pghalab", "demo", *arguments]))
 
 
 def describe_leaving(cluster: ClusterState, demo: str = "") -> str:

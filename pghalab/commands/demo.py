@@ -16,6 +16,7 @@ from pghalab.lab.host.desktop import open_window
 from pghalab.lab.host.paths import STATE_DIR, state_root
 from pghalab.lab.types import LabError
 from pghalab.presenter.playlist import create_playlist
+from pghalab.presenter.time_slot import MAX_SLOT_MINUTES
 from pghalab.presenter.typing_simulator import MAX_SPEED_FACTOR, MIN_SPEED_FACTOR, TypingSpeed
 
 if TYPE_CHECKING:
@@ -28,11 +29,16 @@ def add_arguments(parser: CommandParser) -> None:
         "Missing prerequisites run first. Errors appear only in the presenter's view, `pghalab notes`. If you present "
         "the same lessons again, it continues where you stopped. Set the typing speed and the background under [demo] "
         "in the settings file.",
-        example="pghalab demo etcd-config etcd-start",
+        example="pghalab demo 7-15 --minutes 90",
     )
     parser.add_argument(
-        "lessons", nargs="*", metavar="LESSON", help="numbers or ids of lessons (default: the whole course)"
+        "lessons",
+        nargs="*",
+        metavar="LESSON",
+        help="numbers, ids, ranges such as 7-15, or routes (default: all lessons)",
     )
+    parser.add_argument("--no-optional", action="store_true", help="skip optional steps")
+    parser.add_argument("--minutes", type=int, metavar="N", help="your time; the notes show whether the lessons fit")
     parser.add_argument("--restart", action="store_true", help="begin with the first step")
     parser.add_argument("--auto", action="store_true", help="continue automatically after each step")
     parser.add_argument("--loop", action="store_true", help="repeat automatically, restoring the lab each time")
@@ -50,6 +56,13 @@ def run(arguments: argparse.Namespace) -> int:
             todo=f"Choose a number from {MIN_SPEED_FACTOR:g} to {MAX_SPEED_FACTOR:g}.",
             kind="bad-value",
         )
+    minutes: int | None = arguments.minutes
+    if minutes is not None and not 1 <= minutes <= MAX_SLOT_MINUTES:
+        raise LabError(
+            f"A presentation cannot take {minutes} minutes.",
+            todo=f"Choose a number from 1 to {MAX_SLOT_MINUTES}.",
+            kind="bad-value",
+        )
     create_playlist(open_course(), arguments.lessons)
     if arguments.notes:
         argv = _notes_command(arguments.lab)
@@ -65,7 +78,9 @@ def run(arguments: argparse.Namespace) -> int:
 
     def present(app: PresentingApp) -> None:
         course = app.session.state.course
-        playlist = create_playlist(course, arguments.lessons)
+        playlist = create_playlist(
+            course, arguments.lessons, has_optional=not arguments.no_optional, slot_minutes=minutes
+        )
         app.present(
             playlist,
             with_options(app.presenter_settings.typing_speed),
@@ -75,12 +90,16 @@ def run(arguments: argparse.Namespace) -> int:
             alone=True,
         )
 
-    return console(arguments.lab, present, demo_options=_list_lasting_options(arguments))
+    return console(arguments.lab, present, demo_arguments=[*arguments.lessons, *_list_lasting_options(arguments)])
 
 
 def _list_lasting_options(arguments: argparse.Namespace) -> list[str]:
     """Return the options that a continued presentation needs too. Open notes connect to it by themselves."""
     options = []
+    if arguments.no_optional:
+        options.append("--no-optional")
+    if arguments.minutes is not None:
+        options += ["--minutes", str(arguments.minutes)]
     if arguments.auto:
         options.append("--auto")
     if arguments.instant:

@@ -44,7 +44,10 @@ def add_arguments(parser: CommandParser) -> None:
         exit_statuses={0: "the setup is ready and every step passed", 1: "a check or a step failed"},
     )
     parser.add_argument(
-        "lessons", nargs="*", metavar="LESSON", help="numbers or ids of lessons (default: the whole course)"
+        "lessons",
+        nargs="*",
+        metavar="LESSON",
+        help="numbers, ids, ranges such as 7-15, or routes (default: all lessons)",
     )
     parser.add_argument("--no-optional", action="store_true", help="skip optional steps")
     parser.add_argument("--room", action="store_true", help="check only the setup, run nothing")

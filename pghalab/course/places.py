@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+import re
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 
 from pghalab.course.definition import Failure, to_local_id
 from pghalab.course.known_names import find_similar
 from pghalab.course.models import Answer, Course, Lesson, Step
 from pghalab.lab.types import LabError
+
+_RANGE = re.compile(r"([0-9]{1,9})-([0-9]{1,9})")
 
 
 def find_place(course: Course, name: str) -> Lesson | Step:
@@ -28,6 +31,46 @@ def find_lesson(course: Course, name: str) -> Lesson:
     """Return the lesson with this name, or the one that has the step; raises LabError like `find_place`."""
     place = find_place(course, name)
     return place if isinstance(place, Lesson) else course.lesson_of(place.id)
+
+
+def find_lessons(course: Course, names: Sequence[str]) -> tuple[Lesson, ...]:
+    """Return the lessons that these lessons, steps, routes and ranges such as `7-15` name; raises LabError.
+
+    They are in the order of the course, unless a route is named. Then they keep the given order.
+    """
+    lessons: list[Lesson] = []
+    has_route = False
+    for name in names:
+        try:
+            lessons.append(find_lesson(course, name))
+        except LabError as error:
+            if route := _find_route(course, name):
+                has_route = True
+                lessons += course.find_route(route)
+            elif ends := _RANGE.fullmatch(name):
+                lessons += _list_range(course, find_lesson(course, ends[1]), find_lesson(course, ends[2]))
+            elif routes := ", ".join(course.definition.routes):
+                raise LabError(error.what, todo=f"{error.todo}\nRoutes: {routes}", kind="bad-value") from None
+            else:
+                raise
+    if not has_route:
+        lessons.sort(key=course.lessons.index)
+    return tuple({lesson.id: lesson for lesson in lessons}.values())
+
+
+def _find_route(course: Course, name: str) -> str:
+    """Return the name of the route with this name or title; empty if there is none."""
+    routes = course.definition.routes
+    if name in routes:
+        return name
+    return next((key for key, route in routes.items() if route.title.casefold() == name.casefold()), "")
+
+
+def _list_range(course: Course, first: Lesson, last: Lesson) -> list[Lesson]:
+    if first.number > last.number:
+        todo = f"Write the lower number first: {last.number}-{first.number}"
+        raise LabError(f"The range {first.number}-{last.number} has no lessons.", todo=todo, kind="bad-value")
+    return [lesson for lesson in course.lessons if first.number <= lesson.number <= last.number]
 
 
 def find_question_places(course: Course) -> dict[str, Lesson | Step]:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.places import find_lesson
+from pghalab.course.places import find_lessons
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.reading.timing import plan_times
 from pghalab.course.steps import EVERY_NODE, is_page
@@ -20,15 +20,44 @@ class Playlist:
 
     course: Course
     lessons: tuple[Lesson, ...]
+    has_optional: bool = True
+    """Whether optional steps are presented."""
+    slot_minutes: int | None = None
+    """The time that the presenter has."""
 
     @cached_property
     def steps(self) -> tuple[Step, ...]:
         """All steps, in order."""
-        return tuple(step for lesson in self.lessons for step in lesson.steps)
+        return tuple(step for lesson in self.lessons for step in self.list_steps(lesson))
+
+    def list_steps(self, lesson: Lesson) -> Sequence[Step]:
+        """Return the presented steps of a lesson. One that has only optional steps is presented whole."""
+        return [step for step in lesson.steps if self.has_optional or not step.optional] or lesson.steps
+
+    def list_pages(self, lesson: Lesson) -> Sequence[Step]:
+        """Return the steps that are pages. A lesson of mere stage work shows all, for its introduction."""
+        steps = self.list_steps(lesson)
+        return [step for step in steps if is_page(step)] or steps
+
+    def begins_lesson(self, step: Step) -> bool:
+        """Return whether a step is the first page of its lesson."""
+        return step is self.list_pages(self.course.lesson_of(step.id))[0]
+
+    def list_texts(self, step: Step) -> list[str]:
+        """Return the texts before a step's command. The first page of a lesson begins with its introduction."""
+        intro = self.course.lesson_of(step.id).intro if self.begins_lesson(step) else ""
+        return [text for text in (intro, step.prose) if text.strip()]
+
+    def locate(self, step: Step) -> int:
+        """Return the index of a step of a presented lesson. For one that is left out, it is that of the next one."""
+        lesson = self.course.lesson_of(step.id)
+        presented = self.list_steps(lesson)
+        earlier = sum(other in presented for other in lesson.steps[: lesson.steps.index(step)])
+        return min(self.steps.index(presented[0]) + earlier, len(self.steps) - 1)
 
     @cached_property
     def _page_ids(self) -> frozenset[str]:
-        return frozenset(step.id for lesson in self.lessons for step in list_pages(lesson))
+        return frozenset(step.id for lesson in self.lessons for step in self.list_pages(lesson))
 
     def is_page(self, step: Step) -> bool:
         """Return whether a step of the playlist has a page of its own."""
@@ -42,7 +71,7 @@ class Playlist:
         """Return whether a step begins with a page to read. One that would have only a title begins with its work."""
         if not step.kind.acts or step.kind.exercise or step.widget:
             return True
-        return bool(list_texts(self.course.lesson_of(step.id), step))
+        return bool(self.list_texts(step))
 
     def describe_position(self, lesson: Lesson) -> str:
         """Return the place of a lesson in the presentation, such as `2 of 3`; empty if it is the only one."""
@@ -58,41 +87,37 @@ class Playlist:
         """Return the planned seconds from the step at this index to the end."""
         return sum(self._planned[step.id] for step in self.steps[at:])
 
+    def planned_for(self, lesson: Lesson) -> float:
+        """Return the planned seconds of a lesson's presented steps."""
+        return sum(self._planned[step.id] for step in self.list_steps(lesson))
+
     def is_consecutive(self, at: int) -> bool:
-        """Return whether a step directly follows the previous one in the course too."""
-        steps = self.course.steps
-        return at > 0 and steps.index(self.steps[at]) == steps.index(self.steps[at - 1]) + 1
+        """Return whether a step is in the lesson of the previous one, or in the course's next lesson."""
+        if at == 0:
+            return False
+        previous, current = (self.course.lesson_of(step.id) for step in self.steps[at - 1 : at + 1])
+        return self.course.lessons.index(current) - self.course.lessons.index(previous) in (0, 1)
 
     def with_lesson(self, lesson: Lesson) -> Playlist:
-        """Return a playlist with one more lesson."""
-        lessons = (*self.lessons, lesson)
-        return Playlist(self.course, tuple(lesson for lesson in self.course.lessons if lesson in lessons))
+        """Return a playlist with one more lesson, after the last one with a lower number."""
+        at = max((at for at, other in enumerate(self.lessons, 1) if other.number < lesson.number), default=0)
+        return replace(self, lessons=(*self.lessons[:at], lesson, *self.lessons[at:]))
 
 
-def create_playlist(course: Course, names: Sequence[str]) -> Playlist:
-    """Return the playlist of these lessons, by default all; raises LabError for an unknown name."""
-    requested = [find_lesson(course, name) for name in names]
-    lessons = tuple(lesson for lesson in course.lessons if lesson in requested or not names)
+def create_playlist(
+    course: Course, names: Sequence[str], *, has_optional: bool = True, slot_minutes: int | None = None
+) -> Playlist:
+    """Return the playlist of these lessons, ranges and routes, by default of all; raises LabError."""
+    lessons = find_lessons(course, names) if names else course.lessons
     if not lessons:
         raise LabError("No lesson could be read.", todo="Run pghalab lint to see the errors.", kind="bad-value")
-    return Playlist(course, lessons)
+    return Playlist(course, lessons, has_optional, slot_minutes)
 
 
 def playlist_from(course: Course, step: Step) -> Playlist:
     """Return the playlist from the lesson of a step to the end of the course."""
     at = course.lessons.index(course.lesson_of(step.id))
     return Playlist(course, course.lessons[at:])
-
-
-def list_pages(lesson: Lesson) -> Sequence[Step]:
-    """Return the steps of a lesson that are pages. A lesson of mere stage work shows all, for its introduction."""
-    return [step for step in lesson.steps if is_page(step)] or lesson.steps
-
-
-def list_texts(lesson: Lesson, step: Step) -> list[str]:
-    """Return the texts before a step's command. The first page of a lesson begins with its introduction."""
-    texts = (lesson.intro if step is list_pages(lesson)[0] else "", step.prose)
-    return [text for text in texts if text.strip()]
 
 
 def has_result(step: Step, status: StepStatus) -> bool:

@@ -383,7 +383,9 @@ class Presentation(PresentationSwitches):
                 elapsed = place.elapsed
                 self._continued_step = start.id
                 # After other work on the lab, the checks could pass for another reason.
-                entered = place.entered if backend.runner.progress.last == start.id else 0.0
+                is_last = backend.runner.progress.last == start.id
+                is_presented = self.playlist.has_optional or not start.optional
+                entered = place.entered if is_last and is_presented else 0.0
         self.begin(start, elapsed, entered)
 
     def begin(self, step: Step | None = None, elapsed: float = 0.0, entered: float = 0.0) -> None:
@@ -401,7 +403,7 @@ class Presentation(PresentationSwitches):
         lesson = self.playlist.course.lesson_of(step.id)
         if lesson not in self.playlist.lessons:
             self.playlist = self.playlist.with_lesson(lesson)
-        return self.playlist.steps.index(step)
+        return self.playlist.locate(step)
 
     @property
     def is_continued(self) -> bool:
@@ -529,7 +531,8 @@ class Presentation(PresentationSwitches):
         first_unseen = self.index + 1 if self.phase in ("seen", "over") else self.index
         rest = self.playlist.steps[first_unseen:]
         entered = time.time() if self.phase == "running" else 0.0
-        is_between = any(map(self.playlist.is_page, rest)) and (entered or rest[0] is not self._lessons[0].steps[0])
+        first = self.playlist.list_steps(self._lessons[0])[0]
+        is_between = any(map(self.playlist.is_page, rest)) and (entered or rest[0] is not first)
         place = SavedPlace(rest[0].id, self.clock() - self.began, entered) if is_between else None
         self._places.set(self._lessons, place)
 

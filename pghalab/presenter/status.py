@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Literal
 
 from pghalab.cluster.alerts import find_alerts
@@ -17,6 +17,7 @@ from pghalab.course.steps import EstimateStep, QuestionStep, WaitStep
 from pghalab.course.templating import find_placeholders
 from pghalab.presenter.playlist import has_result, is_typed, only_reports
 from pghalab.presenter.shown_cluster import hide_bootstrap_alarms, hide_countdown
+from pghalab.presenter.time_slot import Omission, suggest_omissions
 from pghalab.session.events import SessionEvent
 
 if TYPE_CHECKING:
@@ -80,6 +81,16 @@ class QuestionStatus:
 
 
 @dataclass(frozen=True, slots=True)
+class SlotStatus:
+    """The time that the presenter has, beside the plan."""
+
+    seconds: int
+    spare_seconds: int
+    """What is left of it after the planned rest; negative if that does not fit."""
+    omissions: tuple[Omission, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class PresentationStatus:
     """The status of a presentation at one moment."""
 
@@ -140,6 +151,7 @@ class PresentationStatus:
     """Planned seconds for the current step."""
     goals: tuple[GoalStatus, ...] = ()
     """Empty if the step's author wrote none."""
+    slot: SlotStatus | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -230,6 +242,8 @@ def build_status(presentation: Presentation) -> PresentationStatus:
         CommandStatus(command.step, command.who, command.text[:MAX_COMMAND_CHARACTERS])
         for command in presentation.player.commands[-MAX_COMMANDS:]
     )
+    elapsed = float(int(presentation.clock() - presentation.began))
+    remaining = 0.0 if presentation.phase == "over" else playlist.planned_from(presentation.index)
     return PresentationStatus(
         lesson=lesson.id,
         number=lesson.number,
@@ -244,9 +258,9 @@ def build_status(presentation: Presentation) -> PresentationStatus:
         next_step=next_step.id if next_step is not None else "",
         next_title=state.text(next_step.title) if next_step is not None else "",
         next_command=_build_command(session, next_step) if next_step is not None else None,
-        elapsed=float(int(presentation.clock() - presentation.began)),
+        elapsed=elapsed,
         planned=playlist.planned_from(0),
-        remaining=0.0 if presentation.phase == "over" else playlist.planned_from(presentation.index),
+        remaining=remaining,
         for_step=playlist.planned_from(presentation.index) - playlist.planned_from(presentation.index + 1),
         headline=cluster_line(session),
         checks=checks,
@@ -264,7 +278,19 @@ def build_status(presentation: Presentation) -> PresentationStatus:
         viewers=state.viewers,
         page_address=state.page_address,
         goals=list_shown_goals(presentation, step),
+        slot=_build_slot(presentation, elapsed + remaining),
     )
+
+
+def _build_slot(presentation: Presentation, needed_seconds: float) -> SlotStatus | None:
+    playlist = presentation.playlist
+    if playlist.slot_minutes is None:
+        return None
+    seconds = 60 * playlist.slot_minutes
+    spare = round(seconds - needed_seconds)
+    text = presentation.session.state.text
+    omissions = suggest_omissions(playlist, presentation.index, -spare)
+    return SlotStatus(seconds, spare, tuple(replace(omission, title=text(omission.title)) for omission in omissions))
 
 
 def _has_run(presentation: Presentation) -> bool:

@@ -6,7 +6,7 @@ import pytest
 
 from pghalab.course.steps import ReadStep
 from pghalab.lab.types import CommandResult, Output
-from pghalab.presenter.playlist import create_playlist, list_texts
+from pghalab.presenter.playlist import create_playlist
 from pghalab.presenter.screens.measurement_view import draw_number
 from pghalab.session.events import EstimatesReceived, VotesCounted
 from pghalab.session.snapshots import DISABLE_VARIABLE
@@ -273,7 +273,7 @@ def test_no_built_in_page_has_only_a_title():
     course = shipped_course()
     playlist = create_playlist(course, ())
     for step in filter(playlist.is_page, playlist.steps):
-        has_text = bool(list_texts(course.lesson_of(step.id), step) or step.widget)
+        has_text = bool(playlist.list_texts(step) or step.widget)
         if isinstance(step.kind, ReadStep):
             assert has_text, step.id
         elif step.kind.acts and not step.kind.exercise:

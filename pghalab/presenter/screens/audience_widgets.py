@@ -24,7 +24,7 @@ from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import EstimateStep, QuestionStep, ReadStep
 from pghalab.lab.types import LabError, Listener, User
 from pghalab.presenter.measurements import Measurement
-from pghalab.presenter.playlist import Playlist, list_pages, list_texts
+from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.recorded_playback import StepRecording
 from pghalab.presenter.screens.goals import render_goals
 from pghalab.presenter.screens.measurement_view import FiguresView, format_guess
@@ -252,13 +252,13 @@ def build_text(
     """
     lesson = playlist.course.lesson_of(step.id)
     parts: list[Widget] = []
-    if step is list_pages(lesson)[0]:
+    if playlist.begins_lesson(step):
         parts.append(Static(_format_lesson_title(playlist, lesson, state).stylize("bold"), classes="head"))
     title = plain(state.text(step.title), f"bold {ACCENT}")
     parts.append(Static(_add_badge("EXERCISE", title) if step.kind.exercise else title, classes="head"))
     if remark:
         parts.append(Static(plain(remark, QUIET), classes="head"))
-    parts += [LessonText(state.text(text)) for text in list_texts(lesson, step)]
+    parts += [LessonText(state.text(text)) for text in playlist.list_texts(step)]
     if step.widget:
         parts.append(create_widget(step.widget))
     if isinstance(step.kind, EstimateStep):

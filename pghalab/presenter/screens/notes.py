@@ -20,9 +20,9 @@ from pghalab.advice import complete_commands
 from pghalab.cluster.tables import format_duration
 from pghalab.presenter.notes_server import NotesClient, NotesUpdate
 from pghalab.presenter.screens.goals import render_goals
-from pghalab.presenter.status import CheckStatus, CommandStatus, Phase, PresentationStatus, QuestionStatus
+from pghalab.presenter.status import CheckStatus, CommandStatus, Phase, PresentationStatus, QuestionStatus, SlotStatus
 from pghalab.screens.companion_app import CompanionApp
-from pghalab.text import format_count
+from pghalab.text import format_count, join_words
 from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN
 from pghalab.widgets.keys import KeyLine, bindings, key, sort_bindings
 from pghalab.widgets.qr_code import render_qr_code
@@ -53,7 +53,34 @@ def render_place(status: PresentationStatus) -> Content:
 
 
 def render_times(status: PresentationStatus) -> list[Content]:
-    """Return the lines beside the clock: time left, comparison with the plan, and state."""
+    """Return the lines beside the clock: time left, comparison with the plan or the slot, and state."""
+    lines = _compare_with_plan(status) if status.slot is None else _compare_with_slot(status, status.slot)
+    return [*lines, Content("  ").join(render_signs(status))]
+
+
+def _compare_with_slot(status: PresentationStatus, slot: SlotStatus) -> list[Content]:
+    left = slot.seconds - status.elapsed
+    if left < 0:
+        time = plain(f"{format_duration(-left)} over your {format_duration(slot.seconds)}", f"bold {BAD}")
+    else:
+        time = plain(f"{format_duration(left)} of your {format_duration(slot.seconds)} left")
+    rest = f"The rest is planned for {format_duration(status.remaining)}"
+    if slot.spare_seconds >= 0:
+        return [time, plain(f"{rest}, and fits", OK)]
+    return [time, plain(f"{rest}: {format_duration(-slot.spare_seconds)} too long", f"bold {WARN}")]
+
+
+def render_omissions(slot: SlotStatus | None) -> Content:
+    """Return the lessons that could be left out; empty if the rest fits."""
+    if slot is None or not slot.omissions:
+        return Content("")
+    lessons = join_words([f"{omission.number} “{omission.title}”" for omission in slot.omissions])
+    saved = round(sum(omission.seconds for omission in slot.omissions))
+    remark = ", which is not enough" if saved < -slot.spare_seconds else ""
+    return plain(f"To save {format_duration(saved)}{remark}, you could leave out {lessons}.", WARN)
+
+
+def _compare_with_plan(status: PresentationStatus) -> list[Content]:
     begins = status.planned - status.remaining
     if (behind := status.elapsed - begins - status.for_step) > 0:
         fits = plain(
@@ -64,7 +91,7 @@ def render_times(status: PresentationStatus) -> list[Content]:
     else:
         fits = plain("as planned", OK)
     left = plain(f"{format_duration(status.remaining)} of {format_duration(status.planned)} left in the plan")
-    return [left, fits, Content("  ").join(render_signs(status))]
+    return [left, fits]
 
 
 def render_signs(status: PresentationStatus) -> list[Content]:
@@ -233,6 +260,7 @@ class NotesScreen(Screen[None]):
         with Horizontal(id="clock"):
             yield Digits("0:00", id="elapsed")
             yield Static("", id="times")
+        yield Static("", id="omissions", classes="row")
         yield Static("", id="cluster", classes="row")
         yield Static("", id="warnings", classes="row")
         # Do not focus the notes: the page keys of a remote control the presentation.
@@ -269,7 +297,7 @@ class NotesScreen(Screen[None]):
             self._show_part(
                 "words", plain(complete_commands(NO_PRESENTATION) if update.console == "idle" else CONNECTING)
             )
-            for name in ("times", "cluster", "checks", "onward", "following"):
+            for name in ("times", "omissions", "cluster", "checks", "onward", "following"):
                 self._show_part(name, Content(""))
             self._show_part("place", plain(f"lab {self.lab}", QUIET))
             self._step = ""
@@ -280,6 +308,7 @@ class NotesScreen(Screen[None]):
         self.query_one("#elapsed", Digits).update(format_duration(status.elapsed))
         self._show_part("place", render_place(status))
         self._show_part("times", Content("\n").join(render_times(status)))
+        self._show_part("omissions", render_omissions(status.slot))
         self._show_part("cluster", plain(status.headline, QUIET))
         self._show_part("words", render_notes(status))
         self._show_part("checks", render_results(status))
@@ -324,7 +353,7 @@ class NotesApp(CompanionApp):
     #clock { height: 3; }
     #elapsed { width: auto; padding: 0 1; color: $accent; }
     #times { width: 1fr; height: 3; }
-    #cluster { max-height: 2; }
+    #omissions, #cluster { max-height: 2; }
     #warnings { max-height: 6; }
     #notes {
         height: 1fr; min-height: 3; padding: 0 1;
