@@ -116,6 +116,8 @@ class Step:
     """Names of the mistakes to check before the doctor's diagnosis; see `course/diagnostics`."""
     notes: str = ""
     """The presenter's notes."""
+    asides: tuple[str, ...] = ()
+    """The first words of the paragraphs that a presentation shows in the notes instead of on the projector."""
     pause: int | None = None
     """Seconds that a presentation pauses after the step; by default, `course/reading/timing.py` computes it."""
     correction: str = ""

@@ -79,26 +79,27 @@ def _list_estimates(course: Course, step: Step) -> list[EstimateStep]:
 
 
 def find_prediction(course: Course, step: Step) -> Step | None:
-    """Return the question that was asked before the failure that a step measures; None if there is none.
+    """Return the question that a step's result answers; None if there is none.
 
-    A question whose result an earlier step has shown is not about these figures.
+    Its author names that step. A question that repeats an estimate asks for a number, so by default it is answered by
+    the next figures.
     """
     steps = course.lesson_of(step.id).steps
-    has_failure = step.disrupts
-    for earlier in reversed(steps[: steps.index(step)]):
-        if isinstance(earlier.kind, QuestionStep) and has_failure:
-            return earlier
-        is_result = earlier.kind.stage_work and earlier.reads_output and bool(earlier.after) and not earlier.disrupts
-        if is_result or isinstance(earlier.kind, EstimateStep) or has_figures(course, earlier):
-            return None
-        has_failure = has_failure or earlier.disrupts
+    for at, asked in enumerate(steps):
+        if not isinstance(asked.kind, QuestionStep):
+            continue
+        evidence = asked.kind.answered_by
+        if asked.kind.repeats and not evidence:
+            evidence = next((later.id for later in steps[at:] if has_figures(course, later)), "")
+        if evidence == step.id:
+            return asked
     return None
 
 
 def build_measurement(
     state: SessionState, step: Step, estimates: Mapping[str, Sequence[float]], votes: Mapping[str, Sequence[int]]
 ) -> Measurement:
-    """Return the figures of a measuring step's last run, with their guesses.
+    """Return the figures of a step's last run, if it measures any, with the guesses that it answers.
 
     `estimates` and `votes` are the audience's, by the step that asked for them.
     """
@@ -162,4 +163,6 @@ def _build_choice_guess(
     unit = prediction.question.unit
     value = next((figure.value for figure in figures if figure.unit == unit), None)
     compared = _compare(estimates.get(repeated.id, ()), value, unit)
-    return replace(guess, unit=unit, estimates=compared, own_estimate=prediction.estimate)
+    # A measured number seldom equals the expected one, so the audience needs the reason beside it.
+    explanation = "" if value is None else asked.kind.explain[asked.kind.right]
+    return replace(guess, unit=unit, estimates=compared, own_estimate=prediction.estimate, explanation=explanation)

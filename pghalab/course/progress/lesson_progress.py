@@ -86,9 +86,22 @@ def restore_progress(
     return [step for step in reopened if not progress.record(step).done]
 
 
+def _offer_new_stage_work(progress: Progress, lesson: Lesson) -> None:
+    """Keep a lesson finished that has gained stage work again, after the user did its earlier additions."""
+    if not lesson.end or not progress.record(lesson.end).done or progress.record(lesson.end).prepared:
+        return
+    required = [step for step in lesson.steps if step.kind.acts and not step.optional]
+    missing = [step for step in required if not (progress.record(step.id).done or progress.record(step.id).skipped)]
+    knows_additions = any(step.added and progress.record(step.id).done for step in required)
+    if knows_additions and all(step.added and step.kind.stage_work for step in missing):
+        for step in missing:
+            progress.record(step.id).skipped = True
+
+
 def keep_finished_lessons(progress: Progress, course: Course) -> None:
     """Keep each lesson finished that was finished before it gained steps. Its new exercises are only offered."""
     for lesson in course.lessons:
+        _offer_new_stage_work(progress, lesson)
         added = [step for step in lesson.steps if step.added]
         earlier = [step for step in lesson.steps if step.kind.acts and not step.added and not step.optional]
         if not earlier or any(step.kind.acts and progress.record(step.id).done for step in added):

@@ -30,7 +30,7 @@ from pghalab.course.reading.lesson_file import (
     read_lines,
 )
 from pghalab.course.reading.selection import LESSONS_FOLDER, find_chosen_course
-from pghalab.course.steps import EstimateStep
+from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.course.yaml_lines import LessonError
 from pghalab.lab.host.files import UnusableFile
 
@@ -251,6 +251,8 @@ def _qualify_lesson(lesson: Lesson, definition: CourseDefinition, qualify: Calla
         kind = step.kind
         if isinstance(kind, EstimateStep):
             kind = replace(kind, measured_by=qualify(kind.measured_by))
+        elif isinstance(kind, QuestionStep) and kind.answered_by:
+            kind = replace(kind, answered_by=qualify(kind.answered_by))
         return replace(
             step,
             id=qualify(step.id),

@@ -121,6 +121,7 @@ _STEP_KEYS: Mapping[str, Types] = {
     "answers": TEXTS,
     "only_if": LIST,
     "mark": TEXTS,
+    "asides": TEXTS,
     **{key: types for kind in KINDS.values() for key, types in kind.keys.items()},
     **_EARLIER_KEYS,
 }
@@ -334,6 +335,7 @@ def _build_step(lesson_id: str, section: Section) -> Step:
         hints=tuple(hint.strip() for hint in hints),
         diagnoses=_read_names(block, "diagnoses", "a name"),
         notes=data.get("notes", "").strip(),
+        asides=_read_names(block, "asides", "the first words of a paragraph"),
         pause=_read_pause(block),
         correction=data.get("correction", "").strip(),
         errata=tuple(errata),

@@ -6,6 +6,7 @@ import re
 from collections.abc import Collection, Container, Iterator, Sequence
 from difflib import get_close_matches
 
+from pghalab.course.asides import split_text
 from pghalab.course.checks import CHECKS
 from pghalab.course.checks.base import find_param_errors
 from pghalab.course.definition import BUILTIN, FILE_NAME, CourseDefinition, to_local_id
@@ -77,6 +78,7 @@ def lint(course: Course) -> list[Problem]:
             *_check_order(lesson, order, ids_known=ids_known),
         ]
         messages += [*_check_aliases(lesson, ids, aliases), *_check_estimates(lesson)]
+        messages += [*_check_evidence(lesson), *_check_asides(lesson)]
         messages += _check_kept_values(lesson, course)
         if ids_known:
             messages += _check_repeats(lesson, course)
@@ -196,6 +198,23 @@ def _check_kept_values(lesson: Lesson, course: Course) -> Iterator[tuple[int, st
                 yield line, f"`keeps`: the pattern of `{name}` needs one group, which finds the value"
             elif step.expect and name not in find_values(step, step.expect):
                 yield line, f"`keeps`: the pattern of `{name}` finds no value in the expected output"
+
+
+def _check_evidence(lesson: Lesson) -> Iterator[tuple[int, str]]:
+    for at, step in enumerate(lesson.steps):
+        if not isinstance(step.kind, QuestionStep) or not step.kind.answered_by:
+            continue
+        results = [later.id for later in lesson.steps[at:] if later.kind.acts and later in lesson.pages]
+        if step.kind.answered_by not in results:
+            fault = f"the lesson has no later page `{step.kind.answered_by}` that runs something"
+            yield step.line_of("answered_by"), f"`answered_by`: {fault}"
+
+
+def _check_asides(lesson: Lesson) -> Iterator[tuple[int, str]]:
+    for step in lesson.steps:
+        for words in step.asides:
+            if not any(aside.startswith(words) for aside in split_text(step).asides):
+                yield step.line_of("asides"), f"`asides`: no paragraph of the step begins with “{words}”"
 
 
 def _check_repeats(lesson: Lesson, course: Course) -> Iterator[tuple[int, str]]:

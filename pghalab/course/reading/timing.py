@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
+from pghalab.course.asides import split_text
 from pghalab.course.models import Lesson, Step
 from pghalab.course.steps import EstimateStep, QuestionStep
 
@@ -30,11 +31,12 @@ def talk_time(step: Step) -> int:
 
     It is 0 for a page to read: its reading time belongs to its pause.
     """
+    text = split_text(step)
     if isinstance(step.kind, QuestionStep):
-        return round(reading_time(step.prose, step.kind.text, *step.kind.choices)) + THINKING_SECONDS
+        return round(reading_time(text.prose, step.kind.text, *step.kind.choices)) + THINKING_SECONDS
     if isinstance(step.kind, EstimateStep):
-        return round(reading_time(step.prose, step.kind.text)) + THINKING_SECONDS
-    return round(reading_time(step.prose)) if step.kind.acts else 0
+        return round(reading_time(text.prose, step.kind.text)) + THINKING_SECONDS
+    return round(reading_time(text.prose)) if step.kind.acts else 0
 
 
 def pause_time(step: Step) -> int:
@@ -44,13 +46,14 @@ def pause_time(step: Step) -> int:
     """
     if step.pause is not None:
         return step.pause
-    seconds = reading_time(step.after, step.correction)
+    text = split_text(step)
+    seconds = reading_time(text.after, step.correction)
     if isinstance(step.kind, QuestionStep):
         seconds += reading_time(*step.kind.explain)
     elif step.kind.acts:
         seconds += min(reading_time(step.expect), MAX_OUTPUT_WORDS / WORDS_PER_SECOND)
     elif not isinstance(step.kind, EstimateStep):
-        seconds += reading_time(step.prose)
+        seconds += reading_time(text.prose)
     return round(min(max(seconds, MIN_PAUSE_SECONDS), MAX_PAUSE_SECONDS))
 
 

@@ -105,9 +105,11 @@ class QuestionStep(StepType):
     """One explanation for each choice."""
     repeats: str = ""
     """The id of an estimate that asks the same. A user who gave that estimate is not asked again."""
+    answered_by: str = ""
+    """The id of the later step whose result is the evidence. A presentation repeats the question there."""
 
     name: ClassVar[str] = "question"
-    keys: ClassVar[dict[str, Types]] = {"question": MAPPING, "repeats": TEXT}
+    keys: ClassVar[dict[str, Types]] = {"question": MAPPING, "repeats": TEXT, "answered_by": TEXT}
     required_keys: ClassVar[tuple[str, ...]] = ("question",)
     acts: ClassVar[bool] = False
 
@@ -136,6 +138,7 @@ class QuestionStep(StepType):
             right=right[0],
             explain=tuple(str(choice["explain"]).strip() for choice in choices),
             repeats=block.data.get("repeats", ""),
+            answered_by=block.data.get("answered_by", ""),
         )
 
     def is_completed(self, record: Record) -> bool:

@@ -2,6 +2,7 @@
 
 import pytest
 
+from pghalab.course.steps import QuestionStep
 from pghalab.presenter.measurements import find_prediction, has_figures
 from pghalab.presenter.screens.measurement_view import draw_number
 from tests.shipped import shipped_course
@@ -29,15 +30,27 @@ def test_step_has_figures_if_it_prints_one_report(step, expected):
     [
         ("failover-measure", "failover-question"),
         ("lost-count-sync", "lost-question-sync"),
+        ("switchover-timeline", "switchover-question"),
+        ("switchover-measure", None),
+        ("two-compare", "two-question"),
+        ("two-count", None),
         ("quorum-outage", None),
         ("quorum-writer-stop", None),
         ("hang-count", None),
     ],
 )
-def test_prediction_is_the_open_question_before_the_failure(step, question):
+def test_prediction_is_repeated_only_with_its_evidence(step, question):
     course = shipped_course()
     asked = find_prediction(course, course.step(step))
     assert (asked and asked.id) == question
+
+
+def test_each_prediction_on_a_cluster_has_evidence_in_the_route_for_teachers():
+    course = shipped_course()
+    steps = [step for lesson in course.find_route("teach") if lesson.begins_with for step in lesson.steps]
+    answered = [find_prediction(course, step) for step in steps]
+    questions = [step for step in steps if isinstance(step.kind, QuestionStep)]
+    assert questions and [step.id for step in questions if step not in answered] == []
 
 
 def test_large_digits_differ_from_each_other():

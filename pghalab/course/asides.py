@@ -1,0 +1,45 @@
+"""Side remarks: paragraphs that a learner reads, and that a presenter gets as notes."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from functools import lru_cache
+
+from pghalab.course.models import Step
+from pghalab.markdown import create_block_parser
+
+
+@dataclass(frozen=True, slots=True)
+class SplitText:
+    """The texts of a step without their side remarks, and those remarks."""
+
+    prose: str
+    after: str
+    asides: tuple[str, ...]
+
+
+def split_text(step: Step) -> SplitText:
+    """Return the texts of a step for the projector, and the paragraphs that its `asides` name."""
+    prose, before = _split(step.prose, step.asides)
+    after, later = _split(step.after, step.asides)
+    return SplitText(prose, after, (*before, *later))
+
+
+@lru_cache(maxsize=256)
+def _split(text: str, beginnings: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
+    if not beginnings:
+        return text.strip("\n"), ()
+    lines = text.split("\n")
+    kept = []
+    asides = []
+    position = 0
+    for token in create_block_parser().parse(text):
+        if token.type != "paragraph_open" or token.level or token.map is None:
+            continue
+        start, end = token.map
+        paragraph = " ".join(" ".join(lines[start:end]).split())
+        if paragraph.startswith(beginnings):
+            asides.append(paragraph)
+            kept += lines[position:start]
+            position = end
+    return "\n".join([*kept, *lines[position:]]).strip("\n"), tuple(asides)

@@ -1,0 +1,26 @@
+"""The keys of a step that only presentations use."""
+
+from dataclasses import replace
+
+from pghalab.course.asides import split_text
+from pghalab.course.reading.lint import lint
+from tests.fake_lab.course import write_course
+from tests.unit.presenter.test_presentation import QUESTION
+from tests.unit.session.test_session import START
+
+
+def test_only_whole_paragraphs_are_side_remarks(tmp_path):
+    (step,) = write_course(tmp_path, f"{START}\nasides: [At work, After]").steps
+    code = "```\nfirst\n\nAt work, in code\n```"
+    text = split_text(replace(step, prose=f"At\nwork, it differs.\n\n{code}\n\n- At work, in a list"))
+    assert text.asides == ("At work, it differs.", "After.")
+    assert (text.prose, text.after) == (f"{code}\n\n- At work, in a list", "")
+
+
+def test_unknown_paragraph_and_earlier_evidence_are_reported(tmp_path):
+    course = write_course(tmp_path, f"{START}\nasides: [Prose, Gone]", f"{QUESTION}\nanswered_by: start")
+    messages = [problem.message for problem in lint(course) if problem.message.startswith(("`asides", "`answered"))]
+    assert sorted(messages) == [
+        "`answered_by`: the lesson has no later page `start` that runs something",
+        "`asides`: no paragraph of the step begins with “Gone”",
+    ]
