@@ -20,6 +20,7 @@ from textual.screen import ModalScreen, Screen
 from pghalab.lab.types import LabError, User
 from pghalab.policy import UNRESTRICTED, ConsolePolicy
 from pghalab.presenter.screens.app import PresentingApp
+from pghalab.presenter.screens.opening import OpeningScreen
 from pghalab.screens import shutdown
 from pghalab.screens.base import SessionMessage, on_session_event
 from pghalab.screens.home import HomeScreen
@@ -77,12 +78,14 @@ class PghalabApp(PresentingApp):
         recorded: RecordingInfo | None = None,
         policy: ConsolePolicy = UNRESTRICTED,
         notice: str = "",
+        presents: bool = False,
     ) -> None:
         """`on_open` is called once the lab is open; `recorded` describes the recording that `connect` opens, if it is
-        one. `notice` is an error to show at the start."""
+        one. `notice` is an error to show at the start. `presents`: `on_open` starts a presentation."""
         super().__init__(lab_name, connect=connect, lessons=lessons, recorded=recorded, policy=policy)
         self._on_open = on_open
         self._notice = notice
+        self._presents = presents
         self._on_the_way_out = False
         self._gives_up = False
         for theme in (DARK, LIGHT, *PRESENTATION_THEMES.values()):
@@ -103,6 +106,8 @@ class PghalabApp(PresentingApp):
         """Paint the first screen, then open the session."""
         if not self.is_headless:
             shutdown.listen(self, self._leave)
+        if self._presents:
+            self.push_screen(OpeningScreen())
         self.set_timer(LOADED_AFTER_SECONDS, _freeze_loaded_objects)
         self.call_after_refresh(self._open_session)
         if self._notice:
@@ -120,6 +125,8 @@ class PghalabApp(PresentingApp):
             if self._on_open is not None:
                 self._on_open(self)
         except LabError as error:
+            if isinstance(self.screen, OpeningScreen):
+                self.pop_screen()
             self.notify(str(error), severity="error", timeout=30, markup=False)
 
     async def _painted(self) -> None:
@@ -180,7 +187,9 @@ class PghalabApp(PresentingApp):
     def _lab_command_finished(self) -> None:
         from pghalab.screens.lab_menu import LabMenuScreen
 
-        if self.screen_stack and not any(isinstance(screen, LabMenuScreen) for screen in self.screen_stack):
+        # The menu and a presentation show the result themselves.
+        has_menu = any(isinstance(screen, LabMenuScreen) for screen in self.screen_stack)
+        if self.screen_stack and not has_menu and self.presentation is None:
             task_runner = self.session.task_runner
             text, has_failed = task_runner.lab_outcome()
             lines = [line for line in task_runner.lab_output.lines if line.strip()]

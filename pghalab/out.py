@@ -20,7 +20,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal, Self, TextIO
 
-from pghalab.text import Cleaner, clean, one_line, to_ascii
+from pghalab.text import Cleaner, clean, one_line, to_ascii, truncate
 
 if TYPE_CHECKING:
     from rich.progress import Progress, TaskID
@@ -336,6 +336,9 @@ class LiveLines:
             say_error(text.plain)
 
 
+MAX_BAR_TEXT_CHARACTERS = 48
+
+
 class ProgressBar:
     """Print lines, and on a terminal a progress bar below them."""
 
@@ -357,6 +360,7 @@ class ProgressBar:
                 BarColumn(),
                 MofNCompleteColumn(),
                 TimeElapsedColumn(),
+                TextColumn("in total"),
                 console=Console(file=self._to, highlight=False, markup=False),
                 transient=True,
             )
@@ -371,11 +375,13 @@ class ProgressBar:
 
     def set_text(self, text: str) -> None:
         """Set the text beside the bar."""
-        self._update(description=one_line(text)[:40])
+        self._update(description=truncate(one_line(text), MAX_BAR_TEXT_CHARACTERS))
 
     def set_progress(self, number: int, of: int, text: str) -> None:
         """Show that part `number` of `of` has started."""
-        self._update(total=of, completed=number, description=one_line(text)[:40], visible=True)
+        self._update(
+            total=of, completed=number, description=truncate(one_line(text), MAX_BAR_TEXT_CHARACTERS), visible=True
+        )
 
     def set_total(self, total: int) -> None:
         """Set the number of parts."""

@@ -56,6 +56,19 @@ PLACES: dict[str, Place] = {
             Action("quit", "q,ctrl+q", "app.quit", "Quit"),
         ),
     ),
+    "demo-start": Place(
+        "Before a presentation begins",
+        (),
+        (Action("leave", "escape,q", "app.quit", "Leave", added=("escape", "q")),),
+    ),
+    "demo-jump": Place(
+        "The lessons of a presentation",
+        ("choose",),
+        (
+            Action("down", "pagedown", "down", "Next lesson", priority=True, added=("pagedown",)),
+            Action("up", "pageup", "up", "Previous lesson", priority=True, added=("pageup",)),
+        ),
+    ),
     "demo-end": Place(
         "Before a presentation ends",
         ("confirm",),

@@ -28,13 +28,14 @@ def console(
     connect: Connect | None = None,
     recorded: RecordingInfo | None = None,
     notice: str = "",
+    presents: bool = False,
     demo_arguments: Sequence[str] = (),
 ) -> int:
     """Open the console of a lab and return its exit status; raises LabError.
 
     `on_open` is called once the lab is open. `recorded` describes the recording that `connect` opens, if any.
-    `notice` is an error to show at the start. `demo_arguments` are repeated in the command that continues an
-    unfinished presentation.
+    `notice` is an error to show at the start. `presents`: `on_open` starts a presentation. `demo_arguments` are
+    repeated in the command that continues it.
     """
     require_terminal()
     if lab == advice.NIGHT_LAB:
@@ -44,7 +45,7 @@ def console(
 
     # A missing course is reported here, where the message stays visible.
     find_chosen_course()
-    app = PghalabApp(lab, on_open=on_open, connect=connect, recorded=recorded, notice=notice)
+    app = PghalabApp(lab, on_open=on_open, connect=connect, recorded=recorded, notice=notice, presents=presents)
     app.run()
     if app.return_code:
         return app.return_code

@@ -90,7 +90,9 @@ def run(arguments: argparse.Namespace) -> int:
             alone=True,
         )
 
-    return console(arguments.lab, present, demo_arguments=[*arguments.lessons, *_list_lasting_options(arguments)])
+    return console(
+        arguments.lab, present, presents=True, demo_arguments=[*arguments.lessons, *_list_lasting_options(arguments)]
+    )
 
 
 def _list_lasting_options(arguments: argparse.Namespace) -> list[str]:

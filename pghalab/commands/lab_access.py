@@ -176,6 +176,7 @@ def print_output(bar: ActivityBar | None = None, *, bar_only: bool = False) -> I
     with bar or ActivityBar() as shown, closing(OutputPrinter()) as printer:
 
         def report(text: str) -> None:
+            shown.wait.report(text)
             if isinstance(text, ProgressText):
                 shown.set_progress(text.number, text.of, text.words)
             if text and bar_only and isinstance(text, CauseText):

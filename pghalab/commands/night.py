@@ -153,7 +153,7 @@ def _present(course: Course, night: Night) -> int:
     if status := run_until_signal(prepare()):
         return status
     try:
-        return console(NIGHT_LAB, present)
+        return console(NIGHT_LAB, present, presents=True)
     finally:
         run_until_signal(stop())
 

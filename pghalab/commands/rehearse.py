@@ -80,7 +80,8 @@ async def _rehearse(arguments: argparse.Namespace) -> int:
         say()
         counted = {step.id for lesson in lessons for step in shown_steps(lesson, optional=not arguments.no_optional)}
         with reporting.TextReporter(len(counted), counts=lambda step: step.id in counted) as reporter:
-            done = await _run(arguments, course, lessons, reporter)
+            async with reporter.show_activity():
+                done = await _run(arguments, course, lessons, reporter)
         say()
         for line in summary(done, len(lessons)):
             say(line)
@@ -99,7 +100,7 @@ async def _run(
     folder = state_dir(arguments.lab)
     async with open_lab_for_course(arguments.lab) as lab, AsyncExitStack() as stack:
         if changes_lab(course, lessons):
-            await stack.enter_async_context(restored_lab(lab, say_error))
+            await stack.enter_async_context(restored_lab(lab, reporter, say_error))
         stack.enter_context(restored_progress(folder / "progress.json"))
         runner = Runner.open(lab, folder, course=course)
         runner.journal.rehearsal = True

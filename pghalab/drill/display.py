@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from rich.text import Text
 
-from pghalab.course.running.activity import MAX_SILENCE_SECONDS
+from pghalab.course.running.activity import REPEAT_SECONDS
 from pghalab.drill.models import Outcome
 from pghalab.drill.trial import Trial
 from pghalab.lab.types import CauseText, ProgressText
@@ -68,7 +68,7 @@ class DrillDisplay:
 
     def report(self, text: str) -> None:
         """Show the progress of a lab command."""
-        is_due = self.lines.is_shown or time.monotonic() - self._since > MAX_SILENCE_SECONDS
+        is_due = self.lines.is_shown or time.monotonic() - self._since > REPEAT_SECONDS
         if isinstance(text, CauseText):
             self.show_activity(f"The cluster is not ready. {one_line(text)}" if text else "Preparing the cluster")
         elif isinstance(text, ProgressText) and is_due:

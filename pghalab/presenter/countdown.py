@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from pghalab.course.models import Step
-from pghalab.course.reading.timing import pause_time, talk_time
+from pghalab.course.reading.timing import pause_time, reading_time, talk_time
 from pghalab.course.steps import ReadStep
+from pghalab.presenter.pages import get_caption
+from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.status import Phase
 
 READY_SECONDS = 1.0
@@ -59,14 +61,16 @@ class Countdown:
         )
 
 
-def phase_seconds(phase: Phase, step: Step) -> float | None:
+def phase_seconds(phase: Phase, step: Step, playlist: Playlist) -> float | None:
     """Return how many seconds a step stays in a phase; None if the phase ends by an event."""
     match phase:
+        case "say" if get_caption(step):
+            return reading_time(*playlist.list_texts(step))
         case "say":
             # A step that is only read has no page with a result.
             return float(pause_time(step) if isinstance(step.kind, ReadStep) else talk_time(step))
         case "ready":
-            return READY_SECONDS
+            return READY_SECONDS + reading_time(get_caption(step))
         case "seen":
             return float(pause_time(step))
         case _:

@@ -6,11 +6,12 @@ from collections.abc import Callable, Iterable
 
 from pghalab.course.models import Step
 from pghalab.course.steps import QuestionStep
+from pghalab.presenter.pages import runs_at_once
 from pghalab.presenter.status import Phase
 
 
 class PresentationHistory:
-    """The pages shown so far: the text and the result of each step."""
+    """The pages shown so far: the text, the command and the result of each step."""
 
     def __init__(self, earlier: Iterable[Step] = (), has_text_page: Callable[[Step], bool] = lambda _: True) -> None:
         """`earlier` steps were shown in another presentation."""
@@ -18,19 +19,27 @@ class PresentationHistory:
         self._pages: list[tuple[Step, Phase]] = []
         self.back: int | None = None
         """The index of the earlier page on the screen; None if the current step is shown."""
+        self.moved_backward = False
+        """The presenter has come to that page from a later one."""
         for step in earlier:
             self.at(step, "say")
+            if step.kind.acts and not runs_at_once(step):
+                self.at(step, "ready")
             if step.kind.acts or isinstance(step.kind, QuestionStep):
                 self.at(step, "seen")
 
     def at(self, step: Step, phase: Phase) -> None:
         """Record that a step is in this phase."""
-        page = (step, phase)
-        if phase == "seen" and self._pages[-1:] == [(step, "say")] and not self._has_text_page(step):
-            # Its result shows everything that its first page did.
+        if phase == "typing":
+            phase = "ready"
+        has_begun = phase in ("ready", "running", "seen", "stopped")
+        if has_begun and self._pages[-1:] == [(step, "say")] and not self._has_text_page(step):
+            # The next page shows everything that this one did.
             self._pages.pop()
-        if phase in ("say", "seen") and page not in self._pages[-1:]:
-            self._pages.append(page)
+            if self.back is not None and self.back == len(self._pages):
+                self.back = None
+        if phase in ("say", "ready", "seen") and (step, phase) not in self._pages[-1:]:
+            self._pages.append((step, phase))
 
     @property
     def page(self) -> tuple[Step, Phase] | None:
@@ -39,6 +48,7 @@ class PresentationHistory:
 
     def backward(self, *, here: bool) -> None:
         """Go one page back; with `here`, the last page is already on the screen."""
+        self.moved_backward = True
         if self.back is not None:
             self.back = max(0, self.back - 1)
         elif (at := len(self._pages) - (2 if here else 1)) >= 0:
@@ -46,6 +56,7 @@ class PresentationHistory:
 
     def forward(self, *, here: bool) -> None:
         """Go one page forward; after the last page, return to the current step."""
+        self.moved_backward = False
         if self.back is not None:
             last = len(self._pages) - (2 if here else 1)
             self.back = self.back + 1 if self.back < last else None

@@ -6,12 +6,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
+from pghalab.course.asides import split_text
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.places import find_lessons
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.reading.timing import plan_times
-from pghalab.course.steps import EVERY_NODE, is_page
+from pghalab.course.steps import is_page
 from pghalab.lab.types import LabError
+from pghalab.presenter.pages import get_caption
 
 
 @dataclass(frozen=True)
@@ -44,9 +46,10 @@ class Playlist:
         return step is self.list_pages(self.course.lesson_of(step.id))[0]
 
     def list_texts(self, step: Step) -> list[str]:
-        """Return the texts before a step's command. The first page of a lesson begins with its introduction."""
+        """Return the texts of the page before a step's command. The first page of a lesson has its introduction."""
         intro = self.course.lesson_of(step.id).intro if self.begins_lesson(step) else ""
-        return [text for text in (intro, step.prose) if text.strip()]
+        prose = "" if get_caption(step) else split_text(step).prose
+        return [text for text in (intro, prose) if text.strip()]
 
     def locate(self, step: Step) -> int:
         """Return the index of a step of a presented lesson. For one that is left out, it is that of the next one."""
@@ -126,22 +129,3 @@ def has_result(step: Step, status: StepStatus) -> bool:
     The audience came to see the output, so a step that prints something always runs.
     """
     return bool(status.results) and all(result.ok for result in status.results) and not step.reads_output
-
-
-def only_reports(step: Step) -> bool:
-    """Return whether a step is stage work that reports a result, and changes nothing that the audience must expect.
-
-    Stage work sets up a failure, also if it is not marked as a disruption, if its effect lasts or if it keeps a value
-    without explaining anything.
-    """
-    sets_stage = step.disrupts or bool(step.needed_until) or bool(step.keeps and not step.after)
-    return step.kind.stage_work and step.reads_output and not sets_stage
-
-
-def is_typed(step: Step) -> bool:
-    """Return whether a step's command is typed in a shell.
-
-    The console itself runs commands for every node and actions on the lab.
-    """
-    card = step.kind.card
-    return card is not None and card.copyable and step.kind.target.node != EVERY_NODE

@@ -10,15 +10,17 @@ import asyncio
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from random import Random
 
 from pghalab.course.events import SUCCESSFUL
 from pghalab.course.models import Lesson, Step
 from pghalab.course.steps import EstimateStep, QuestionStep
-from pghalab.presenter.countdown import Countdown, phase_seconds
+from pghalab.presenter.countdown import READY_SECONDS, Countdown, phase_seconds
 from pghalab.presenter.history import PresentationHistory
 from pghalab.presenter.lab_preparation import LabPreparation
 from pghalab.presenter.notices import Notices
+from pghalab.presenter.pages import is_typed
 from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.recorded_playback import RecordedPlayback
 from pghalab.presenter.saved_places import SavedPlace, SavedPlaces
@@ -39,10 +41,15 @@ from pghalab.session.events import (
     VotesCounted,
 )
 from pghalab.session.session import Session
+from pghalab.session.steps.step_command import StepCommand
 
 STATUS_INTERVAL = 1.0
 OUTCOME_INTERVAL = 0.1
 """Seconds between two checks whether a command has ended."""
+WAIT_INTERVAL = 0.25
+"""Seconds between two updates of a wait."""
+MIN_RESULT_SECONDS = 0.6
+"""A key that follows a result or an answer sooner is a double click, or was meant for the page before."""
 RESTART_SECONDS = 30.0
 """Seconds after which a repeated, unattended presentation restarts after a failed step."""
 CONTINUED = "Continued where the last presentation of these lessons ended. You can restart it."
@@ -94,9 +101,7 @@ class Presentation(PresentationSwitches):
         """The audience's estimates, by the step that asked for them."""
         self.clock = clock
         self.began = clock()
-        self.player = StepPlayer(
-            session, board, self._set_phase, self._stop_step, self.notices, clock, random or Random()
-        )
+        self.player = StepPlayer(session, board, self._set_phase, self._stop_step, clock, random or Random())
         self._preparation = LabPreparation(session, self._stop_step, self._announce_repair)
         self.repair_reason = ""
         """Why the cluster is repaired for the current step, or was; empty if it is not."""
@@ -113,6 +118,7 @@ class Presentation(PresentationSwitches):
         """There is a snapshot to restart from."""
         self._countdown = Countdown()
         self._last_tick = self.began
+        self._phase_began = self.began
         self._published_status: PresentationStatus | None = None
         self._wake = asyncio.Event()
         session.bus.listen(self._on_event)
@@ -151,6 +157,17 @@ class Presentation(PresentationSwitches):
         way = range(self.index + 1, self.playlist.steps.index(page) + 1)
         return page if all(map(self.playlist.is_consecutive, way)) else None
 
+    def fill_command(self, step: Step) -> StepCommand:
+        """Return a step's command as it is typed or was entered. Afterwards, another server may be the leader."""
+        command = self.session.get_command(step)
+        is_current = step is self.step and self.history.page is None
+        if is_current and self.phase == "ready" and is_typed(step):
+            return replace(command, text=self.player.text)
+        entered = next((entry for entry in reversed(self.player.commands) if entry.step == step.id), None)
+        if entered is None or not entered.text or not is_typed(step) or (is_current and self.phase == "say"):
+            return command
+        return replace(command, who=entered.who, text=entered.text)
+
     def close(self) -> None:
         """End the presentation."""
         self._leave_step()
@@ -186,6 +203,8 @@ class Presentation(PresentationSwitches):
         self.recorded_playback.tick()
         self._publish_status()
         delays = [OUTCOME_INTERVAL if self.player.awaits_outcome else STATUS_INTERVAL]
+        if self.player.preparing or self.phase in ("running", "moving"):
+            delays.append(WAIT_INTERVAL)
         if not self.is_suspended:
             typing = self.player.seconds_left if self._types_automatically else None
             countdown = self._countdown.seconds_left if self._is_automatic else None
@@ -214,11 +233,18 @@ class Presentation(PresentationSwitches):
         if self.black or self.cluster:
             self.black = False
             self.cluster = False
+        elif self.own_shell or self._is_result_new:
+            pass
         elif self.history.back is None:
             self._continue()
         elif not self.board.next_page():
             self.history.forward(here=self._last_page_is_shown)
         self._publish_change()
+
+    @property
+    def _is_result_new(self) -> bool:
+        is_shown = self.phase == "seen" and self.history.back is None
+        return is_shown and not self.typing_speed.instant and self.clock() - self._phase_began < MIN_RESULT_SECONDS
 
     def _continue(self) -> None:
         match self.phase:
@@ -266,11 +292,14 @@ class Presentation(PresentationSwitches):
     @property
     def _last_page_is_shown(self) -> bool:
         """The last page of the history is the one on the screen."""
-        return self.phase in ("say", "seen") and not self.is_staging
+        return self.phase in ("say", "typing", "ready", "seen") and not self.is_staging
 
     def skip(self) -> None:
-        """Go to the next step; while missing steps are running, stop them."""
+        """Go to the next step; while it waits for missing steps or a snapshot, stop only that."""
         self.present()
+        if self.player.preparing and self.session.auto_snapshots.saving is not None:
+            self.session.auto_snapshots.stop()
+            return
         self._stop_run()
         if self.phase not in ("moving", "over"):
             self._leave_step()
@@ -509,6 +538,7 @@ class Presentation(PresentationSwitches):
 
     def _set_phase(self, phase: Phase) -> None:
         self.phase = phase
+        self._phase_began = self.clock()
         self.stop_reason = ""
         if not self.is_staging:
             self.history.at(self.step, phase)
@@ -516,7 +546,10 @@ class Presentation(PresentationSwitches):
         if phase == "running":
             self._lost_nodes.begin()
         self._countdown.stop()
-        if (wait := phase_seconds(phase, self.step)) is not None:
+        if (wait := phase_seconds(phase, self.step, self.playlist)) is not None:
+            if phase == "ready" and self._enters_alone:
+                # The audience has read the text before the repair.
+                wait = READY_SECONDS
             self._countdown.start(0.0 if self.typing_speed.instant or self.is_staging else wait)
         if phase == "say":
             self._ask_audience()

@@ -18,9 +18,9 @@ from pghalab.course.running.reporting import Reporter, StepReport, prepare, run_
 from pghalab.course.running.runner import Runner
 from pghalab.course.steps import WaitStep
 from pghalab.lab.host import files
-from pghalab.lab.types import LabError
+from pghalab.lab.types import LabError, Report
 from pghalab.out import say_error
-from pghalab.presenter.playlist import is_typed
+from pghalab.presenter.pages import is_typed
 from pghalab.presenter.typing_simulator import TypingSpeed, simulate_delays
 from pghalab.session.backend import SessionLab
 from pghalab.session.lab_tasks import restart_lesson
@@ -175,7 +175,9 @@ class RemovableLab(SessionLab, Protocol):
 
 
 @asynccontextmanager
-async def restored_lab(lab: RemovableLab, print_message: Callable[[str], object]) -> AsyncGenerator[None, None]:
+async def restored_lab(
+    lab: RemovableLab, reporter: Reporter, print_message: Callable[[str], object]
+) -> AsyncGenerator[None, None]:
     """Bring the lab back at the end, also after a failure or an interruption; raises LabError.
 
     A lab that does not exist yet is removed at the end.
@@ -188,19 +190,22 @@ async def restored_lab(lab: RemovableLab, print_message: Callable[[str], object]
             kind="taken",
         )
     print_message("Saving the lab, to restore it after the rehearsal…")
-    exists = await _save(lab)
+    with reporter.follow("Saving the lab") as report:
+        exists = await _save(lab, report)
     try:
         yield
     finally:
         if exists:
             print_message("Restoring the lab…")
-            await lab.restore(SNAPSHOT)
-            await lab.snapshot(SNAPSHOT, remove=True)
+            with reporter.follow("Restoring the lab") as report:
+                await lab.restore(SNAPSHOT, report)
+                await lab.snapshot(SNAPSHOT, remove=True)
             print_message("The lab is as it was before the rehearsal.")
         else:
             print_message("Removing the lab that the rehearsal created…")
-            await lab.down()
-            await lab.rmvolumes()
+            with reporter.follow("Removing the lab"):
+                await lab.down()
+                await lab.rmvolumes()
 
 
 @contextmanager
@@ -219,10 +224,10 @@ def restored_progress(path: Path) -> Generator[None, None, None]:
             files.write_atomic(path, before)
 
 
-async def _save(lab: RemovableLab) -> bool:
+async def _save(lab: RemovableLab, report: Report) -> bool:
     """Take a snapshot of the lab; false when there is none."""
     try:
-        await lab.snapshot(SNAPSHOT)
+        await lab.snapshot(SNAPSHOT, report)
     except LabError as error:
         if error.kind != "no-lab":
             raise

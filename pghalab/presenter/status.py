@@ -10,15 +10,19 @@ from typing import TYPE_CHECKING, Literal
 from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.tables import Line, fit_line, format_cell, measure_line
 from pghalab.cluster.write_status import describe_writes
+from pghalab.course.asides import split_text
 from pghalab.course.goals import list_goals
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import EstimateStep, QuestionStep, WaitStep
 from pghalab.course.templating import find_placeholders
-from pghalab.presenter.playlist import has_result, is_typed, only_reports
+from pghalab.presenter.pages import is_typed, only_reports
+from pghalab.presenter.playlist import has_result
 from pghalab.presenter.shown_cluster import hide_bootstrap_alarms, hide_countdown
 from pghalab.presenter.time_slot import Omission, suggest_omissions
+from pghalab.presenter.waits import WaitStatus, find_wait
 from pghalab.session.events import SessionEvent
+from pghalab.text import format_count
 
 if TYPE_CHECKING:
     from pghalab.presenter.presentation import Presentation
@@ -152,6 +156,7 @@ class PresentationStatus:
     goals: tuple[GoalStatus, ...] = ()
     """Empty if the step's author wrote none."""
     slot: SlotStatus | None = None
+    wait: WaitStatus | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -265,7 +270,7 @@ def build_status(presentation: Presentation) -> PresentationStatus:
         headline=cluster_line(session),
         checks=checks,
         warnings=_list_warnings(presentation, next_step),
-        notes=state.text(step.notes),
+        notes=state.text(_join_notes(step)),
         commands=commands,
         question=_build_question(presentation),
         looking=page[0].id if page is not None else "",
@@ -279,7 +284,16 @@ def build_status(presentation: Presentation) -> PresentationStatus:
         page_address=state.page_address,
         goals=list_shown_goals(presentation, step),
         slot=_build_slot(presentation, elapsed + remaining),
+        wait=find_wait(presentation),
     )
+
+
+def _join_notes(step: Step) -> str:
+    """Return the notes of a step, and the paragraphs of its text that the projector does not show."""
+    text = split_text(step)
+    asides = text.asides if step.kind.acts else (*text.asides, *text.after.split("\n\n"))
+    paragraphs = [step.notes, *(f"Aside: {aside}" for aside in asides if aside.strip())]
+    return "\n\n".join(filter(None, paragraphs))
 
 
 def _build_slot(presentation: Presentation, needed_seconds: float) -> SlotStatus | None:
@@ -309,7 +323,7 @@ def list_shown_goals(presentation: Presentation, step: Step) -> tuple[GoalStatus
     session = presentation.session
     status = session.state.statuses[step.id]
     run = session.task_runner.runs.get(step.id)
-    if step is presentation.page and presentation.is_staging:
+    if presentation.history.page == (step, "ready") or (step is presentation.page and presentation.is_staging):
         status = StepStatus()
     elif step is presentation.step and presentation.phase in ("seen", "over"):
         status = StepStatus("done")
@@ -336,6 +350,19 @@ def describe_stage_work(presentation: Presentation) -> str:
             return f"◇ {title}: not done"
         case _:
             return f"◐ {title}…"
+
+
+def describe_vote(presentation: Presentation) -> str:
+    """Return where the audience can answer the open question, and how many have; empty if they cannot."""
+    step = presentation.step
+    address = presentation.session.state.page_address
+    if not address or presentation.phase != "say":
+        return ""
+    if isinstance(step.kind, QuestionStep):
+        return f"Vote at {address} · {format_count(sum(presentation.votes), 'vote')}"
+    if isinstance(step.kind, EstimateStep):
+        return f"Answer at {address} · {format_count(len(presentation.estimates.get(step.id, ())), 'estimate')}"
+    return ""
 
 
 def describe_repair(presentation: Presentation) -> str:
@@ -396,11 +423,13 @@ def _describe_next_action(presentation: Presentation) -> str:
     step = presentation.step
     if presentation.black or presentation.cluster:
         return "show the step again"
+    if presentation.own_shell:
+        return "nothing until you leave the shell"
     if presentation.history.back is not None:
         return "next page"
     match presentation.phase:
-        case "say" if presentation.player.preparing:
-            return "nothing until the step is checked"
+        case "say" | "typing" | "ready" if presentation.player.preparing and not presentation.player.is_typing:
+            return "nothing until the step is ready"
         case "say" if presentation.is_staging:
             return "run the stage work for the page on the screen"
         case "say":

@@ -11,10 +11,10 @@ from pghalab.course.command_lines import split_commands
 from pghalab.course.models import Step
 from pghalab.course.running.needed_commands import keep_needed_commands
 from pghalab.course.running.runner import Runner
-from pghalab.course.steps import ActionStep, CommandTarget, WaitStep, is_page
+from pghalab.course.steps import ActionStep, CommandTarget
 from pghalab.lab.types import ContainerState, LabError, User
-from pghalab.presenter.notices import Notices
-from pghalab.presenter.playlist import is_typed, only_reports
+from pghalab.lab.wait import Wait
+from pghalab.presenter.pages import is_typed, only_reports, runs_at_once
 from pghalab.presenter.status import CommandStatus, Phase
 from pghalab.presenter.typing_simulator import TypingSimulator, TypingSpeed, simulate_delays
 from pghalab.session.session import Session
@@ -97,10 +97,6 @@ class LostNodes:
         return {row.name for row in self._state.cluster.nodes.value or () if row.container in _DOWN}
 
 
-SLOW_SHELL_SECONDS = 10.0
-"""Seconds without a prompt after which the presenter is informed."""
-
-
 class EnteredCommand:
     """A command that the presentation has entered. The console decides whether it succeeded, as for every command."""
 
@@ -165,7 +161,6 @@ class StepPlayer:
         board: Board,
         on_phase: Callable[[Phase], object],
         on_stop: Callable[[str], object],
-        notices: Notices,
         clock: Callable[[], float],
         random: Random,
     ) -> None:
@@ -173,13 +168,15 @@ class StepPlayer:
         self._board = board
         self._on_phase = on_phase
         self._on_stop = on_stop
-        self._notices = notices
         self._clock = clock
         self._random = random
         self._background = Background(session.bus)
         self.commands: list[CommandStatus] = []
         """The commands entered so far."""
-        self._text = ""
+        self.wait = Wait("", clock)
+        """What the step is waiting for while it is prepared or running."""
+        self.text = ""
+        """The commands that the step needs now."""
         self._following: list[str] = []
         """The step's commands after the typed one."""
         self._has_unsent_text = False
@@ -219,6 +216,7 @@ class StepPlayer:
             except LabError as error:
                 self._on_stop(str(error))
 
+        self.wait = Wait("Checking the cluster", self._clock)
         self._task = self._background.spawn(guarded(), "a presented step")
 
     async def _prepare(self, step: Step, typing_speed: TypingSpeed, again: bool, printed: bool) -> None:
@@ -233,31 +231,24 @@ class StepPlayer:
         target = await self._fetch_needed_target(runner, step)
         if refusal := await runner.find_refusal(step.id):
             raise LabError(refusal)
-        self._text = _typed(step, target.command)
-        if is_typed(step) and not self._text:
+        self._following = []
+        self.text = _typed(step, target.command)
+        if is_typed(step) and not self.text:
             # No command is needed, but the checks may still have to wait for the effect of an earlier one.
             await self._enter(step)
         elif is_typed(step):
-            is_opening = True
-            message = f"Still waiting for a prompt on {target.node}."
-            slow = asyncio.get_running_loop().call_later(
-                SLOW_SHELL_SECONDS, self._notices.add, message, lambda: is_opening
-            )
-            try:
-                await self._board.open_shell(target.node, target.user)
-            finally:
-                is_opening = False
-                slow.cancel()
+            self.wait.title = f"Waiting for a prompt on {target.node}"
+            await self._board.open_shell(target.node, target.user)
             # The shell of a recording plays only a step's whole command, as it was recorded.
             is_recorded = bool(self._session.state.recorded)
             is_whole = is_recorded or self._board.untracked_reason
-            commands = [self._text] if is_whole else split_commands(self._text)
+            commands = [self.text] if is_whole else split_commands(self.text)
             first, *self._following = commands
             if not is_recorded:
                 first = self._board.fit_command(first)
             self._typing = TypingSimulator(first, simulate_delays(first, typing_speed.jitter, self._random))
             self._on_phase("typing")
-        elif isinstance(step.kind, WaitStep) or not is_page(step) or only_reports(step):
+        elif runs_at_once(step):
             await self._enter(step)
         else:
             self._on_phase("ready")
@@ -291,11 +282,11 @@ class StepPlayer:
         if refusal := await runner.find_refusal(step.id):
             raise LabError(refusal)
         target = await self._fetch_needed_target(runner, step)
-        if _typed(step, target.command) != self._text:
+        if _typed(step, target.command) != self.text:
             raise LabError(
                 "The cluster has changed since the command was typed.", todo="Press `a` to run the step again."
             )
-        if is_typed(step) and self._text:
+        if is_typed(step) and self.text:
             if problem := self._board.problem:
                 raise LabError(problem)
             runner.repeat(step.id)
@@ -306,7 +297,8 @@ class StepPlayer:
         elif not session.task_runner.run_step(step.id, again=True):
             raise LabError(session.task_runner.refusal())
         description = step.kind.card.text if step.kind.card is not None else ""
-        self.commands.append(CommandStatus(step.id, target.who if target.command else "", self._text or description))
+        self.commands.append(CommandStatus(step.id, target.who if target.command else "", self.text or description))
+        self.wait.title = "Running the command" if self._entered is not None else "Running the step"
         self._on_phase("running")
 
     # Running
@@ -315,6 +307,11 @@ class StepPlayer:
     def is_typing(self) -> bool:
         """Characters remain to be typed."""
         return self._typing is not None
+
+    @property
+    def has_following(self) -> bool:
+        """The step has more commands than the typed one."""
+        return bool(self._following)
 
     @property
     def seconds_left(self) -> float | None:

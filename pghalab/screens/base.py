@@ -24,6 +24,7 @@ from pghalab.session.events import (
     SessionEvent,
     TaskStarted,
 )
+from pghalab.text import truncate
 from pghalab.theme import WARN
 from pghalab.widgets.banner import RecordedMark
 from pghalab.widgets.keys import format_keys, sort_bindings
@@ -180,6 +181,7 @@ class ConsoleScreen(Screen[None]):
         if task_runner.busy and not task_runner.stopping and not self.shows_running_command:
             self.notify(f"Stopping {task_runner.running}.", markup=False)
         task_runner.stop()
+        self.console.session.auto_snapshots.stop()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Enable Stop only while a command is running."""
@@ -193,7 +195,9 @@ def describe_activity(screen: ConsoleScreen, task_runner: TaskRunner) -> str:
         return text
     bound = (active.binding for active in screen.active_bindings.values())
     stops = next((format_key(binding.key) for binding in bound if binding.action == "stop"), "")
-    return f"{text} · {stops} stops it" if stops else text
+    hint = f" · {stops} stops it" if stops else ""
+    # The line has a column of padding on both sides.
+    return truncate(text, max(1, screen.app.size.width - len(hint) - 2)) + hint
 
 
 class ActivityLine(Static):

@@ -80,7 +80,7 @@ class LabMenuScreen(ConsoleScreen):
         self.query_one(Headline).show(self.build_headline())
         self.query_one("#status", StableStatic).set_text(self._status())
         running = session.task_runner.busy and session.task_runner.active is None
-        self.query_one(TaskProgressBar).show(session.task_runner.lab_progress if running else None)
+        self.query_one(TaskProgressBar).show(session.task_runner.lab_wait.progress if running else None)
         if session.task_runner.lab_output.pieces != self._shown:
             self._shown = session.task_runner.lab_output.pieces
             self.query_one(OutputView).show(session.task_runner.lab_output.lines)

@@ -26,6 +26,7 @@ from pghalab.lab.deploy.recorded_settings import SUBNET
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
 from pghalab.lab.types import LabError, Report, report_nothing
+from pghalab.lab.wait import Wait
 from pghalab.session.backend import Backend, SessionLab
 from pghalab.session.events import LabCommandFinished, SessionEvent
 from pghalab.session.live_run import LiveRun
@@ -295,6 +296,8 @@ class AutoSnapshots:
         self._saved_lessons: set[str] = set()
         self._task: asyncio.Task[None] | None = None
         """A snapshot that is being saved in the background."""
+        self.saving: Wait | None = None
+        """The wait for that snapshot."""
         state.bus.listen(self._on_event)
 
     def _on_event(self, event: SessionEvent) -> None:
@@ -340,17 +343,33 @@ class AutoSnapshots:
     def shell_entered(self, step_id: str) -> None:
         """Save a snapshot when the user enters a shell, because the lesson may begin there."""
         state = self._state
-        if state.backend is not None and not state.read_only and (lesson := self._lesson_to_save(step_id)):
-            self._task = self._background.spawn(
-                self._create(state.backend.lab, lesson, announce=True), "saving a snapshot"
-            )
+        if state.backend is None or state.read_only or self.saving is not None:
+            return
+        if lesson := self._lesson_to_save(step_id):
+            self.saving = Wait("Saving a snapshot")
+            creation = self._create(state.backend.lab, lesson, self.saving.report)
+            self._task = self._background.spawn(creation, "saving a snapshot")
+            self._task.add_done_callback(partial(self._end_saving, lesson))
+
+    def _end_saving(self, lesson: str, task: asyncio.Task[None]) -> None:
+        self.saving = None
+        if task.cancelled():
+            # The user does not want to wait for it, so the next step must not begin it again.
+            self._saved_lessons.add(lesson)
+
+    def stop(self) -> None:
+        """Do without the snapshot that is being saved in the background."""
+        # Cancel only once: a second cancellation would interrupt the cleanup.
+        if self._task is not None and self.saving is not None and not self._task.cancelling():
+            self.saving.title = "Stopping the snapshot"
+            self._task.cancel()
 
     async def wait(self) -> None:
         """Wait until no snapshot is being saved."""
         if self._task is not None and not self._task.done():
             await asyncio.wait([self._task])
 
-    async def _create(self, lab: SessionLab, lesson: str, *, announce: bool = False) -> None:
+    async def _create(self, lab: SessionLab, lesson: str, report: Report = report_nothing) -> None:
         state = self._state
         if refusal := self.refusal():
             state.bus.notice(f"No snapshot was saved before this lesson: {refusal}", "warning")
@@ -366,9 +385,7 @@ class AutoSnapshots:
             if any(snapshot.origin and snapshot.before == lesson for snapshot in await lab.snapshots()):
                 # The lab of a class was moved to this lesson, and still has the snapshot.
                 return
-            if announce:
-                state.bus.notice("Saving a snapshot before this lesson. The nodes pause for a moment.")
-            await lab.snapshot(place=self.position(lesson))
+            await lab.snapshot(report=report, place=self.position(lesson))
         except asyncio.CancelledError:
             self._saved_lessons.discard(lesson)
             raise

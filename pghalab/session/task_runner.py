@@ -15,7 +15,8 @@ from pghalab.course.journal.journal import VerbRan
 from pghalab.course.output_diff.compare import compare_step
 from pghalab.course.run import Run
 from pghalab.lab.host.files import disk_full_error
-from pghalab.lab.types import CommandResult, LabError, ProgressText, Report
+from pghalab.lab.types import CommandResult, LabError, Report
+from pghalab.lab.wait import Wait
 from pghalab.session.backend import Backend
 from pghalab.session.cluster_watcher import ClusterWatcher
 from pghalab.session.events import (
@@ -152,12 +153,11 @@ class TaskRunner:
         self.lab_command = ""
         """The title of the current or last lab command."""
         self.lab_output = OutputBuffer()
-        self.lab_progress: ProgressText | None = None
-        """The lab command's progress, if it reports any."""
+        self.lab_wait = Wait("")
+        """The time and the progress of the current or last lab command."""
         self.lab_result: CommandResult | None = None
         self.stopping = False
         """The task is being cancelled and reverts its unfinished changes."""
-        self._lab_started = 0.0
         self._task: asyncio.Task[None] | None = None
         self._confirmation: asyncio.Future[bool] | None = None
 
@@ -264,10 +264,11 @@ class TaskRunner:
             return ""
         if self.stopping:
             return f"■ {name} · stopping…"
-        if self._state.backend is not None and self._state.backend.lab.speed.was_slow:
-            name = f"{name} · slow machine"
+        is_slow = self._state.backend is not None and self._state.backend.lab.speed.was_slow
         if self.active is None:
-            return f"◐ {name} · {self.lab_seconds:.0f} s{format_progress(self.lab_progress)}"
+            return self.lab_wait.describe("slow machine" if is_slow else "")
+        if is_slow:
+            name = f"{name} · slow machine"
         preparation = f"{self.active.preparation} · " if self.active.preparation else ""
         return f"◐ {name} · {preparation}{self.active.elapsed:.0f} s{format_progress(self.active.progress)}"
 
@@ -338,16 +339,10 @@ class TaskRunner:
         self.lab_command = title
         self.lab_output = OutputBuffer()
         self.lab_result = None
-        self.lab_progress = None
-        self._lab_started = time.monotonic()
+        self.lab_wait = Wait(title)
         self._task = asyncio.create_task(self._run_lab_command(backend, command), name=f"lab {title}")
         self._state.bus.publish(TaskStarted())
         return True
-
-    @property
-    def lab_seconds(self) -> float:
-        """Seconds since the lab command started."""
-        return time.monotonic() - self._lab_started
 
     def lab_outcome(self) -> tuple[str, bool]:
         """Return the result of the last lab command as text, and whether it failed."""
@@ -364,19 +359,18 @@ class TaskRunner:
 
         def report(text: str) -> None:
             self.lab_output.feed(text)
-            if isinstance(text, ProgressText):
-                self.lab_progress = text
+            self.lab_wait.report(text)
             updates.soon()
 
         try:
             await command(backend, report)
-            result = CommandResult("exited", 0, self.lab_seconds)
+            result = CommandResult("exited", 0, self.lab_wait.seconds)
         except asyncio.CancelledError:
-            result = CommandResult("stopped", None, self.lab_seconds)
+            result = CommandResult("stopped", None, self.lab_wait.seconds)
         except Exception as error:
             if not (isinstance(error, LabError) and error.kind == "reported"):
                 self.lab_output.feed(f"\n{_describe_error(error, f'lab {self.lab_command}')}\n")
-            result = CommandResult("exited", 1, self.lab_seconds)
+            result = CommandResult("exited", 1, self.lab_wait.seconds)
         updates.close()
         self.lab_output.close()
         self.lab_result = result

@@ -14,8 +14,9 @@ from pathlib import Path
 import pytest
 from textual.app import App, ComposeResult
 from textual.containers import Vertical
-from textual.widgets import Static
+from textual.widgets import OptionList, Static
 
+from pghalab.app import PghalabApp
 from pghalab.course.journal.journal import Versions
 from pghalab.course.recording import RecordingHeader, to_played, write_recording
 from pghalab.course.run import Run
@@ -41,7 +42,7 @@ from tests.fake_lab.staged_lesson import play_on
 from tests.shipped import shipped_course
 from tests.substitution import substitute
 from tests.ui import views
-from tests.ui.console import Console, at_step, opened, until
+from tests.ui.console import Console, at_step, opened, painted, until
 from tests.ui.test_home import CONFIGURED
 
 START = "nohup etcd --config-file /pgha/config/etcd.yaml > /var/log/etcd/etcd-standalone.log 2>&1 &"
@@ -95,7 +96,9 @@ class PresentationTester:
         await self.wait_for("say")
         while self.show.step.id != step:
             await self.press("S")
-        await self.wait_for_text(self.show.session.state.text(self.show.step.title))
+        state = self.show.session.state
+        is_first = self.show.playlist.begins_lesson(self.show.step) and self.screen.lesson.intro
+        await self.wait_for_text(state.text(self.screen.lesson.intro[:20] if is_first else self.show.step.title))
 
     async def type_command(self, step="second-start"):
         """Wait until the command of a step is typed at the prompt."""
@@ -141,11 +144,11 @@ async def test_keys_of_a_remote_are_enough(console):
         assert tester.text.splitlines()[-1].startswith(" First things · 1/3")
         assert "First things · 1 of 2" in tester.text and "1  First things" not in tester.text
         await tester.type_command()
-        await tester.wait_for_text(START[:46])
+        await tester.wait_for_text("etcd runs as a background process", START[:46])
         await tester.press("b")
         assert tester.show.black and not tester.text.strip()
         await tester.press("b", "pageup")
-        await tester.wait_for_text("etcd runs as a background process")
+        await tester.wait_for_text("Five members of etcd are started.")
         await tester.press("escape")
         await tester.wait_for_text(START[:46])
         await tester.press("pagedown")
@@ -157,7 +160,6 @@ async def test_keys_of_a_remote_are_enough(console):
         await tester.press("f5", "escape", "f5")
         await tester.until(lambda: console.app.screen is tester.screen)
         assert tester.show.phase == "seen"
-        await tester.press("pagedown")
         await tester.wait_for_text("The process goes on after the command has ended.")
         # One key never ends the presentation.
         for keys in (["pagedown"], ["pageup", "pagedown"], ["escape"]):
@@ -166,7 +168,7 @@ async def test_keys_of_a_remote_are_enough(console):
             await tester.press(*keys)
             await tester.until(lambda: console.app.screen is tester.screen)
         await tester.press("pagedown")
-        await tester.wait_for("say", "second-edit")
+        await tester.wait_for("ready", "second-edit")
         # Going back shows the output again, and undoes nothing.
         await tester.press("pageup")
         await tester.wait_for_text("postgres@pgha1 $", "started", "1 of 1 pass", "◂")
@@ -218,13 +220,12 @@ async def test_refused_command_is_not_shown(console, monkeypatch):
 
 async def test_shell_is_awaited_while_its_node_is_connected(console, monkeypatch):
     monkeypatch.setattr(ShellPane, "PROMPT_LIMIT", 0.01)
-    monkeypatch.setattr(step_player, "SLOW_SHELL_SECONDS", 0.05)
     node = console.lab.nodes["pgha1"]
     node.opens = FakeTerminal
     async with presentation(console) as tester:
         await tester.skip_to("second-start")
         await tester.press("space")
-        await tester.until(lambda: "Still waiting for a prompt on pgha1." in tester.show.warnings)
+        await tester.wait_for_text("◐ Waiting for a prompt on pgha1 · ")
         assert tester.show.phase == "typing"
         node.shells[-1].end(0)
         await tester.wait_for("stopped")
@@ -242,6 +243,7 @@ async def test_presenter_types_in_a_shell_of_their_own(console):
         await tester.press("l", "s", "b", "space", "pagedown")
         await tester.until(lambda: tester.shell.typed.startswith(b"lsb "))
         assert tester.show.own_shell and not tester.show.black and tester.show.phase == "typing"
+        assert "] leaves the shell" in tester.text.splitlines()[-1]
         await tester.press("ctrl+right_square_bracket")
         await tester.until(lambda: not tester.show.own_shell and console.app.focused is None)
         await tester.press("right")
@@ -313,14 +315,13 @@ async def test_named_pane_is_shown_with_its_step(console, size, beside):
         assert shells.width >= 80 and shells.height >= 3, "room for the command"
         await tester.press("right")
         await tester.wait_for("seen")
-        await tester.press("right")
         await tester.wait_for_text("The process goes on after the command has ended.", "[5] etcd")
         # The keys for panes still fill the screen.
         await tester.press("6")
         await tester.wait_for_text("[6] Patroni")
         assert "[5] etcd" not in tester.text and "The process goes on" not in tester.text
         await tester.press("6", "right")
-        await tester.wait_for("say", "second-edit")
+        await tester.wait_for("ready", "second-edit")
         await tester.wait_for_text("Change the configuration")
         assert "[5] etcd" not in tester.text
 
@@ -367,7 +368,7 @@ def shop(folder, tmp_path, monkeypatch):
     monkeypatch.setenv(DISABLE_VARIABLE, "1")
     failure = {
         "## Kill it\n": "## Kill it\n\nWatch the map.\n",
-        "command: start haproxy": "command: start haproxy\nwatch: map",
+        "command: start haproxy\nsilent: true": "command: start haproxy\nwatch: map",
         "name: haproxy}": "name: haproxy}\n    goal: Another server leads",
     }
     made = Console(folder, lessons=write_shop(tmp_path / "shop", substitute(SHOP, failure)))
@@ -400,16 +401,13 @@ async def test_audience_reads_why_the_cluster_is_repaired(console, monkeypatch):
         await tester.wait_for_text("What is read")
 
 
-@pytest.mark.parametrize(("size", "box"), [((80, 24), 24), ((120, 34), 32)])
+@pytest.mark.parametrize(("size", "box"), [((80, 24), 23), ((120, 34), 32)])
 async def test_failure_has_a_large_map_with_its_command_and_goal(shop, size, box):
     async with presentation(shop, size) as tester:
         await tester.wait_for("say")
         await tester.press("right")
-        await tester.wait_for("say", "kill")
-        await tester.wait_for_text("Kill it", "│ pgha1 ")
-        await tester.press("right")
-        await tester.wait_for("ready")
-        await tester.wait_for_text("start haproxy", "○ Another server leads")
+        await tester.wait_for("ready", "kill")
+        await tester.wait_for_text("Kill it", "Watch the map.", "│ pgha1 ", "start haproxy", "○ Another server leads")
         await tester.press("right")
         await tester.wait_for("seen")
         line = tester.screen.query_one("#cluster")
@@ -517,6 +515,67 @@ async def test_presentation_follows_the_size(console):
         await tester.wait_for_text(START[:46])
         await tester.press("right")
         await tester.wait_for("seen")
+
+
+async def test_list_of_lessons_opens_on_the_current_one(console):
+    async with presentation(console) as tester:
+        await tester.skip_to("second-edit")
+        await tester.press("j")
+        await tester.until(lambda: isinstance(console.app.screen, Choose))
+        choices = console.app.screen.query_one(OptionList)
+        selected = [choices.highlighted]
+        for key in ("pageup", "2", "9", "1"):
+            await tester.press(key)
+            selected.append(choices.highlighted)
+        assert selected == [1, 0, 1, 1, 0]
+
+
+async def test_open_vote_shows_its_address_and_the_number_of_votes(console):
+    async with presentation(console, (80, 24)) as tester:
+        tester.show.session.state.page_address = "http://127.0.0.1:8400/abcdefgh"
+        await tester.skip_to("first-question")
+        tester.show.session.bus.publish(VotesCounted("first-question", (1, 3, 0)))
+        await tester.wait_for_text("Vote at http://127.0.0.1:8400/abcdefgh · 4 votes")
+        await tester.press("pagedown")
+        await tester.wait_for_text("✓ b  five")
+        assert "Vote at" not in tester.text
+
+
+async def test_preparation_shows_its_last_line_until_it_is_stopped(console, monkeypatch):
+    async def hang(runner, place, report, **_):
+        report("Waiting for the cluster: it has no leader\n")
+        await asyncio.Event().wait()
+
+    monkeypatch.setattr(lab_preparation, "prepare_lab", hang)
+    async with presentation(console, (80, 24)) as tester:
+        await tester.until(lambda: re.search(r"· [1-9]\d* s · Waiting for the cluster: it has no leader", tester.text))
+        await tester.press("S")
+        await tester.wait_for_text("The cluster is not ready yet.")
+        assert "Preparing" not in tester.text and "Press L" not in " ".join(tester.show.warnings)
+
+
+async def test_first_command_shows_the_snapshot_that_it_waits_for(console, monkeypatch):
+    async def hang(**_):
+        await asyncio.Event().wait()
+
+    monkeypatch.delenv(DISABLE_VARIABLE)
+    monkeypatch.setattr(console.lab, "snapshot", hang)
+    async with presentation(console, (80, 24)) as tester:
+        await tester.skip_to("second-start")
+        await tester.press("pagedown")
+        await tester.wait_for_text("◐ Saving a snapshot · ", "etcd runs as a background process")
+        await tester.press("S")
+        await tester.wait_for("ready", "second-start")
+
+
+async def test_console_of_a_presentation_never_shows_the_home_screen(console):
+    async def hang(*_):
+        await asyncio.Event().wait()
+
+    app = PghalabApp(connect=hang, presents=True)
+    async with app.run_test() as pilot:
+        await until(pilot, lambda: app.state.is_course_loaded)
+        assert re.fullmatch(r"◐ Opening the presentation · \d+ s · Escape leaves", painted(pilot).strip())
 
 
 BUILD = shipped_course().step("image-build")

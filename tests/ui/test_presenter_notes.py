@@ -13,9 +13,11 @@ from pghalab.lab.host.paths import user_settings_file
 from pghalab.presenter.notes_server import ORDERS, NotesUpdate
 from pghalab.presenter.screens import notes
 from pghalab.presenter.screens.notes import NO_PRESENTATION, NotesApp
-from pghalab.presenter.status import CheckStatus, CommandStatus, PresentationStatus, QuestionStatus
+from pghalab.presenter.status import CheckStatus, CommandStatus, PresentationStatus, QuestionStatus, SlotStatus
+from pghalab.presenter.time_slot import Omission
+from pghalab.presenter.waits import WaitStatus
 from tests.notes_host import notes_host
-from tests.ui.console import until
+from tests.ui.console import painted, until
 
 NOTES = (
     "Say: one Patroni is started.\n\nAsked: Why two log files? Patroni writes `patroni.log` itself.\n\n"
@@ -76,7 +78,7 @@ async def test_notes_show_the_step_and_control_the_presentation(folder):
         await until(pilot, lambda: "Say: one Patroni" in shown(app))
         for words in (
             "The first leader · step 2 of 9 · Start Patroni on pgha1",
-            "ready: Enter comes next",
+            "the command has not run yet",
             "1:02:05",
             "1:00:00 of 2:00:00 left in the plan",
             "1:05 behind the plan",
@@ -206,11 +208,35 @@ def test_time_is_compared_with_the_plan(elapsed, words):
     assert notes.render_times(status)[1].plain == words
 
 
+@pytest.mark.parametrize(
+    ("seconds", "lines"),
+    [
+        (7500, ["1:02:55 of your 2:05:00 left", "The rest is planned for 1:00:00, and fits"]),
+        (7200, ["57:55 of your 2:00:00 left", "The rest is planned for 1:00:00: 2:05 too long"]),
+        (3600, ["2:05 over your 1:00:00", "The rest is planned for 1:00:00: 1:02:05 too long"]),
+    ],
+)
+def test_time_is_compared_with_the_slot(seconds, lines):
+    status = replace(STATUS, slot=SlotStatus(seconds, seconds - 3725 - 3600, ()))
+    assert [line.plain for line in notes.render_times(status)[:2]] == lines
+
+
+async def test_small_terminal_shows_the_wait_its_key_and_the_lesson_to_leave_out(folder):
+    wait = WaitStatus("◐ Prepare the lab · 41 s · 3 of 9: Start Patroni", "stops it")
+    slot = SlotStatus(7200, -125, (Omission(12, "Logins", 540),))
+    async with notes_host(folder) as host, reading(folder) as (_, pilot):
+        host.shows(replace(STATUS, wait=wait, slot=slot, page_address="http://127.0.0.1:8400/abcdefgh"))
+        texts = (wait.text, "S stops it", "To save 9:00, you could leave out 12 “Logins”.", "Say: one")
+        await until(pilot, lambda: all(text in painted(pilot) for text in texts))
+        host.shows(replace(STATUS, own_shell=True, slot=replace(slot, spare_seconds=-600)))
+        await until(pilot, lambda: "there leaves it" in painted(pilot) and "which is not enough" in painted(pilot))
+
+
 def test_unusual_states_are_beside_the_clock():
     odd = replace(STATUS, phase="stopped", looking="x", paused=True, black=True, own_shell=True, auto=True, speed=1.25)
     said = "  ".join(one.plain for one in notes.render_signs(odd))
     assert said == ("STOPPED  ◂ showing an earlier step  ‖ paused  ■ black screen  your own shell  ▸ automatic  1.2×")
-    assert [one.plain for one in notes.render_signs(STATUS)] == ["ready: Enter comes next"]
+    assert [one.plain for one in notes.render_signs(STATUS)] == ["the command has not run yet"]
 
 
 def test_failed_checks_come_first():

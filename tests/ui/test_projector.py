@@ -14,6 +14,7 @@ from tests.fake_lab.board import BashTerminal
 from tests.fake_lab.shop_lesson import write_shop
 from tests.map_states import load_state
 from tests.shipped import shipped_course
+from tests.substitution import substitute
 from tests.ui.console import Console
 from tests.ui.test_presentation import presentation
 
@@ -161,6 +162,11 @@ def crash(folder, tmp_path, monkeypatch):
     return console
 
 
+def change_lesson(tmp_path, changes):
+    (path,) = (tmp_path / "crash").glob("*.md")
+    path.write_text(substitute(LESSON, changes), encoding="utf-8")
+
+
 async def kill_leader(tester):
     await tester.type_command("kill")
     await tester.press("pagedown")
@@ -175,7 +181,6 @@ async def test_map_has_its_boxes_while_the_cluster_changes(crash, size):
         await tester.wait_for_text("killall patroni", "The old leader is dead", "The shop is selling", "expires in")
         assert tester.text.count("╭") == 3
         assert tester.text.count("expires") == 1
-        assert tester.screen.shells.size.height == 2, "the command and the next prompt"
         has_tables = size[1] >= 40
         assert ("[6] Patroni" in tester.text) is has_tables
         assert ("pgha5:2379" in tester.text) is has_tables
@@ -208,12 +213,48 @@ async def test_one_key_shows_the_figures_with_the_guesses(crash, size):
         await tester.press("pagedown")
         await tester.wait_for_text(*draw_number("27.2", 2), *draw_number("794", 2), "longest gap     27.2 s")
         await tester.wait_for_text("no server accept writes?", "5 s   27.2 s   60 s", "✓   2 × Half a minute.")
-        await tester.press("pagedown")
-        await tester.wait_for_text("The longest gap is the outage.")
-        await tester.press("pageup")
-        await tester.wait_for_text(*draw_number("27.2", 2))
+        await tester.wait_for_text("That is the lease.")
         await tester.press("pageup")
         await tester.wait_for_text("killall patroni", "◂")
+
+
+async def test_going_back_shows_each_page_again(crash, tmp_path):
+    paragraphs = "\n\n".join(f"Paragraph {number}." for number in range(20))
+    change_lesson(tmp_path, {"The longest gap is the outage.": paragraphs})
+    pages = [
+        ("Watch the map.", "killall patroni", "○ The old leader is dead"),
+        ("killall patroni", "✓ The old leader is dead"),
+        draw_number("27.2", 2),
+        ("Paragraph 0.",),
+        ("Paragraph 19.",),
+        ("○ The leader is cut off",),
+    ]
+    async with presentation(crash, (100, 28)) as tester:
+        await tester.type_command("kill")
+        for key, way in (("pagedown", pages), ("pageup", pages[::-1]), ("pagedown", pages)):
+            for page in way[1:]:
+                await tester.press(key)
+                await tester.wait_for_text(*page)
+                await tester.until(lambda: tester.show.phase in ("ready", "seen"))
+        assert tester.show.history.page is None and "pull" not in crash.ran
+
+
+async def test_wide_table_is_cut_while_its_command_runs_and_afterwards(crash, tmp_path, monkeypatch):
+    table = f"+------+{'-' * 90}+\n| head |{'index 13':>80}          |\n"
+    expected = "command: killall patroni\nexpect: |\n  +---+---+"
+    change_lesson(tmp_path, {"command: killall patroni\nsilent: true": expected})
+    monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda _: table))
+    monkeypatch.setattr(BashTerminal, "slow", True)
+    async with presentation(crash, (80, 40)) as tester:
+        await tester.type_command("kill")
+        await tester.press("pagedown")
+        await tester.wait_for_text("| head |", "◐ Running the command · ")
+        assert "index 13" not in tester.text
+        tester.shell.finish()
+        await tester.wait_for_text("for “The old leader is dead”")
+        crash.lab.nodes["pgha1"].processes["haproxy"] = "postgres"
+        await tester.wait_for_text("postgres@pgha1 $ killall", "| head |")
+        assert "index 13" not in tester.text
 
 
 async def test_missing_figure_is_not_invented(crash):
@@ -230,7 +271,7 @@ async def test_disruption_without_a_text_is_announced_before_it_runs(crash):
         await kill_leader(tester)
         await tester.press("pagedown")
         await tester.wait_for("seen", "measure")
-        await tester.press("pagedown", "pagedown")
+        await tester.press("pagedown")
         await tester.wait_for("ready", "cable")
         await tester.wait_for_text("Pull the cable", "○ The leader is cut off", "╭")
         assert "pull" not in crash.ran
@@ -278,4 +319,4 @@ def test_no_built_in_page_has_only_a_title():
             assert has_text, step.id
         elif step.kind.acts and not step.kind.exercise:
             assert playlist.has_text_page(step) == has_text, step.id
-            assert has_text or step.has_goals or not step.kind.stage_work, step.id
+            assert has_text or step.prose or step.has_goals or not step.kind.stage_work, step.id

@@ -8,11 +8,13 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import TextIO
 
+from pghalab.lab.wait import Wait
 from pghalab.out import ProgressBar
 from pghalab.text import one_line
 
-MAX_SILENCE_SECONDS = 4.0
-"""Seconds after which a command prints what it is doing."""
+REPEAT_SECONDS = 4.0
+"""Seconds after which a command without a terminal prints again what it is waiting for."""
+UPDATE_SECONDS = 0.25
 
 
 class ActivityBar(ProgressBar):
@@ -20,12 +22,13 @@ class ActivityBar(ProgressBar):
 
     def __init__(self, total: int | None = None, to: TextIO | None = None, activity: str = "") -> None:
         super().__init__(total, to)
-        self._activity = activity
+        self.wait = Wait(activity)
         self._printed_at = time.monotonic()
 
     def describe_activity(self) -> str:
         """Return what the command is doing now."""
-        return self._activity
+        progress = self.wait.progress
+        return self.wait.title if progress is None else progress.words
 
     def note_output(self) -> None:
         """Count the silence from now, because something was printed."""
@@ -38,21 +41,26 @@ class ActivityBar(ProgressBar):
 
     @asynccontextmanager
     async def show_activity(self) -> AsyncIterator[None]:
-        """Show what is being waited for: beside the bar, or without a terminal in a line after each silence."""
-
-        async def show() -> None:
-            began = time.monotonic()
-            self._update(visible=True)
-            while True:
-                activity = self.describe_activity()
-                self.set_text(activity)
-                if self._bar is None and time.monotonic() - self._printed_at >= MAX_SILENCE_SECONDS:
-                    self.print_line(f"    {time.monotonic() - began:.0f} s: {one_line(activity)}")
-                await asyncio.sleep(MAX_SILENCE_SECONDS / 8)
-
-        task = asyncio.create_task(show(), name="the activity")
+        """Show the current activity with its own time: beside the bar, or without a terminal in lines."""
+        task = asyncio.create_task(self._follow_activity(), name="the activity")
         try:
             yield
         finally:
             task.cancel()
             await asyncio.wait([task])
+
+    async def _follow_activity(self) -> None:
+        self._update(visible=True)
+        current = Wait(self.describe_activity())
+        is_printed = False
+        while True:
+            if (activity := self.describe_activity()) != current.title:
+                current = Wait(activity)
+                is_printed = False
+            line = f"{current.seconds:.0f} s: {one_line(activity)}"
+            self.set_text(line if current.is_long else activity)
+            is_due = not is_printed or time.monotonic() - self._printed_at >= REPEAT_SECONDS
+            if self._bar is None and current.is_long and is_due:
+                self.print_line(f"    {line}")
+                is_printed = True
+            await asyncio.sleep(UPDATE_SECONDS)

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
-from contextlib import aclosing
+from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import aclosing, contextmanager
 from dataclasses import dataclass
 from textwrap import indent
 from typing import TextIO
@@ -32,7 +32,8 @@ from pghalab.course.running.failure_causes import find_causes, find_causes_while
 from pghalab.course.running.preparation import Preparation, needs_lab
 from pghalab.course.running.restart import restart_cluster
 from pghalab.course.running.runner import Runner
-from pghalab.lab.types import ProgressText
+from pghalab.lab.types import ProgressText, Report, report_nothing
+from pghalab.lab.wait import Wait
 from pghalab.out import say_error, say_json
 from pghalab.text import HeadTailBuffer, clean, one_line
 
@@ -89,6 +90,11 @@ class Reporter:
     def print_line(self, line: str) -> None:
         """Handle a message that belongs to no step, such as which service was started."""
 
+    @contextmanager
+    def follow(self, title: str) -> Iterator[Report]:
+        """Yield the function that takes the output of a task that is not a step, such as a snapshot."""
+        yield report_nothing
+
     def show_cause(self, cause: Diagnosis | None) -> None:
         """Print why the lab is not ready, and how to fix that. None means that the cause has ended."""
         if cause is not None:
@@ -123,7 +129,7 @@ class TextReporter(ActivityBar, Reporter):
     def __init__(
         self, total: int, out: TextIO | None = None, counts: Callable[[Step], bool] = lambda step: True
     ) -> None:
-        super().__init__(total, out)
+        super().__init__(total, out, "Waiting for the lab")
         self._counts = counts
         self._numbers: dict[str, int] = {}
         self._titles: dict[str, str] = {}
@@ -143,7 +149,17 @@ class TextReporter(ActivityBar, Reporter):
         """Return why the lab is not ready if that is known, else the titles of the running steps."""
         if self._cause is not None:
             return self._cause.problem
-        return ", ".join(self._titles.values()) or "Waiting for the lab"
+        return ", ".join(self._titles.values()) or super().describe_activity()
+
+    @contextmanager
+    def follow(self, title: str) -> Iterator[Report]:
+        """Show a task as the activity."""
+        before = self.wait
+        self.wait = Wait(title)
+        try:
+            yield self.wait.report
+        finally:
+            self.wait = before
 
     def show_cause(self, cause: Diagnosis | None) -> None:
         """Print the cause, and keep it beside the bar."""

@@ -12,7 +12,7 @@ from pghalab.course.goals import list_goals, list_other_failures
 from pghalab.course.models import Step
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.course.steps.types import Unit
-from pghalab.presenter.playlist import list_texts
+from pghalab.presenter.playlist import Playlist
 from pghalab.text import clean
 
 if TYPE_CHECKING:
@@ -122,7 +122,9 @@ def build_entry(
     course = state.course
     lesson = course.lesson_of(step.id)
     card = step.kind.card
-    text = "\n\n".join(map(state.text, list_texts(lesson, step)))
+    # A viewer can scroll, so the side remarks stay.
+    intro = lesson.intro if Playlist(state.course, (lesson,)).begins_lesson(step) else ""
+    text = "\n\n".join(state.text(part) for part in (intro, step.prose) if part.strip())
     output = ""
     status = ""
     step_status = state.statuses[step.id]

@@ -13,6 +13,7 @@ from pghalab.course.models import Step
 from pghalab.presenter.presentation import Presentation
 from pghalab.presenter.status import cannot_write, fit_bottom_line
 from pghalab.theme import ACCENT, line_content
+from pghalab.widgets.keys import format_keys
 from pghalab.widgets.text import plain
 
 
@@ -30,6 +31,8 @@ class BottomLine(Horizontal):
         state = presentation.session.state
         stopped = presentation.phase == "stopped"
         signs = " ".join([*keys, _render_signs(presentation)])
+        if presentation.own_shell:
+            signs = f"{signs} {format_keys(self, '{shell.leave} leaves the shell')}".strip()
         lesson = presentation.playlist.course.lesson_of(step.id)
         # Each of the three parts has a column of padding on both sides.
         width = self.screen.size.width - len(signs) - 6

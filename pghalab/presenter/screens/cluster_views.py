@@ -11,8 +11,8 @@ from textual.containers import Vertical
 
 from pghalab.cluster.map.machines import list_rows
 from pghalab.cluster.models import ClusterState
+from pghalab.presenter.pages import MAP
 from pghalab.presenter.screens.map_layout import (
-    MAP,
     STRIP_ROWS,
     RowPlan,
     StepRows,

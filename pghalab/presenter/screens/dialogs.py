@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import ClassVar
 
+from textual import events
 from textual.app import ComposeResult
 from textual.binding import BindingType
 from textual.containers import Vertical
 from textual.screen import ModalScreen
-from textual.widgets import Button, Static
+from textual.widgets import Button, OptionList, Static
 
-from pghalab.screens.dialogs import BOX_CSS, Confirm
+from pghalab.course.models import Lesson
+from pghalab.screens.dialogs import BOX_CSS, Choose, Confirm
 from pghalab.theme import QUIET
 from pghalab.widgets.key_links import link_keys
 from pghalab.widgets.keys import bindings
@@ -30,6 +32,46 @@ class EndPresentation(Confirm):
             self.dismiss(True)
         else:
             end.focus()
+
+
+class ChooseLesson(Choose):
+    """Asks for a lesson, beginning at the current one. Digits select one by its number."""
+
+    BINDINGS: ClassVar[list[BindingType]] = bindings("demo-jump")
+
+    def __init__(self, lessons: Sequence[Lesson], current: Lesson, text: Callable[[str], str]) -> None:
+        """`text` fills in the lab's names."""
+        choices = [(lesson.id, f"{lesson.number:>2}  {text(lesson.title)}") for lesson in lessons]
+        super().__init__("Select a lesson, or type its number", choices)
+        self._numbers = [str(lesson.number) for lesson in lessons]
+        self._current = lessons.index(current)
+        self._digits = ""
+
+    def on_mount(self) -> None:
+        """Select the current lesson."""
+        choices = self.query_one(OptionList)
+        choices.highlighted = self._current
+        self.call_after_refresh(choices.scroll_to_highlight, top=True)
+
+    def on_key(self, event: events.Key) -> None:
+        """Select the lesson with the typed number. A digit that cannot continue a number begins another one."""
+        digit = event.character or ""
+        if not digit.isdecimal():
+            self._digits = ""
+            return
+        self._digits += digit
+        if not any(number.startswith(self._digits) for number in self._numbers):
+            self._digits = digit
+        if self._digits in self._numbers:
+            self.query_one(OptionList).highlighted = self._numbers.index(self._digits)
+
+    def action_down(self) -> None:
+        """Select the next lesson."""
+        self.query_one(OptionList).action_cursor_down()
+
+    def action_up(self) -> None:
+        """Select the previous lesson."""
+        self.query_one(OptionList).action_cursor_up()
 
 
 class PresenterWarnings(ModalScreen[None]):

@@ -1,19 +1,13 @@
-"""Which steps have the map on the projector, and how the step, the map and the tables share its rows."""
+"""How the step, the map and the tables share the rows of the projector."""
 
 from __future__ import annotations
 
-import math
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from pghalab.cluster.map.drawing import MIN_MAP_COLUMNS, draw_map
 from pghalab.cluster.models import ClusterState
-from pghalab.course.command_lines import break_lines, split_commands
-from pghalab.course.models import Step
 
-MAP = "map"
-"""The name of the map among the live panes."""
 STRIP_ROWS = 4
 """The rows of the map as a strip. Each height of the map or a table includes an empty row above it."""
 TEXT_ROWS = 10
@@ -23,33 +17,9 @@ MIN_STEP_ROWS = 6
 MIN_STORY_ROWS = 4
 """An empty row, a decision with its evidence, and the present state."""
 MAX_STORY_ROWS = 12
-_CHANGING_PANES = (MAP, "etcd", "patroni")
-_STARTS_SERVICE = re.compile(r"\b(?:systemctl (?:re)?start|nohup) (?:etcd|patroni)\b")
-_PROMPT = len("postgres@pgha1:~$ ")
 _ANY_HEIGHT = 1000
 _USUAL_ROWS = 14
 """The rows of a cluster's map with medium boxes. A table that the growing map would displace is not shown at all."""
-
-
-def has_map(step: Step) -> bool:
-    """Return whether a step shows the map: it watches the cluster, starts etcd or Patroni, or causes a failure."""
-    return any(name in _CHANGING_PANES for name in step.watch) or changes_cluster(step)
-
-
-def changes_cluster(step: Step) -> bool:
-    """Return whether a step starts etcd or Patroni, or causes a failure."""
-    return step.disrupts or bool(step.kind.starts_patroni_on or _STARTS_SERVICE.search(step.kind.target.command))
-
-
-def count_command_rows(command: str, width: int) -> int:
-    """Return the rows of a step's commands in a shell, each after its prompt."""
-    typed = (" " * _PROMPT + break_lines(part, width, _PROMPT) for part in split_commands(command.strip()))
-    return count_rows([line for part in typed for line in part.split("\n")], width)
-
-
-def count_rows(lines: Sequence[str], width: int) -> int:
-    """Return the rows of lines that a terminal wraps."""
-    return sum(max(1, math.ceil(len(line) / max(1, width))) for line in lines)
 
 
 def list_map_heights(cluster: ClusterState, width: int) -> tuple[int, ...]:

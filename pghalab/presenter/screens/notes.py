@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from functools import cache
 from pathlib import Path
 from time import monotonic
 from typing import ClassVar
@@ -25,24 +24,23 @@ from pghalab.screens.companion_app import CompanionApp
 from pghalab.text import format_count, join_words
 from pghalab.theme import ACCENT, BAD, OK, QUIET, WARN
 from pghalab.widgets.keys import KeyLine, bindings, key, sort_bindings
-from pghalab.widgets.qr_code import render_qr_code
-from pghalab.widgets.text import paragraph, plain
+from pghalab.widgets.text import paragraph, plain, remove_emphasis
 
 LATE_AFTER_SECONDS = 60.0
 """Seconds behind the plan from which the delay is highlighted."""
 MAX_CHECKS = 4
 """The number of checks that are shown; failed ones come first."""
-_LABEL = re.compile(r"(Say|Asked|Point at|Next): ")
+_LABEL = re.compile(r"(Say|Asked|Point at|Next|Aside): ")
 _QUESTION = re.compile(r"[^?]*\?")
 _PHASES: dict[Phase, tuple[str, str]] = {
-    "say": ("is said", ""),
-    "typing": ("is typed", ""),
-    "ready": ("ready: Enter comes next", ACCENT),
-    "running": ("runs", ACCENT),
-    "seen": ("was seen", OK),
+    "say": ("showing the text", ""),
+    "typing": ("typing the command", ""),
+    "ready": ("the command has not run yet", ACCENT),
+    "running": ("the step is running", ACCENT),
+    "seen": ("showing the result", OK),
     "stopped": ("STOPPED", f"bold {BAD}"),
     "moving": ("preparing the lab", ACCENT),
-    "over": ("all was shown", OK),
+    "over": ("showing the last page", OK),
 }
 
 
@@ -97,6 +95,8 @@ def _compare_with_plan(status: PresentationStatus) -> list[Content]:
 def render_signs(status: PresentationStatus) -> list[Content]:
     """Return the phase of the step and unusual states."""
     label, style = _PHASES[status.phase]
+    if status.wait is not None and status.phase in ("say", "typing", "ready"):
+        label = "waiting"
     signs = [plain(label, style)]
     if status.looking:
         signs.append(plain("◂ showing an earlier step", WARN))
@@ -124,21 +124,15 @@ def render_notes(status: PresentationStatus) -> Content:
     if not parts:
         parts = [plain("No notes for this step.", QUIET)]
     if status.page_address:
-        parts.append(_render_page_address(status.page_address))
+        parts.append(plain(f"Audience's page: {status.page_address}", QUIET))
     return Content("\n\n").join(parts)
-
-
-@cache
-def _render_page_address(address: str) -> Content:
-    """Return the address of the audience's page, and its QR code."""
-    return Content.assemble(plain("Audience's page: ", f"bold {ACCENT}"), plain(address), "\n", render_qr_code(address))
 
 
 def _render_note(text: str) -> Content:
     label = _LABEL.match(text)
     if label is None:
         return paragraph(text)
-    rest = text[label.end() :]
+    rest = remove_emphasis(text[label.end() :])
     head = plain(label.group(), f"bold {ACCENT}")
     question = _QUESTION.match(rest) if label[1] == "Asked" else None
     if question is None:
@@ -198,6 +192,17 @@ def render_next_action(status: PresentationStatus, key: str) -> Content:
     """Return the effect of the Continue key, with the step's command."""
     head = Content.assemble(plain(f"{key} ", f"bold {ACCENT}"), plain(status.does))
     return _with_command(head, status.command)
+
+
+def render_wait(status: PresentationStatus, skip_key: str, leave_key: str) -> Content:
+    """Return what keeps the presentation from continuing, and the key that ends it; empty if nothing does."""
+    if status.own_shell:
+        return plain(f"The shell on the projector gets the keys. {leave_key} there leaves it.", WARN)
+    if status.wait is None:
+        return Content("")
+    return Content.assemble(
+        plain(status.wait.text, WARN), "\n", plain(f"{skip_key} ", f"bold {ACCENT}"), plain(status.wait.skip_does)
+    )
 
 
 def render_next_step(status: PresentationStatus) -> Content:
@@ -267,6 +272,7 @@ class NotesScreen(Screen[None]):
         with VerticalScroll(id="notes", can_focus=False):
             yield Static(plain(CONNECTING), id="words")
         yield Static("", id="checks", classes="row")
+        yield Static("", id="wait", classes="row")
         yield Static("", id="onward", classes="row")
         yield Static("", id="following", classes="row")
         yield KeyLine()
@@ -297,7 +303,7 @@ class NotesScreen(Screen[None]):
             self._show_part(
                 "words", plain(complete_commands(NO_PRESENTATION) if update.console == "idle" else CONNECTING)
             )
-            for name in ("times", "omissions", "cluster", "checks", "onward", "following"):
+            for name in ("times", "omissions", "cluster", "checks", "wait", "onward", "following"):
                 self._show_part(name, Content(""))
             self._show_part("place", plain(f"lab {self.lab}", QUIET))
             self._step = ""
@@ -312,6 +318,7 @@ class NotesScreen(Screen[None]):
         self._show_part("cluster", plain(status.headline, QUIET))
         self._show_part("words", render_notes(status))
         self._show_part("checks", render_results(status))
+        self._show_part("wait", render_wait(status, key(self, "notes.skip"), key(self, "shell.leave")))
         self._show_part("onward", render_next_action(status, key(self, "notes.next")))
         self._show_part("following", render_next_step(status))
         if status.step != self._step:

@@ -15,33 +15,39 @@ from pghalab.course.models import Lesson, Step
 from pghalab.course.steps import QuestionStep
 from pghalab.keymap import format_key
 from pghalab.lab.types import LabError, User
-from pghalab.presenter.measurements import build_measurement, has_figures
+from pghalab.presenter.measurements import has_figures
 from pghalab.presenter.notes_server import ORDERS
-from pghalab.presenter.playlist import Playlist, is_typed, only_reports
+from pghalab.presenter.pages import (
+    MAP,
+    changes_cluster,
+    get_caption,
+    has_explanation_page,
+    has_map,
+    is_typed,
+)
+from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.presentation import Presentation
 from pghalab.presenter.screens.app import PresentingApp
-from pghalab.presenter.screens.audience_widgets import (
-    AudiencePage,
-    AudienceQuestion,
-    AudienceShells,
+from pghalab.presenter.screens.audience_shells import AudienceShells
+from pghalab.presenter.screens.audience_widgets import AudiencePage, AudienceQuestion
+from pghalab.presenter.screens.bottom_line import BottomLine
+from pghalab.presenter.screens.cluster_views import MIN_WIDE_COLUMNS, SIDE_COLUMNS, ClusterViews, StepViews
+from pghalab.presenter.screens.dialogs import ChooseLesson, EndPresentation, PresenterWarnings
+from pghalab.presenter.screens.map_layout import STRIP_ROWS, TEXT_ROWS, StepRows
+from pghalab.presenter.screens.page_parts import (
     build_end_page,
     build_explanation,
     build_result,
     build_text,
     build_waiting_page,
-    has_explanation,
 )
-from pghalab.presenter.screens.bottom_line import BottomLine
-from pghalab.presenter.screens.cluster_views import MIN_WIDE_COLUMNS, SIDE_COLUMNS, ClusterViews, StepViews
-from pghalab.presenter.screens.dialogs import EndPresentation, PresenterWarnings
-from pghalab.presenter.screens.map_layout import MAP, STRIP_ROWS, TEXT_ROWS, StepRows, has_map
 from pghalab.presenter.screens.redaction import OutputRedactor
 from pghalab.presenter.screens.work_area import MIN_PADDED_COLUMNS, Work, WorkArea, count_work_rows
 from pghalab.presenter.shown_cluster import hide_bootstrap_alarms
-from pghalab.presenter.status import Phase, PresentationChanged, describe_repair, describe_stage_work
+from pghalab.presenter.status import Phase, PresentationChanged, describe_repair, describe_stage_work, describe_vote
 from pghalab.presenter.typing_simulator import TypingSpeed
+from pghalab.presenter.waits import find_wait
 from pghalab.screens.base import ConsoleScreen, SessionMessage, on_session_event
-from pghalab.screens.dialogs import Choose
 from pghalab.session.events import (
     ClusterSeen,
     LabCommandProgressed,
@@ -54,6 +60,7 @@ from pghalab.session.steps.story_visibility import is_failure_under_way
 from pghalab.theme import ACCENT
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.keys import bindings, format_keys
+from pghalab.widgets.lesson.output_layout import has_table
 from pghalab.widgets.lesson.step_card import TaskProgressBar
 from pghalab.widgets.shell.shell_pane import ShellPane
 from pghalab.widgets.shell.terminal import TerminalView
@@ -61,8 +68,8 @@ from pghalab.widgets.text import plain
 
 HELP = """\
 # Presenting lessons
-**{demo.next}** continues: it shows the next page, types the command, runs it, explains the result, and goes to the next
-step. **{demo.back}** goes back without undoing anything. **{demo.black}** turns the screen black. **{demo.out}**
+**{demo.next}** continues: it runs the command on the screen, or shows the next page.
+**{demo.back}** goes back without undoing anything. **{demo.black}** turns the screen black. **{demo.out}**
 returns to the current step; pressed there, it asks whether to end the presentation: **{demo-end.end}** twice ends it,
 **{demo-end.continue}** continues. A presentation remote has all these keys.
 
@@ -133,6 +140,8 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         """The step whose explanation was shown, with its phase."""
         self._drawn: tuple[str, Phase] | None = None
         """The step and phase that were drawn last."""
+        self._turned_back = False
+        """Whether the presenter has come to the current content from the page after it."""
         self._enlarged_pane = ""
         """The live pane that fills the screen; empty if none does."""
         self._pressed: tuple[str, ...] = ()
@@ -151,7 +160,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         # The presentation needs its shells until the end, when the screen has no widgets any more.
         self.shells = AudienceShells(self.console.session, id="shells")
         yield ClusterViews(AudiencePage(id="page"), WorkArea(self.shells, id="work"), id="content")
-        yield StableStatic("", id="stage-work")
+        yield StableStatic("", id="footnote")
         yield BottomLine(id="strip")
 
     def on_mount(self) -> None:
@@ -204,12 +213,8 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     @work(group="jump", exclusive=True, exit_on_error=False)
     async def action_jump(self) -> None:
         """Ask for a lesson and go there."""
-        text = self.console.session.state.text
-        lessons = [
-            (lesson.id, f"{lesson.number:>2}  {text(lesson.title)}")
-            for lesson in self.presentation.playlist.course.lessons
-        ]
-        lesson_id = await self.app.push_screen_wait(Choose("Select a lesson", lessons))
+        dialog = ChooseLesson(self.presentation.playlist.course.lessons, self.lesson, self.console.session.state.text)
+        lesson_id = await self.app.push_screen_wait(dialog)
         if lesson_id is not None:
             self.presentation.jump(lesson_id)
 
@@ -367,12 +372,16 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
             return "waiting" if presentation.loop or self._next_page is not None else "end"
         if isinstance(self.step.kind, QuestionStep):
             return "question"
-        is_before_work = phase == "say" or self._awaits_shell or self._is_refused
-        if is_before_work and presentation.playlist.has_text_page(self.step):
-            return "text"
-        if self._explained == self._position or self._is_explained_at_once:
-            return "explanation"
-        return "result" if self._has_figures else "work"
+        if phase == "seen":
+            return "explanation" if self._explained == self._position else "result"
+        is_before_work = (phase == "say" and not self._is_begun) or (self._is_refused and not get_caption(self.step))
+        return "text" if is_before_work and presentation.playlist.has_text_page(self.step) else "work"
+
+    @property
+    def _is_begun(self) -> bool:
+        """Whether the step on the screen is being checked before its command."""
+        presentation = self.presentation
+        return presentation.player.preparing and presentation.history.page is None and not self._is_staging
 
     @property
     def _awaits_shell(self) -> bool:
@@ -388,13 +397,6 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     def _has_figures(self) -> bool:
         """Whether the step has ended, and is one that measures."""
         return self.phase == "seen" and has_figures(self.presentation.playlist.course, self.step)
-
-    @property
-    def _is_explained_at_once(self) -> bool:
-        """Whether the step has ended, and has nothing to show besides the output that its explanation has too."""
-        step = self.step
-        is_explained = has_explanation(step, with_correction=self._shows_corrections)
-        return self.phase == "seen" and only_reports(step) and is_explained and not self._has_figures
 
     @property
     def _shows_corrections(self) -> bool:
@@ -426,32 +428,42 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
             return Work(step, phase, "shell")
         if presentation.history.page is not None:
             return Work(step, phase, "card")
+        wait = "" if self._is_staging else self._wait
         if phase == "say":
             # A command that is about to be typed must not appear before.
             is_due = is_typed(step) and (self._is_staging or presentation.player.preparing)
-            return Work(step, phase, "none" if is_due else "card", remark=self._remark)
+            return Work(step, phase, "none" if is_due else "card", remark=self._remark, wait=wait)
         if self._awaits_shell or self._is_refused:
-            return Work(step, phase, "none")
+            return Work(step, phase, "none", wait=wait)
+        if phase == "ready" and presentation.player.has_following:
+            # The next key runs them all, but the prompt has only the first one.
+            return Work(step, phase, "card", wait=wait)
         recorded = presentation.recorded_playback.visible
-        return Work(step, phase, "shell" if self._typed_step == step.id and recorded is None else "card", recorded)
+        has_run = phase in ("running", "stopped")
+        is_live = self._typed_step == step.id and recorded is None
+        return Work(step, phase, "shell" if is_live else "card", recorded, has_run=has_run, wait=wait)
+
+    @property
+    def _wait(self) -> str:
+        """What the presentation is waiting for; empty if it is not waiting."""
+        wait = find_wait(self.presentation)
+        return "" if wait is None else wait.text
 
     def _create_parts(self, content: ContentKind) -> list[Widget]:
         presentation = self.presentation
         step = self.step
         state = self.console.session.state
         playlist = presentation.playlist
-        run = self.console.session.task_runner.runs.get(step.id)
         match content:
             case "question":
                 assert isinstance(step.kind, QuestionStep)
                 return [*build_text(playlist, step, state, self._remark), AudienceQuestion(step.kind, state)]
             case "result":
-                measurement = build_measurement(state, step, presentation.estimates, presentation.votes_by_step)
-                return build_result(self.lesson, step, state, measurement, run)
+                return build_result(presentation, step, with_correction=self._shows_corrections)
             case "explanation":
-                return build_explanation(self.lesson, step, state, run, with_correction=self._shows_corrections)
+                return build_explanation(presentation, step, with_correction=self._shows_corrections)
             case "waiting":
-                return build_waiting_page(playlist, self._awaited_lesson, state, describe_repair(presentation))
+                return build_waiting_page(presentation, self._awaited_lesson)
             case "end":
                 return build_end_page(playlist.course)
             case _:
@@ -475,58 +487,88 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
             self._drawn = self._position
             # The presenter may have continued before this page was drawn.
             self._explained = self._explained if self._explained == self._position else None
+            self._turned_back = self._is_revisited
+            if self._turned_back and self._has_explanation():
+                self._explained = self._position
         content = self.content
-        # Set all classes at once: each change restyles every widget.
         is_page = content not in ("work", "live")
+        if is_page and self.page.expect(self._page_key):
+            self._draw_page(self._page_key, self._create_parts(content), content)
+        if is_page and self.page.drawn != self._page_key:
+            # Until it is replaced, the page has the text of an earlier step.
+            return
+        # Set all classes at once: each change restyles every widget.
         self.update_classes({"-page": is_page, "-work": content == "work", "-black": self.presentation.black})
-        self._draw_stage_work()
+        self._draw_footnote()
         if content == "work":
-            self.query_one(WorkArea).show(self.presentation, self._work)
+            self._draw_work()
         elif is_page:
-            if not self.page.shows(self._page_key):
-                self._draw_page(self._page_key, content)
             self._update_page()
         self._draw_cluster()
+
+    @property
+    def _is_revisited(self) -> bool:
+        """Whether the presenter has gone back to this step, so that its last page is due."""
+        history = self.presentation.history
+        return history.page is not None and history.moved_backward
 
     @property
     def _page_key(self) -> object:
         """The key of the current page. Its text can name a value that stage work has kept meanwhile."""
         content = self.content
-        state = self.console.session.state
+        session = self.console.session
         if content in ("waiting", "end"):
-            return content, self._awaited_lesson.id, describe_repair(self.presentation)
-        return content, self.step.id, dict(state.values)
+            return content, self._awaited_lesson.id, describe_repair(self.presentation), self.phase == "stopped"
+        run = session.task_runner.runs.get(self.step.id)
+        return content, self._position, dict(session.state.values), id(run)
 
     @work(exclusive=True, group="page", exit_on_error=False)
-    async def _draw_page(self, key: object, content: ContentKind) -> None:
-        parts = self._create_parts(content)
-        await self.page.show(key, lambda: parts)
-        self._update_page()
+    async def _draw_page(self, key: object, parts: list[Widget], content: ContentKind) -> None:
+        at_top = content in ("result", "explanation") and not self._has_figures
+        await self.page.show(key, parts, at_top=at_top, from_end=self._turned_back or self._is_revealed)
+        self.draw()
+
+    @property
+    def _is_revealed(self) -> bool:
+        return self.content == "question" and self.phase not in ("say", "moving")
 
     def _update_page(self) -> None:
         """Update the parts of the current page that change."""
         for question in self.page.query(AudienceQuestion):
-            revealed = self.phase not in ("say", "moving")
-            question.show(self.presentation.votes_by_step.get(self.step.id, ()), revealed=revealed)
-            if revealed:
-                self.call_after_refresh(self.page.scroll_end, animate=False)
+            question.show(self.presentation.votes_by_step.get(self.step.id, ()), revealed=self._is_revealed)
         for bar in self.page.query(TaskProgressBar):
-            bar.show(self.console.session.task_runner.lab_progress)
+            bar.show(self.console.session.task_runner.lab_wait.progress)
+        for line in self.page.query(".wait").results(StableStatic):
+            line.set_text(plain("" if self._is_staging else self._wait, ACCENT))
 
-    def _list_stage_work_lines(self) -> list[Content]:
+    def _draw_work(self) -> None:
+        self.query_one(WorkArea).show(self.presentation, self._work, self._work_columns)
+
+    @property
+    def _work_columns(self) -> int:
+        width = self.size.width
+        has_tables = any(name != MAP for name in self.step.watch)
+        return width - SIDE_COLUMNS if has_tables and width >= MIN_WIDE_COLUMNS else width
+
+    def _list_footnote_lines(self) -> list[Content]:
+        """Return the lines above the bottom line: where to vote, or the stage work on the way to the page."""
         presentation = self.presentation
-        if not self._is_staging or presentation.cluster or presentation.own_shell:
+        if presentation.cluster or presentation.own_shell or presentation.history.page is not None:
             return []
-        lines = [plain(describe_stage_work(presentation), ACCENT)]
+        if vote := describe_vote(presentation):
+            return [plain(vote, ACCENT)]
+        if not self._is_staging:
+            return []
+        lines = [plain(f"{describe_stage_work(presentation)} {self._wait.removeprefix('◐ ')}", ACCENT)]
         run = self.console.session.task_runner.runs.get(presentation.step.id)
         if presentation.phase == "stopped" and not presentation.is_refused and run is not None:
             printed = [text for text in run.buffer.lines if text.strip()]
             lines += [plain(f"  {text}") for text in printed[-_FAILURE_LINES:]]
         return lines
 
-    def _draw_stage_work(self) -> None:
-        lines = self._list_stage_work_lines()
-        view = self.query_one("#stage-work", StableStatic)
+    def _draw_footnote(self) -> None:
+        lines = self._list_footnote_lines()
+        view = self.query_one("#footnote", StableStatic)
         view.display = bool(lines)
         if lines:
             view.set_text(Content("\n").join(lines))
@@ -538,14 +580,14 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         text_rows = self.page.wanted_rows
         if content == "waiting":
             return StepViews(StepRows(TEXT_ROWS, TEXT_ROWS), has_map=True)
-        if content in ("end", "result") or self.presentation.own_shell:
+        if content == "end" or (content == "result" and self._has_figures) or self.presentation.own_shell:
             return StepViews(StepRows(text_rows, text_rows))
         tables = [name for name in step.watch if name != MAP]
         if content == "work":
-            width = self.size.width
-            if tables and width >= MIN_WIDE_COLUMNS:
-                width -= SIDE_COLUMNS
-            rows = count_work_rows(self.presentation, self._work, width)
+            rows = count_work_rows(self.presentation, self._work, self._work_columns)
+        elif content == "result":
+            # After a change, the map is the result. Otherwise, the output is.
+            rows = StepRows(text_rows, self.page.least_rows if changes_cluster(step) else text_rows, grows=False)
         elif content == "text":
             # The boxes follow with the command, so here they are not worth another key press.
             fits_with_strip = step.kind.acts and text_rows + STRIP_ROWS <= height
@@ -561,7 +603,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         """Update the map, the tables and the bottom line."""
         views = self.query_one(ClusterViews)
         cluster = hide_bootstrap_alarms(self.console.session.state.cluster)
-        height = self.size.height - 1 - len(self._list_stage_work_lines())
+        height = self.size.height - 1 - len(self._list_footnote_lines())
         has_story = self.content != "waiting" and is_failure_under_way(self.console.session.state, cluster)
         if self.content == "live":
             views.show_alone(cluster, height, self._enlarged_pane, has_story=has_story)
@@ -575,12 +617,12 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         if self.content == "waiting":
             self._update_page()
         elif self.content == "work" and self._work.source == "card":
-            self.query_one(WorkArea).show(self.presentation, self._work)
+            self._draw_work()
 
     def on_resize(self, event: events.Resize) -> None:
         """Fit the map and the bottom line, and warn the presenter if the terminal is too small."""
         if self.is_mounted:
-            self._draw_cluster()
+            self.draw()
         if self.is_mounted and (event.size.width < MIN_SCREEN_CELLS[0] or event.size.height < MIN_SCREEN_CELLS[1]):
             size = f"{event.size.width}x{event.size.height}"
             self.presentation.notices.add(
@@ -610,23 +652,27 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         if not self._has_explanation():
             return False
         self._explained = self._position
+        self._turned_back = False
         self.draw()
         return True
 
     def previous_page(self) -> bool:
         """Show the previous page. Return False on the first one."""
-        if self.content == "explanation" and not self.page.scroll_y and not self._is_explained_at_once:
+        if self.content == "explanation" and not self.page.scroll_y:
             self._explained = None
+            self._turned_back = True
             self.draw()
             return True
         return self._turn(-1)
 
     def _has_explanation(self) -> bool:
-        has_ended = self.content in ("work", "result") and self.phase == "seen"
-        return has_ended and has_explanation(self.step, with_correction=self._shows_corrections)
+        course = self.presentation.playlist.course
+        is_explained = has_explanation_page(course, self.step, with_correction=self._shows_corrections)
+        return self.content == "result" and is_explained
 
     def _turn(self, by: int) -> bool:
-        return self.content not in ("work", "live") and self.page.drawn == self._page_key and self.page.turn(by)
+        has_pages = self.content not in ("work", "live") and not self._is_revealed
+        return has_pages and self.page.drawn == self._page_key and self.page.turn(by)
 
     async def open_shell(self, node: str, user: User) -> None:
         """Show a shell that waits at its prompt; raises LabError."""
@@ -645,7 +691,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
 
     def press_enter(self) -> None:
         """Run the typed command."""
-        self.shells.enter()
+        self.shells.enter(prints_table=has_table(self.presentation.step.expect))
 
     def clear_input(self) -> None:
         """Delete text that was typed and not run."""

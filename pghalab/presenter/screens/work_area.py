@@ -1,4 +1,4 @@
-"""The part of the projector that shows a step's command, its output and its goals."""
+"""The part of the projector that shows a step's command until it has a result."""
 
 from __future__ import annotations
 
@@ -14,21 +14,24 @@ from textual.widgets import Static
 from pghalab.course.models import Step
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import WaitStep
-from pghalab.presenter.playlist import is_typed
+from pghalab.presenter.pages import changes_cluster, count_command_rows, count_rows, get_caption, is_typed
 from pghalab.presenter.presentation import Presentation
 from pghalab.presenter.recorded_playback import StepRecording
-from pghalab.presenter.screens.audience_widgets import AudienceCard, AudienceShells, format_step_title
+from pghalab.presenter.screens.audience_shells import AudienceShells
+from pghalab.presenter.screens.audience_widgets import AudienceCard
 from pghalab.presenter.screens.goals import render_goals
-from pghalab.presenter.screens.map_layout import StepRows, changes_cluster, count_command_rows, count_rows
+from pghalab.presenter.screens.map_layout import StepRows
+from pghalab.presenter.screens.page_parts import format_step_title
 from pghalab.presenter.status import Phase, list_shown_goals
 from pghalab.session.live_run import LiveRun
-from pghalab.theme import QUIET
+from pghalab.theme import ACCENT, QUIET
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.lesson.checks import ChecksView
+from pghalab.widgets.lesson.task_text import TaskText
 from pghalab.widgets.text import plain
 
 _TITLE_ROWS = 2
-"""The title, and the empty row below it."""
+"""The title, and the row for a wait."""
 _RULE_ROWS = 1
 _MIN_COMMAND_ROWS = 3
 """The rows that a running command keeps for the end of its output."""
@@ -51,10 +54,13 @@ class Work:
     recorded: StepRecording | None = None
     """The recording that replaces the running command's output."""
     remark: str = ""
+    has_run: bool = False
+    wait: str = ""
+    """What it is waiting for."""
 
 
 class WorkArea(Vertical):
-    """Shows the title of a step, its shell or its card, and its goals."""
+    """Shows the title of a step, its caption, its shell or its card, and its goals."""
 
     def __init__(self, shells: AudienceShells, *, id: str | None = None) -> None:  # noqa: A002
         super().__init__(id=id)
@@ -64,13 +70,15 @@ class WorkArea(Vertical):
         """Create the parts from top to bottom."""
         yield Static("", id="title")
         yield StableStatic("", id="remark")
+        yield StableStatic("", id="wait")
+        yield StableStatic("", id="caption")
         yield self._shells
         yield AudienceCard()
         yield Static("", id="no-command")
         yield ChecksView()
         yield StableStatic("", id="goals")
 
-    def show(self, presentation: Presentation, work: Work) -> None:
+    def show(self, presentation: Presentation, work: Work, width: int) -> None:
         """Show a step of a presentation, or the presenter's own shell alone."""
         session = presentation.session
         step = work.step
@@ -80,16 +88,21 @@ class WorkArea(Vertical):
         remark = self.query_one("#remark", StableStatic)
         remark.display = bool(work.remark)
         remark.set_text(plain(work.remark, QUIET))
+        self.query_one("#wait", StableStatic).set_text(plain(work.wait, ACCENT))
+        rows = _draw_caption(presentation, work, width - _SIDE_PADDING)
+        caption = self.query_one("#caption", StableStatic)
+        caption.display = bool(rows)
+        caption.set_text(Content("\n").join(rows[:-1]))
         run = _find_run(presentation, work)
         if work.source == "card":
-            self.query_one(AudienceCard).show(step, session.get_command(step), run, work.recorded)
+            self.query_one(AudienceCard).show(step, presentation.fill_command(step), run, work.recorded)
         goals = list_shown_goals(presentation, step)
         goals_view = self.query_one("#goals", StableStatic)
         goals_view.display = bool(goals) and not presentation.own_shell
         goals_view.set_text(render_goals(goals))
         checks = self.query_one(ChecksView)
         is_running = work.phase == "running" and work.source != "shell"
-        if (work.phase == "seen" or is_running) and not presentation.own_shell and not goals:
+        if is_running and not presentation.own_shell and not goals:
             state = session.state
             status = StepStatus(results=run.results) if run is not None and run.active else state.statuses[step.id]
             checks.show(status, expected=len(step.checks), running=is_running, brief=state.hides_checks(step))
@@ -97,10 +110,17 @@ class WorkArea(Vertical):
             checks.display = False
 
 
+def _draw_caption(presentation: Presentation, work: Work, width: int) -> list[Content]:
+    """Return the text above a command, and an empty row. Once the command runs, the output and the map get its rows."""
+    if work.has_run or presentation.own_shell:
+        return []
+    text = TaskText("", presentation.session.state.text(get_caption(work.step)), None, width)
+    return text.draw_prose(text.max_rows)
+
+
 def _find_run(presentation: Presentation, work: Work) -> LiveRun | None:
     """Return the run to show. Before the step has run, that would be one of an earlier attempt."""
-    has_run = work.phase in ("running", "seen", "stopped")
-    return presentation.session.task_runner.runs.get(work.step.id) if has_run else None
+    return presentation.session.task_runner.runs.get(work.step.id) if work.has_run else None
 
 
 def count_work_rows(presentation: Presentation, work: Work, width: int) -> StepRows:
@@ -116,24 +136,22 @@ def count_work_rows(presentation: Presentation, work: Work, width: int) -> StepR
     expected = _UNKNOWN_OUTPUT if is_unknown else step.expect.splitlines()
     output = max(count_rows(expected, columns), count_rows(_list_printed_lines(presentation, work), columns))
     total_rows = frame + command + output
-    if step.reads_output and (work.phase == "seen" or not changes_cluster(step)):
+    if not work.has_run:
+        # The audience must see the whole command before it runs.
+        total_rows = frame + command
+        least = total_rows - 1
+    elif step.reads_output and not changes_cluster(step):
         # The step is about its output, and the cluster is not changing.
         least = total_rows
-    elif step.kind.exercise and work.phase == "seen":
-        # The audience must be able to read the whole solution.
-        least = total_rows
-    elif work.phase in ("running", "seen", "stopped"):
-        least = min(total_rows, frame + _MIN_COMMAND_ROWS)
     else:
-        # The audience must see the whole command before it runs.
-        least = frame + command - 1
+        least = min(total_rows, frame + _MIN_COMMAND_ROWS)
     # Without goals, the checks are listed, and their lines change.
     return StepRows(total_rows, least, grows=is_unknown or not step.has_goals)
 
 
 def _count_frame_rows(presentation: Presentation, work: Work, width: int) -> int:
     """Return the rows of everything but the command and its output."""
-    rows = _TITLE_ROWS + _RULE_ROWS
+    rows = _TITLE_ROWS + _RULE_ROWS + len(_draw_caption(presentation, work, width))
     if goals := list_shown_goals(presentation, work.step):
         rows += render_goals(goals).get_height({}, width)
     else:

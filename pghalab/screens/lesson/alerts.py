@@ -80,6 +80,8 @@ class AlertController(LessonController):
         task_runner = self._session.task_runner
         if task_runner.busy and not self._screen.shows_running_command:
             return self._add_key(plain(task_runner.activity(), WARN), "" if task_runner.stopping else _STOPS)
+        if (saving := self._session.auto_snapshots.saving) is not None and not task_runner.busy:
+            return self._add_key(plain(saving.describe(), WARN), _STOPS)
         progress = self._session.stage_work.get_progress(self._step)
         if progress is None or (progress.state == "done" and self._is_typing):
             return Content("")

@@ -30,7 +30,7 @@ class StepController(LessonController):
         run = session.task_runner.runs.get(step.id)
         match action:
             case "stop":
-                return busy
+                return busy or session.auto_snapshots.saving is not None
             case "run_elsewhere":
                 return card is not None and card.free_subnet
             case "type_here" | "copy_command" | "edit_step" if self._screen.step_view.concealed:

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 
 from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.diagnostics.typed_commands import find_in_output
-from pghalab.course.events import CommandEnded, CommandStarted
+from pghalab.course.events import ChecksSeen, CommandEnded, CommandStarted
 from pghalab.course.models import Step
 from pghalab.course.progress.progress import Progress
 from pghalab.course.run import split_command
@@ -324,6 +324,9 @@ class CommandTracker:
                     # Another command followed.
                     return False
                 run.apply(event)
+                if isinstance(event, ChecksSeen):
+                    # The map must not contradict the checks.
+                    self._cluster_watcher.refresh()
                 state.bus.publish(RunProgressed())
         state.bus.publish(RunFinished(run.step, run.outcome or "failed"))
         return run.outcome == "done"

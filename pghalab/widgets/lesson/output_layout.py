@@ -311,6 +311,11 @@ _BORDER = re.compile(r"\+?-+(?:\+-+)+\+?")
 """The line below the head of a table: of `patronictl` and `etcdctl`, or of `psql`."""
 
 
+def has_table(output: str) -> bool:
+    """Return whether an output contains a table."""
+    return any(map(_BORDER.fullmatch, output.splitlines()))
+
+
 def _fold_tables(lines: Sequence[str], width: int, mentions: Collection[Mention]) -> dict[int, str]:
     """Return the lines of tables that are too wide, by number.
 

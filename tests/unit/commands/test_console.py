@@ -31,12 +31,17 @@ def test_commands_name_the_program_the_lab_and_the_course():
 def test_unfinished_presentation_is_continued_with_its_lab_course_and_options():
     course = shipped_course()
     with advice.use_lab("mine", ".venv/bin/pghalab", "my course"):
-        command = format_demo_command(course, [course.lesson_of("failover-kill")], ["--auto"])
+        command = format_demo_command(course, course.find_route("evening"), ["evening", "--auto"])
     assert describe_leaving(ClusterState(), command) == (
-        "To continue the presentation: .venv/bin/pghalab --lab mine --course 'my course' demo failover --auto"
+        "To continue the presentation: .venv/bin/pghalab --lab mine --course 'my course' demo evening --auto"
     )
 
 
 def test_presentation_of_all_lessons_names_none():
     course = shipped_course()
     assert format_demo_command(course, course.lessons) == "pghalab demo"
+
+
+def test_presentation_from_the_console_is_continued_with_its_lessons():
+    course = shipped_course()
+    assert format_demo_command(course, course.lessons[-2:]) == "pghalab demo lag application"

@@ -15,7 +15,7 @@ import pytest
 from pghalab import cli
 from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
-from pghalab.course.running import activity, cause_watch, reporting
+from pghalab.course.running import cause_watch, reporting
 from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError
@@ -127,7 +127,7 @@ def test_silent_run_shows_its_activity(monkeypatch):
         return await run_step(*arguments, **options)
 
     monkeypatch.setattr(sys, "stdout", out)
-    monkeypatch.setattr(activity, "MAX_SILENCE_SECONDS", 0.01)
+    monkeypatch.setattr("pghalab.lab.wait.MAX_SILENCE_SECONDS", 0.01)
     monkeypatch.setattr(reporting, "run_step", run_after_line)
     assert cli.main(["run", "--lesson", "welcome"]) == 0
 
@@ -140,14 +140,14 @@ def test_wait_for_a_slow_node_is_shown(monkeypatch, command):
         await until(lambda: " s: Connecting to the nodes\n" in out.getvalue())
 
     monkeypatch.setattr(sys, "stdout", out)
-    monkeypatch.setattr(activity, "MAX_SILENCE_SECONDS", 0.01)
+    monkeypatch.setattr("pghalab.lab.wait.MAX_SILENCE_SECONDS", 0.01)
     monkeypatch.setattr(LocalLab, "wait_for_connections", wait_for_line)
     assert cli.main(command) == 0
 
 
 @pytest.mark.parametrize(("option", "first"), [("--json", "{"), ("--prove", "TAP version 14")])
 def test_output_for_programs_has_no_activity(monkeypatch, capsys, option, first):
-    monkeypatch.setattr(activity, "MAX_SILENCE_SECONDS", 0.0)
+    monkeypatch.setattr("pghalab.lab.wait.MAX_SILENCE_SECONDS", 0.0)
     assert cli.main(["run", "--lesson", "welcome", option]) == 0
     printed = capsys.readouterr().out
     assert printed.startswith(first) and " s: " not in printed
@@ -162,7 +162,7 @@ def test_goto_shows_why_it_waits(monkeypatch):
         return True
 
     monkeypatch.setattr(sys, "stdout", out)
-    monkeypatch.setattr(activity, "MAX_SILENCE_SECONDS", 0.01)
+    monkeypatch.setattr("pghalab.lab.wait.MAX_SILENCE_SECONDS", 0.01)
     monkeypatch.setattr(cause_watch, "STALL_SECONDS", 0.0)
     monkeypatch.setattr(Runner, "diagnose_lab", AsyncMock(return_value=LabDiagnosis((cause,))))
     monkeypatch.setattr(reporting, "prepare", wait_for_cause)

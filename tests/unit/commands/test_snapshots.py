@@ -7,7 +7,6 @@ import pytest
 
 from pghalab import cli
 from pghalab.commands import restore, snapshot, snapshots
-from pghalab.course.running import activity
 from tests.waiting import until
 
 
@@ -60,6 +59,6 @@ def test_silent_command_shows_its_activity(monkeypatch, command, function, text)
         await until(lambda: f" s: {text}\n" in out.getvalue())
 
     monkeypatch.setattr(sys, "stdout", out)
-    monkeypatch.setattr(activity, "MAX_SILENCE_SECONDS", 0.01)
+    monkeypatch.setattr("pghalab.lab.wait.MAX_SILENCE_SECONDS", 0.01)
     monkeypatch.setattr(f"pghalab.commands.{command}.{function}", wait_for_line)
     assert cli.main([command]) == 0

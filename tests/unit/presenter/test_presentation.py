@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from contextlib import asynccontextmanager
 from random import Random
 
 import pytest
 
 from pghalab.lab.types import CommandResult, LabError, LinkChanged, Output
-from pghalab.presenter import step_player
 from pghalab.presenter.lab_preparation import SNAPSHOT
 from pghalab.presenter.playlist import Playlist, create_playlist, playlist_from
-from pghalab.presenter.presentation import CONTINUED, RESTART_SECONDS, Presentation
+from pghalab.presenter.presentation import CONTINUED, MIN_RESULT_SECONDS, RESTART_SECONDS, Presentation
 from pghalab.presenter.status import PresentationChanged
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.session.events import CommandTyped, Noticed, QuestionHidden, QuestionShown, VotesCounted
@@ -133,6 +133,8 @@ class PresentationTester:
             await self.until(lambda: self.is_at(phase) and step in ("", self.show.step.id), times)
         except TimeoutError:
             raise AssertionError((phase, step, self.show.phase, self.show.step.id, self.status.warnings)) from None
+        if phase == "seen":
+            self.advance(MIN_RESULT_SECONDS + 0.1)
 
     def advance(self, seconds):
         self.now += seconds
@@ -340,7 +342,7 @@ async def test_step_is_done_only_according_to_a_new_check(bench):
         await tester.until(lambda: tester.session.state.is_done("start"))
         bench.lab.nodes["pgha1"].processes.clear()
         tester.show.next()
-        assert tester.status.does == "nothing until the step is checked"
+        assert tester.status.does == "nothing until the step is ready"
         await tester.until(lambda: tester.show.player.is_typing)
         assert [result.ok for result in tester.session.state.statuses["start"].results] == [False]
 
@@ -436,6 +438,10 @@ async def test_question_is_asked_and_revealed(bench):
         asked = tester.status.question
         assert asked.revealed and asked.votes == (1, 3)
         assert tester.session.state.steps["quorum"] == "done"
+        tester.advance(0.15)
+        tester.show.next()
+        assert tester.is_at("seen"), "a double click does not hide the answer"
+        tester.advance(MIN_RESULT_SECONDS)
         tester.show.next()
         await tester.wait_for("say", "read")
         assert tester.status.question is None and tester.show.votes == ()
@@ -476,8 +482,9 @@ async def test_going_back_changes_nothing(bench):
         for _ in range(4):
             tester.show.back()
             seen.append((tester.status.looking, tester.show.history.page[1]))
-        assert seen == [("start", "seen"), ("start", "say"), ("start", "say"), ("start", "say")]
+        assert seen == [("start", "seen"), ("start", "ready"), ("start", "say"), ("start", "say")]
         assert tester.status.does == "next page" and tester.show.is_suspended
+        tester.show.next()
         tester.show.next()
         assert tester.show.history.page[1] == "seen" and tester.show.step.id == "read"
         tester.show.next()
@@ -679,17 +686,19 @@ async def test_stopped_node_stops_the_step_with_its_reason(bench):
         assert tester.status.warnings[0] == f"pgha1: {bench.lab.nodes['pgha1'].link_reason}"
 
 
-async def test_slow_prompt_is_reported_and_awaited(bench, monkeypatch):
-    monkeypatch.setattr(step_player, "SLOW_SHELL_SECONDS", 0.01)
+async def test_slow_prompt_is_reported_and_awaited(bench):
     node = bench.lab.nodes["pgha1"]
     node.opens = FakeTerminal
     async with presentation(bench, START) as tester:
         await tester.wait_for("say")
         tester.show.next()
-        await tester.until(lambda: "Still waiting for a prompt on pgha1." in tester.status.warnings)
+        await tester.until(lambda: node.shells)
+        tester.advance(7)
+        assert re.fullmatch(r"◐ Waiting for a prompt on pgha1 · \d+ s", tester.status.wait.text)
+        assert tester.status.does == "nothing until the step is ready"
         node.shells[-1].prompt()
         await tester.wait_for("ready")
-        assert node.shells[-1].typed == b"start etcd" and not tester.status.warnings
+        assert node.shells[-1].typed == b"start etcd" and tester.status.wait is None
 
 
 async def test_endless_command_stops_the_presentation(bench, monkeypatch):

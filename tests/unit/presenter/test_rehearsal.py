@@ -279,7 +279,7 @@ def test_only_steps_of_the_rehearsed_lessons_are_counted(lab, monkeypatch, capsy
 async def test_lab_is_restored_also_after_a_failure(lab, failure):
     rehearse: list[str] = []
     try:
-        async with restored_lab(lab, rehearse.append):
+        async with restored_lab(lab, SilentReporter(), rehearse.append):
             assert [each.name for each in await lab.snapshots()] == [SNAPSHOT]
             if failure is not None:
                 raise failure
@@ -291,7 +291,7 @@ async def test_lab_is_restored_also_after_a_failure(lab, failure):
 
 async def test_lab_that_did_not_exist_is_removed_without_its_snapshots(lab):
     lab.put("absent")
-    async with restored_lab(lab, lambda _: None):
+    async with restored_lab(lab, SilentReporter(), lambda _: None):
         lab.put("running")
     assert lab.acted == ["down", "rmvolumes"]
 
@@ -299,7 +299,7 @@ async def test_lab_that_did_not_exist_is_removed_without_its_snapshots(lab):
 async def test_snapshot_of_an_interrupted_rehearsal_is_not_overwritten(lab):
     await lab.snapshot(SNAPSHOT)
     with pytest.raises(LabError, match=f"restore {SNAPSHOT}"):
-        async with restored_lab(lab, lambda _: None):
+        async with restored_lab(lab, SilentReporter(), lambda _: None):
             raise AssertionError("nothing is rehearsed")
     assert [each.name for each in await lab.snapshots()] == [SNAPSHOT]
 

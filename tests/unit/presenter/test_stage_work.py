@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 import pytest
 
 from pghalab.lab.types import CommandResult, Output
-from pghalab.presenter.playlist import only_reports
+from pghalab.presenter.pages import only_reports
 from pghalab.presenter.status import describe_stage_work
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.session.session import Session
@@ -64,10 +64,10 @@ async def test_one_key_shows_the_next_page_and_runs_its_stage_work(bench):
         assert tester.status.next_title == "Kill it"
         tester.show.next()
         assert tester.show.page.id == "kill" and describe_stage_work(tester.show) == "◐ Open the shop…"
-        await tester.wait_for("say", "kill")
+        await tester.wait_for("ready", "kill")
         assert has_shop(bench) and tester.status.command.who == "postgres@pgha2"
         tester.advance(600)
-        assert tester.is_at("say") and not tester.show.player.preparing, "the page waits for a key"
+        assert tester.is_at("ready") and not tester.shell.entered, "the command waits for a key"
         tester.show.back()
         assert tester.show.history.page[0].title == "Begin"
 

@@ -39,7 +39,7 @@ async def test_missing_steps_are_run(bench):
     async with opened(bench, *STEPS) as (session, published):
         session.progress_actions.open_step("pgha3")
         assert await jumped(session) == ["2 steps are missing before “Step 4”", "1/2  Step 2", "2/2  Step 3"]
-        part = session.task_runner.lab_progress
+        part = session.task_runner.lab_wait.progress
         assert (part.number, part.of, part.words) == (2, 2, "Step 3")
         assert session.task_runner.lab_outcome()[1] is False
         await published.until(lambda: session.state.is_done("pgha2"))
@@ -54,8 +54,10 @@ async def test_waiting_steps_are_not_counted(bench):
     async with opened(bench, *steps) as (session, published):
         session.progress_actions.open_step("pgha4")
         assert start_entry(session, find_entry("Run prerequisites"))
-        await published.until(lambda: (part := session.task_runner.lab_progress) is not None and part.words == "Step 2")
-        part = session.task_runner.lab_progress
+        await published.until(
+            lambda: (part := session.task_runner.lab_wait.progress) is not None and part.words == "Step 2"
+        )
+        part = session.task_runner.lab_wait.progress
         assert (part.number, part.of) == (1, 2)
         bench.lab.nodes["pgha2"].processes["etcd"] = "postgres"
         await session.task_runner.wait()

@@ -16,7 +16,7 @@ from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.selection import use_course
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
-from pghalab.lab.types import CommandResult, LabError
+from pghalab.lab.types import CommandResult, LabError, ProgressText
 from pghalab.session.snapshots import DISABLE_VARIABLE, plan_restart, restore_without_console, save_without_console
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.lab import FakeLab
@@ -346,7 +346,21 @@ async def test_snapshot_when_a_shell_is_entered(saving_bench):
         session.auto_snapshots.shell_entered("pgha1")
         assert (await finished(session, published, "pgha1")).outcome == "done"
         assert saving_bench.lab.acted == [KEPT]
-        assert [text for text in published.notices() if "nodes pause" in text]
+
+
+async def test_snapshot_in_the_background_is_shown_and_can_be_stopped(saving_bench, monkeypatch):
+    async def slow(report, **_):
+        report(ProgressText("", 2, 4, "copying the volumes"))
+        await asyncio.Event().wait()
+
+    monkeypatch.setattr(saving_bench.lab, "snapshot", slow)
+    async with opened(saving_bench, *STEPS) as (session, published):
+        snapshots = session.auto_snapshots
+        snapshots.shell_entered("pgha1")
+        await published.until(lambda: snapshots.saving.describe().endswith(" s · 2 of 4: copying the volumes"))
+        snapshots.stop()
+        assert (await finished(session, published, "pgha1")).outcome == "done", "it does not begin again"
+        assert snapshots.saving is None
 
 
 async def test_step_waits_for_the_snapshot(saving_bench, monkeypatch):

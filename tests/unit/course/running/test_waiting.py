@@ -10,7 +10,7 @@ from pghalab.course.diagnostics.base import NO_ETCD, START_AGAIN, Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
 from pghalab.course.events import Printed, StepStarted
 from pghalab.course.run import Run
-from pghalab.course.running import activity, preparation, waiting
+from pghalab.course.running import preparation, waiting
 from pghalab.course.running.preparation import find_building_steps
 from pghalab.course.running.reporting import SilentReporter, StepReport, TextReporter, run_step
 from pghalab.course.running.service_start import ServiceError
@@ -107,7 +107,7 @@ async def test_missing_replicas_are_named_first(runner, lab):
 
 
 async def test_silence_is_ended_without_a_terminal(monkeypatch):
-    monkeypatch.setattr(activity, "MAX_SILENCE_SECONDS", 0.01)
+    monkeypatch.setattr("pghalab.lab.wait.MAX_SILENCE_SECONDS", 0.01)
     out = io.StringIO()
     with TextReporter(0, out) as reporter:
         async with reporter.show_activity():

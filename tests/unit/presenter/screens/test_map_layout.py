@@ -4,7 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab.presenter.screens.map_layout import STRIP_ROWS, RowPlan, StepRows, has_map, list_map_heights, plan_rows
+from pghalab.presenter.pages import has_map
+from pghalab.presenter.screens.map_layout import STRIP_ROWS, RowPlan, StepRows, list_map_heights, plan_rows
 from tests.map_states import load_state
 from tests.shipped import shipped_course
 

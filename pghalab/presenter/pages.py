@@ -1,0 +1,107 @@
+"""How a step is divided into pages. That does not depend on the terminal, so a rehearsed talk keeps its clicks.
+
+A command has two pages: its text with the typed command, and its result with the explanation. A text that is too long
+for that gets a page of its own.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Sequence
+
+from pghalab.course.asides import split_text
+from pghalab.course.command_lines import break_lines, split_commands
+from pghalab.course.models import Course, Step
+from pghalab.course.steps import EVERY_NODE, WaitStep, is_page
+from pghalab.presenter.measurements import has_figures
+
+MAP = "map"
+"""The name of the map among the live panes."""
+USUAL_COLUMNS = 96
+"""The width at which the rows of a text are counted."""
+MAX_TEXT_ROWS = 14
+"""The rows of a text together with its command, or with the most important part of its output."""
+MAX_SHORT_TEXT_ROWS = 4
+"""The rows of a text that shares its page with the map or with figures."""
+IMPORTANT_OUTPUT_ROWS = 6
+_CHANGING_PANES = (MAP, "etcd", "patroni")
+_STARTS_SERVICE = re.compile(r"\b(?:systemctl (?:re)?start|nohup) (?:etcd|patroni)\b")
+_PROMPT = len("postgres@pgha1:~$ ")
+_EMPTY_LINES = re.compile(r"\n{3,}")
+
+
+def get_caption(step: Step) -> str:
+    """Return the text that is shown above a step's command; empty if it has none, or if it needs a page.
+
+    The audience must have the time to read it, and to think about an exercise before they see the solution.
+    """
+    if not step.kind.acts or step.kind.exercise or step.widget or runs_at_once(step):
+        return ""
+    prose = split_text(step).prose
+    command = count_command_rows(step.kind.target.command, USUAL_COLUMNS) if is_typed(step) else 0
+    limit = MAX_SHORT_TEXT_ROWS if has_map(step) else MAX_TEXT_ROWS - command
+    return prose if _count_text_rows(prose) <= limit else ""
+
+
+def has_explanation_page(course: Course, step: Step, *, with_correction: bool) -> bool:
+    """Return whether the text after a step's command is too long for the page of its result."""
+    if with_correction and step.correction:
+        return True
+    rows = _count_text_rows(split_text(step).after)
+    if has_figures(course, step):
+        return rows > MAX_SHORT_TEXT_ROWS
+    if only_reports(step):
+        # Its result has only the output, which that page would repeat.
+        return False
+    output = min(len(step.expect.splitlines()), IMPORTANT_OUTPUT_ROWS)
+    return rows > (MAX_SHORT_TEXT_ROWS if has_map(step) else MAX_TEXT_ROWS - output)
+
+
+def _count_text_rows(markdown: str) -> int:
+    return count_rows(_EMPTY_LINES.sub("\n\n", markdown).splitlines(), USUAL_COLUMNS)
+
+
+def runs_at_once(step: Step) -> bool:
+    """Return whether a step has no command or effect to announce before it runs."""
+    return isinstance(step.kind, WaitStep) or not is_page(step) or only_reports(step)
+
+
+def only_reports(step: Step) -> bool:
+    """Return whether a step is stage work that reports a result, and changes nothing that the audience must expect.
+
+    Stage work sets up a failure, also if it is not marked as a disruption, if its effect lasts or if it keeps a value
+    without explaining anything.
+    """
+    sets_stage = step.disrupts or bool(step.needed_until) or bool(step.keeps and not step.after)
+    return step.kind.stage_work and step.reads_output and not sets_stage
+
+
+def is_typed(step: Step) -> bool:
+    """Return whether a step's command is typed in a shell.
+
+    The console itself runs commands for every node and actions on the lab.
+    """
+    card = step.kind.card
+    return card is not None and card.copyable and step.kind.target.node != EVERY_NODE
+
+
+def has_map(step: Step) -> bool:
+    """Return whether a step shows the map: it watches the cluster, starts etcd or Patroni, or causes a failure."""
+    return any(name in _CHANGING_PANES for name in step.watch) or changes_cluster(step)
+
+
+def changes_cluster(step: Step) -> bool:
+    """Return whether a step starts etcd or Patroni, or causes a failure."""
+    return step.disrupts or bool(step.kind.starts_patroni_on or _STARTS_SERVICE.search(step.kind.target.command))
+
+
+def count_command_rows(command: str, width: int) -> int:
+    """Return the rows of a step's commands in a shell, each after its prompt."""
+    typed = (" " * _PROMPT + break_lines(part, width, _PROMPT) for part in split_commands(command.strip()))
+    return count_rows([line for part in typed for line in part.split("\n")], width)
+
+
+def count_rows(lines: Sequence[str], width: int) -> int:
+    """Return the rows of lines that a terminal wraps."""
+    return sum(max(1, math.ceil(len(line) / max(1, width))) for line in lines)

@@ -1,0 +1,179 @@
+"""The widgets that make up each kind of page on the projector."""
+
+from __future__ import annotations
+
+from textual.content import Content
+from textual.widget import Widget
+from textual.widgets import Static
+
+from pghalab.course.asides import split_text
+from pghalab.course.command_lines import split_commands
+from pghalab.course.goals import list_goals
+from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.progress.step_status import StepStatus
+from pghalab.course.steps import EstimateStep, ReadStep
+from pghalab.presenter.measurements import build_measurement, has_figures
+from pghalab.presenter.pages import changes_cluster, get_caption, has_explanation_page, is_typed
+from pghalab.presenter.playlist import Playlist
+from pghalab.presenter.presentation import Presentation
+from pghalab.presenter.screens.audience_widgets import MAX_OUTPUT_LINES, ExplainedOutput
+from pghalab.presenter.screens.goals import render_goals
+from pghalab.presenter.screens.measurement_view import FiguresView, format_guess
+from pghalab.presenter.status import GoalStatus, describe_repair, list_shown_goals
+from pghalab.session.state import SessionState
+from pghalab.theme import ACCENT, QUIET, WARN
+from pghalab.widgets.common import StableStatic
+from pghalab.widgets.lesson.checks import ChecksView
+from pghalab.widgets.lesson.command import CommandView
+from pghalab.widgets.lesson.lesson_text import LessonText
+from pghalab.widgets.lesson.output_layout import find_output_words
+from pghalab.widgets.lesson.step_card import TaskProgressBar
+from pghalab.widgets.lesson.step_widgets import create_widget
+from pghalab.widgets.text import paragraph, plain
+
+MAX_REPEATED_COMMAND_LINES = 4
+"""A result repeats only the first line of a longer command, which the page before it has shown whole."""
+
+
+def format_step_title(step: Step, state: SessionState) -> Content:
+    """Return the title above a step's command or its result. That of an exercise is marked as the solution."""
+    title = plain(state.text(step.title), f"bold {ACCENT}")
+    return _add_badge("SOLUTION", title) if step.kind.exercise else title
+
+
+def _add_badge(badge: str, title: Content) -> Content:
+    return Content.assemble((f" {badge} ", f"bold reverse {ACCENT}"), " ", title)
+
+
+def _format_lesson_title(playlist: Playlist, lesson: Lesson, state: SessionState) -> Content:
+    position = playlist.describe_position(lesson)
+    return Content.assemble(plain(state.text(lesson.title)), (f" · {position}" if position else "", QUIET))
+
+
+def build_text(
+    playlist: Playlist, step: Step, state: SessionState, remark: str = "", *, with_correction: bool = False
+) -> list[Widget]:
+    """Return the text of a step before its command, with an optional remark below its title.
+
+    Only the first page of a lesson is headed by the lesson's title. On the others, the bottom line has it.
+    """
+    lesson = playlist.course.lesson_of(step.id)
+    parts: list[Widget] = []
+    if playlist.begins_lesson(step):
+        style = f"bold {ACCENT}" if get_caption(step) else "bold"
+        parts.append(Static(_format_lesson_title(playlist, lesson, state).stylize(style), classes="head"))
+    title = plain(state.text(step.title), f"bold {ACCENT}")
+    if not get_caption(step):
+        parts.append(Static(_add_badge("EXERCISE", title) if step.kind.exercise else title, classes="head"))
+    if remark:
+        parts.append(Static(plain(remark, QUIET), classes="head"))
+    parts += [LessonText(state.text(text)) for text in playlist.list_texts(step)]
+    if step.widget:
+        parts.append(create_widget(step.widget))
+    if isinstance(step.kind, EstimateStep):
+        parts.append(Static(paragraph(state.text(step.kind.text)).stylize("bold"), classes="asked"))
+    if with_correction and isinstance(step.kind, ReadStep) and step.correction:
+        parts.append(_build_correction(step, state))
+    if step.kind.exercise:
+        goals = [GoalStatus(state.text(goal.text), reached=False) for goal in list_goals(step, StepStatus())]
+        parts.append(Static(render_goals(goals) or plain("Solve this yourself.", QUIET)))
+    return parts
+
+
+def build_result(presentation: Presentation, step: Step, *, with_correction: bool) -> list[Widget]:
+    """Return what a step has measured or printed, the guesses that this answers, and a short explanation."""
+    state = presentation.session.state
+    course = presentation.playlist.course
+    measurement = build_measurement(state, step, presentation.estimates, presentation.votes_by_step)
+    guesses = [Static(format_guess(guess, state.text), classes="head") for guess in measurement.guesses]
+    parts: list[Widget] = [Static(format_step_title(step, state), classes="head")]
+    if measurement.figures:
+        parts += [FiguresView(measurement.figures), *guesses, *_build_output(presentation, step)]
+    else:
+        has_run = any(command.step == step.id for command in presentation.player.commands)
+        if not has_run and (caption := get_caption(step)):
+            # It was done already, so this is its only page.
+            parts.append(LessonText(state.text(caption)))
+        output = _build_output(presentation, step)
+        if is_typed(step):
+            parts.append(_build_command(presentation, step, has_output=bool(output)))
+        parts += [*output, *(guesses or _build_goals(presentation, step))]
+    if not has_explanation_page(course, step, with_correction=with_correction):
+        parts += _build_after(step, state)
+    return parts
+
+
+def build_explanation(presentation: Presentation, step: Step, *, with_correction: bool) -> list[Widget]:
+    """Return the output of a step with its long explanation and its correction."""
+    state = presentation.session.state
+    title = Static(format_step_title(step, state), classes="head")
+    parts = [title, *_build_output(presentation, step), *_build_after(step, state)]
+    if with_correction and step.correction:
+        parts.append(_build_correction(step, state))
+    return parts
+
+
+def _build_after(step: Step, state: SessionState) -> list[Widget]:
+    after = split_text(step).after
+    return [LessonText(state.text(after))] if after.strip() else []
+
+
+def _build_command(presentation: Presentation, step: Step, *, has_output: bool) -> Widget:
+    command = presentation.fill_command(step)
+    parts = []
+    for part in split_commands(command.text):
+        lines = part.splitlines()
+        parts.append(f"{lines[0]} …" if len(lines) > MAX_REPEATED_COMMAND_LINES else part)
+    view = CommandView(classes="" if has_output else "head")
+    view.show(command, parts=parts)
+    return view
+
+
+def _build_goals(presentation: Presentation, step: Step) -> list[Widget]:
+    state = presentation.session.state
+    if goals := list_shown_goals(presentation, step):
+        return [Static(render_goals(goals), classes="goals")]
+    if not step.checks:
+        return []
+    checks = ChecksView()
+    checks.add_class("goals")
+    checks.show(state.statuses[step.id], expected=len(step.checks), brief=state.hides_checks(step))
+    return [checks]
+
+
+def _build_output(presentation: Presentation, step: Step) -> list[Widget]:
+    session = presentation.session
+    course = presentation.playlist.course
+    run = session.task_runner.runs.get(step.id)
+    printed = "\n".join(run.buffer.lines[-MAX_OUTPUT_LINES:]).strip("\n") if run is not None else ""
+    # A silent command prints nothing, but its shell may print the number of a job.
+    if step.silent or not printed.strip():
+        return []
+    lines = printed.split("\n")
+    words = find_output_words(course.lesson_of(step.id), step, session.state.text)
+    marked = sorted({mention.line for mention in words.find(lines) if mention.is_marked})
+    if marked and changes_cluster(step):
+        # The rest describes the cluster before or during the change, and would contradict the map.
+        lines = [lines[number] for number in marked]
+    return [ExplainedOutput(lines, words, is_wide=not has_figures(course, step))]
+
+
+def build_waiting_page(presentation: Presentation, lesson: Lesson) -> list[Widget]:
+    """Return the page that is shown while the lab is prepared for a lesson, and after that has failed."""
+    title = _format_lesson_title(presentation.playlist, lesson, presentation.session.state)
+    head = Static(title.stylize(f"bold {ACCENT}"), classes="head")
+    if presentation.phase == "stopped":
+        return [head, Static(plain("The cluster is not ready yet.", QUIET))]
+    message = Static(plain(describe_repair(presentation) or "Preparing the cluster…"))
+    return [head, message, TaskProgressBar(), StableStatic("", classes="wait")]
+
+
+def build_end_page(course: Course) -> list[Widget]:
+    """Return the page after the last step."""
+    credit = plain(course.definition.credit, QUIET)
+    return [Static(Content.styled("Thank you", f"bold {ACCENT}"), classes="head"), Static(credit)]
+
+
+def _build_correction(step: Step, state: SessionState) -> Static:
+    head = ("The tutorial is wrong here\n", f"bold {WARN}")
+    return Static(Content.assemble(head, paragraph(state.text(step.correction))), classes="correction")
