@@ -21,6 +21,13 @@ checks:
 FIRST = START.format(node="pgha1")
 SECOND = START.format(node="pgha2")
 READ = "id: read\nkind: read"
+QUESTION = """id: asks
+kind: question
+question:
+  text: How many run?
+  choices:
+    - {text: One, explain: Count again.}
+    - {text: Two, right: true, explain: Both run.}"""
 
 
 @pytest.fixture
@@ -87,6 +94,29 @@ async def test_key_does_not_leave_a_step_that_is_not_done(create_console):
         await pilot.press(GO_ON, "x")
         await until(pilot, lambda: terminal.typed == b"x")
         assert screen.step.id == "start-pgha1"
+
+
+@pytest.mark.parametrize(
+    ("presented", "choice", "notice"),
+    [
+        ("", "a", "Choose another answer."),
+        ("asks", "a", "Wait for the instructor's answer."),
+        ("asks", "b", "Wait for the instructor's answer."),
+    ],
+)
+async def test_key_knows_that_a_question_was_answered(create_console, presented, choice, notice):
+    console = create_console(QUESTION, READ)
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        screen = await at_step(console, pilot, "asks")
+        state = console.app.session.state
+        state.presented_question = presented
+        await pilot.press(GO_ON)
+        await until(pilot, lambda: "Answer the question first." in shown(console))
+        await pilot.press(choice)
+        await until(pilot, lambda: state.get_record("asks").choice is not None)
+        await pilot.press(GO_ON)
+        await until(pilot, lambda: notice in shown(console))
+        assert screen.step.id == "asks"
 
 
 async def test_key_waits_for_an_empty_prompt(create_console):

@@ -65,7 +65,16 @@ class TypingController(LessonController):
         elif self._step.kind.acts:
             screen.show_notice("This step is not done yet. Press {lesson.onward} to run it.")
         else:
-            screen.show_notice("Answer the question first. To skip it, press {lesson.next}.")
+            screen.show_notice(self._describe_open_question())
+
+    def _describe_open_question(self) -> str:
+        """Return how to continue from a question that is not done."""
+        state = self._session.state
+        if state.get_record(self._step.id).choice is None:
+            return "Answer the question first. To skip it, press {lesson.next}."
+        if state.hides_answer(self._step.id):
+            return "Wait for the instructor's answer. To continue now, press {lesson.next}."
+        return "Choose another answer. To skip the question, press {lesson.next}."
 
     @property
     def _is_finished(self) -> bool:
