@@ -180,3 +180,16 @@ async def test_opening_the_page_to_the_network_is_confirmed(folder, monkeypatch)
         # A projector shows it to the audience.
         assert "http://192.0.2.1:80/x/" in shown(console) and "▀" in shown(console)
         assert started == [audience_page.NETWORK]
+
+
+async def test_page_of_another_terminal_is_shown_instead_of_a_second_one(folder):
+    address = "http://127.0.0.1:8080/abcd2345/"
+    console = Console(folder)
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        await opened(console, pilot)
+        console.app.session.state.page_address = address
+        await pilot.press("V")
+        await until(pilot, lambda: address in shown(console))
+        assert "▀" in shown(console) and "press Ctrl+C there" in shown(console)
+        assert [option.id for option in console.app.screen.query_one(OptionList).options] == ["close", "copy"]
+        assert console.app.page_process.addresses == ()

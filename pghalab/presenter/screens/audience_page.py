@@ -11,7 +11,7 @@ from textual.widgets import Static
 from pghalab.lab.types import LabError
 from pghalab.presenter.screens.app import PresentingApp
 from pghalab.screens.dialogs import BOX_CSS, Choose, Confirm
-from pghalab.theme import ACCENT
+from pghalab.theme import ACCENT, QUIET
 from pghalab.widgets.qr_code import render_qr_code
 from pghalab.widgets.text import plain
 
@@ -21,6 +21,7 @@ _WARNING = (
     "Anyone with the address can then read the page: the steps, their commands and output, and the state of the "
     "cluster. It is not encrypted. Passwords and keys are removed. Open it to the network?"
 )
+_SERVED_ELSEWHERE = "Another terminal is serving this page. To stop it, press Ctrl+C there."
 
 
 class PageAddress(Choose):
@@ -32,15 +33,18 @@ class PageAddress(Choose):
     .box { padding: 0 2; max-height: 100%; }
     .box Horizontal, .box Vertical { height: auto; width: 1fr; }
     .box #code { width: auto; margin: 0 3 0 0; }
+    .box #elsewhere { margin: 1 0 0 0; }
     """
     )
 
-    def __init__(self, addresses: Sequence[str]) -> None:
-        super().__init__(
-            "Follow this lesson in your browser",
-            (("close", "Continue"), ("copy", "Copy the address"), ("end", "Stop the page")),
-        )
+    def __init__(self, addresses: Sequence[str], *, can_stop: bool) -> None:
+        """`can_stop` is False for a page that this console has not started."""
+        choices = [("close", "Continue"), ("copy", "Copy the address")]
+        if can_stop:
+            choices.append(("end", "Stop the page"))
+        super().__init__("Follow this lesson in your browser", choices)
         self._addresses = addresses
+        self._can_stop = can_stop
 
     def compose(self) -> ComposeResult:
         """Create the address at full width, then the QR code beside the choices."""
@@ -50,10 +54,12 @@ class PageAddress(Choose):
                 yield Static(render_qr_code(self._addresses[0]), id="code")
                 with Vertical():
                     yield from self.compose_choices()
+                    if not self._can_stop:
+                        yield Static(plain(_SERVED_ELSEWHERE, QUIET), id="elsewhere")
 
 
 async def control_page(app: PresentingApp) -> None:
-    """Start the audience's page and show its address, or stop it, as the presenter chooses; raises LabError."""
+    """Start the audience's page unless one is running, show its address, and stop it on request; raises LabError."""
     process = app.page_process
     if app.session.state.read_only:
         raise LabError(
@@ -61,15 +67,23 @@ async def control_page(app: PresentingApp) -> None:
             todo="Press `T` to take control.",
             kind="controlled",
         )
-    addresses = process.addresses or await _start_page(app)
+    addresses = _find_addresses(app) or await _start_page(app)
     if not addresses:
         return
-    choice = await app.push_screen_wait(PageAddress(addresses))
+    choice = await app.push_screen_wait(PageAddress(addresses, can_stop=bool(process.addresses)))
     if choice == "copy":
         app.copy(addresses[0], "the address")
     elif choice == "end":
         await process.stop()
         app.notify("The audience's page is stopped.", markup=False)
+
+
+def _find_addresses(app: PresentingApp) -> tuple[str, ...]:
+    """Return the addresses of the console's own page, or else of a connected `pghalab serve`; none without a page."""
+    if app.page_process.addresses:
+        return app.page_process.addresses
+    address = app.session.state.page_address
+    return (address,) if address else ()
 
 
 async def _start_page(app: PresentingApp) -> tuple[str, ...]:
