@@ -72,6 +72,7 @@ _OPTIONS = ("lesson", "listen", "port", "cert", "key", "public_url", "swarm")
 def add_arguments(parser: CommandParser) -> None:
     parser.describe(
         "Without an action, it shows the board: who needs help, who is stuck, and keys to move all labs to a lesson. "
+        "Press `b` there for the secret address of the board as a web page. "
         "The server runs in the background. You can prepare lessons before the class or during it. Anyone on the "
         "network who has the address can take a free place. Without `--cert` or a proxy, the connection is not "
         "encrypted.",
@@ -269,15 +270,19 @@ def print_capacity(capacity: Capacity, count: int, force: bool) -> None:
 
 
 def _print_addresses(classroom: Classroom) -> None:
+    """Print the participants' address. Only a script gets the board's, because a terminal may be on a projector."""
     address = join_address(classroom)
-    say(f"\nParticipants open\n  {address}\nYour board\n  {board_address(classroom)}")
+    say(f"\nParticipants open\n  {address}")
+    if not is_terminal():
+        say(f"Your board\n  {board_address(classroom)}")
+        say("Do not project the address of the board: it controls the class.")
     if others := list_addresses(classroom)[1:]:
         say("In other networks of this machine, the address begins with")
         say("\n".join(f"  {url}" for url in others))
     if not is_encrypted(classroom):
         say("The connection is not encrypted. For HTTPS, see `--cert` and `--public-url`.")
     if supports_utf8():
-        say()
+        say("The participants' address as a QR code:")
         if can_draw():
             say_black_on_white(draw_qr_code(address))
         else:
@@ -384,11 +389,13 @@ def _watch(number: int) -> int:
     """Open a participant's console, which can change nothing."""
     classroom = load_classroom()
     if classroom is not None and (machine := classroom.find_machine(number=number)):
-        page = machine_address(classroom, machine, classroom.board_code)
-        raise LabError(
-            f"The lab of participant {number} is on {machine.name}.",
-            todo=f"Watch it in a browser: {page}watch?number={number}",
-        )
+        if is_terminal():
+            # The address contains the board's code, and a terminal may be on a projector.
+            todo = "Watch it on the board's web page. For its address, press `b` on the board."
+        else:
+            page = machine_address(classroom, machine, classroom.board_code)
+            todo = f"Watch it in a browser: {page}watch?number={number}"
+        raise LabError(f"The lab of participant {number} is on {machine.name}.", todo=todo)
     participants = classroom.participants if classroom else ()
     participant = next((participant for participant in participants if participant.number == number), None)
     if classroom is None or participant is None:

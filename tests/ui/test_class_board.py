@@ -21,6 +21,7 @@ from tests.ui.console import shown as shown_on
 from tests.ui.console import until
 
 ADDRESS = "http://192.168.1.20:8080/k7mq2xwp/"
+PAGE = "http://192.168.1.20:8080/s3cr3tbd/"
 CLUSTER = "● 5 of 5 nodes up · etcd 5 of 5, quorum · ★ pgha1 leads, timeline 1, 2 streaming"
 ROWS = (
     BoardRow(
@@ -41,6 +42,7 @@ ROWS = (
 )  # fmt: skip
 BOARD = Board(
     address=ADDRESS,
+    page=PAGE,
     free=9,
     rows=ROWS,
     lessons=(
@@ -164,6 +166,19 @@ async def test_board_lists_participants_and_runs_commands(folder):
 
 def shown_on_app(app):
     return "\n".join(str(part.content) for part in app.screen.query("Static"))
+
+
+@pytest.mark.parametrize(("key", "secret"), [("b", PAGE)])
+async def test_secret_address_is_shown_only_after_a_question(folder, key, secret):
+    app = board_app(folder)
+    async with served(folder), app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, lambda: "Team Lisbon" in shown(app))
+        for answer, expected in (("enter", ADDRESS), ("y", secret)):
+            assert secret not in shown(app)
+            await pilot.press(key)
+            await until(pilot, lambda: "Do not project it." in shown_on_app(app))
+            await pilot.press(answer)
+            await until(pilot, lambda expected=expected: expected in shown_on_app(app))
 
 
 async def test_ended_class_is_not_started_again(folder):

@@ -285,11 +285,17 @@ class BoardScreen(Screen[None]):
         if self._board is not None and self._board.address:
             self.app.push_screen(JoinAddress(self._board.address))
 
-    def action_page(self) -> None:
-        """Show the address of the board as a web page."""
-        if self._board is not None and self._board.page:
-            text = plain(f"{self._board.page}\n\nKeep this address to yourself: it controls the class.")
+    @work(exit_on_error=False)
+    async def action_page(self) -> None:
+        """Show the address of the board as a web page, after confirmation."""
+        page = self._board.page if self._board is not None else ""
+        if page and await self._confirm_secret("The address of the board controls the class."):
+            text = plain(f"{page}\n\nKeep this address to yourself: it controls the class.")
             self.app.push_screen(ClassText("This board as a web page", text))
+
+    async def _confirm_secret(self, warning: str) -> bool:
+        """Ask before a secret address appears: the board is also used on a projector, where one wrong key shows it."""
+        return await self.app.push_screen_wait(Confirm(f"{warning} Do not project it. Show it now?", "Show"))
 
 
 class BoardApp(CompanionApp):

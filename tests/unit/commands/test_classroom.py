@@ -21,7 +21,7 @@ from pghalab.classroom.labs import engine_labs
 from pghalab.classroom.labs.capacity import Capacity, Resource
 from pghalab.classroom.labs.isolation import describe_missing_isolation
 from pghalab.classroom.labs.lesson_snapshots import find_start
-from pghalab.classroom.models import Classroom, Participant
+from pghalab.classroom.models import Classroom, Machine, Participant
 from pghalab.classroom.store import load_classroom, save_classroom
 from pghalab.commands import classroom as verb
 from pghalab.lab.docker.client import Engine
@@ -148,6 +148,27 @@ def test_more_labs_than_fit_are_refused_unless_forced(engine_info, capsys):
     assert saved.lesson == "etcd-start"
     printed = capsys.readouterr().out
     assert join_address(saved) in printed and board_address(saved) in printed and "not encrypted" not in printed
+
+
+def test_terminal_does_not_get_the_address_of_the_board(engine_info, capsys, monkeypatch):
+    monkeypatch.setattr(verb, "is_terminal", lambda: True)
+    assert run("start", "1", "--listen", "127.0.0.1") == 0
+    saved = load_classroom()
+    remote = Machine("id-two", "two", "127.0.0.2", (Participant(2, "class-b2", "code"),))
+    save_classroom(replace(saved, machines=(remote,)))
+    assert run("watch", "2") == 1
+    printed = "".join(capsys.readouterr())
+    assert f"{join_address(saved)}\nThe participants' address as a QR code:\n" in printed
+    assert "participant 2 is on two" in printed
+    assert saved.board_code not in printed
+
+
+def test_script_gets_both_addresses(engine_info, capsys):
+    assert run("start", "1", "--listen", "127.0.0.1") == 0
+    saved = load_classroom()
+    printed = capsys.readouterr().out
+    assert f"Participants open\n  {join_address(saved)}\nYour board\n  {board_address(saved)}\n" in printed
+    assert printed.count("http") == 2
 
 
 def test_plan_has_the_lessons_with_breaks(capsys):
