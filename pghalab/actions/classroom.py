@@ -31,6 +31,7 @@ PLACES: dict[str, Place] = {
                 added=("delete", "x"),
             ),
             Action("address", "c", "address", "Participants' address", in_footer=False, added=("c",)),
+            Action("address-one", "C", "personal_address", "Personal address of one", in_footer=False, added=("C",)),
             Action("page", "b", "page", "Board as a web page", in_footer=False, added=("b",)),
             Action("quit", "q,escape,ctrl+q", "app.quit", "Close", added=("q", "escape", "ctrl+q")),
             Action("help", "question_mark,f1", "app.help", "Help", added=("question_mark", "f1")),

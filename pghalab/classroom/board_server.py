@@ -31,7 +31,19 @@ T = TypeVar("T")
 _log = logging.getLogger(__name__)
 
 Action = Literal[
-    "notice", "helped", "lesson", "restore", "pause", "resume", "reset", "remove", "diagnose", "add", "question", "end"
+    "notice",
+    "helped",
+    "lesson",
+    "restore",
+    "pause",
+    "resume",
+    "reset",
+    "remove",
+    "diagnose",
+    "add",
+    "question",
+    "end",
+    "address",
 ]
 """What the instructor can do.
 
@@ -41,6 +53,7 @@ Action = Literal[
 - `remove`: delete the lab; `diagnose`: list its problems; `add`: create more places.
 - `question`: hide the right answer to a question while it is presented; without a text, show it.
 - `end`: close all consoles and stop the server.
+- `address`: return the personal address of one participant, which opens their lab in any browser.
 """
 
 

@@ -8,6 +8,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from urllib.parse import urljoin
 
 from pghalab.classroom.board import (
     Board,
@@ -218,6 +219,8 @@ class ClassService:
             return "The class ends."
         if command.action == "add":
             return await self._add(command.text)
+        if command.action == "address":
+            return self._describe_address(command.participants)
         if command.action == "question":
             for client in self._clients.values():
                 client.set_question(command.text)
@@ -292,6 +295,16 @@ class ClassService:
             await self._consoles.close(added.lab, CREATING)
         self._changes.create_labs()
         return f"Creating {format_count(int(count), 'more lab')}."
+
+    def _describe_address(self, numbers: Sequence[int]) -> str:
+        """Return the personal address of a participant on any machine, with its purpose; raises LabError."""
+        if len(numbers) != 1:
+            raise LabError("Choose one participant.", kind="bad-value")
+        for participant in self.read_state().participants:
+            if participant.number == numbers[0] and participant.name and not participant.removed:
+                address = urljoin(self._address, f"../{participant.code}/")
+                return f"{address}\n\nGive this address only to {participant.name}. It opens their lab in any browser."
+        raise LabError("This participant was removed.", kind="not-found")
 
     async def _diagnose(self, participant: Participant) -> str:
         problems = await self._clients[participant.lab].diagnose()

@@ -51,6 +51,9 @@ MAX_MESSAGE_BYTES = 2_000_000
 """Bytes of a message to a console: the longest text that can be pasted."""
 HEARTBEAT_SECONDS = 15.0
 """Seconds between two signs of life."""
+CLASS_FULL = (
+    "The class is full. Ask the instructor for a place, or for your personal address if you have joined before."
+)
 
 _PAGE = Path(__file__).parent / "page"
 _SHIPPED = Path(str(textual_serve.__path__[0])) / "static"
@@ -206,7 +209,7 @@ class ClassServer(CodeServer):
             except LabError as error:
                 return web.json_response({"problem": error.what}, status=400)
             if participant is None:
-                return web.json_response({"problem": "The class is full. Ask the instructor."}, status=409)
+                return web.json_response({"problem": CLASS_FULL}, status=409)
             code = participant.code
             self._joined[viewer, name] = code
         return web.json_response({"code": code})

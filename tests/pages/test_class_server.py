@@ -82,6 +82,40 @@ def test_start_waits_for_the_labs_and_others_are_added(monkeypatch, capsys):
         asyncio.run(end_server())
 
 
+@pytest.fixture
+async def browser():
+    expect.set_options(timeout=30_000)
+    async with async_playwright() as playwright:
+        launched = await playwright.chromium.launch(executable_path=chromium(), args=["--no-sandbox"])
+        yield launched
+        await launched.close()
+
+
+@pytest.fixture
+async def instructor(classroom, browser):
+    """The board's web page."""
+    await ensure_server()
+    page = await browser.new_page()
+    await page.goto(board_address(classroom))
+    return page
+
+
+async def test_instructor_gives_a_lab_back_and_a_name_does_not(classroom, browser, instructor):
+    name = "<i>Ada</i>"
+    laptop = await join(browser, classroom, name)
+    await expect(laptop.locator("#who")).to_have_text(name)
+    tablet = await join(browser, classroom, name)
+    await expect(tablet.locator("#problem")).to_contain_text("for your personal address")
+
+    await instructor.get_by_role("button", name=name).click()
+    await instructor.get_by_role("button", name="Show personal address").click()
+    answer = instructor.locator("#personal-address")
+    await expect(answer).to_contain_text(f"only to {name}.")
+    await tablet.goto((await answer.inner_text()).split()[0])
+    await expect(tablet.locator("#who")).to_have_text(name)
+    await expect(laptop.locator("#notice")).to_contain_text("on another device")
+
+
 async def test_class_continues_after_its_server_was_killed(classroom):
     expect.set_options(timeout=30_000)
     board = await ensure_server()

@@ -168,7 +168,7 @@ def shown_on_app(app):
     return "\n".join(str(part.content) for part in app.screen.query("Static"))
 
 
-@pytest.mark.parametrize(("key", "secret"), [("b", PAGE)])
+@pytest.mark.parametrize(("key", "secret"), [("b", PAGE), ("C", "address: done")])
 async def test_secret_address_is_shown_only_after_a_question(folder, key, secret):
     app = board_app(folder)
     async with served(folder), app.run_test(size=(80, 24)) as pilot:

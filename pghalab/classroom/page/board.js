@@ -175,8 +175,14 @@ async function run(button) {
     diagnosis.hidden = false;
   }
   const answer = await send({ action, participants: row ? [row.number] : [], text });
-  if (action !== "diagnose") showAnswer(answer);
+  if (action === "address") showPersonalAddress(answer);
+  else if (action !== "diagnose") showAnswer(answer);
   else if (selected === row.number) diagnosis.textContent = `At ${new Date().toLocaleTimeString()}:\n\n${answer}`;
+}
+
+function showPersonalAddress(text) {
+  byId("personal-address").textContent = text;
+  byId("personal").showModal();
 }
 
 function showAnswer(text) {

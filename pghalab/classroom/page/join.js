@@ -53,4 +53,5 @@ async function offerOwnPlace() {
   byId("continue").href = `../${own.code}/`;
   byId("continue").textContent = `Continue as ${own.name}`;
   byId("back").hidden = false;
+  byId("elsewhere").hidden = true;
 }

@@ -286,6 +286,14 @@ class BoardScreen(Screen[None]):
             self.app.push_screen(JoinAddress(self._board.address))
 
     @work(exit_on_error=False)
+    async def action_personal_address(self) -> None:
+        """Show the address that opens the selected participant's lab in any browser, after confirmation."""
+        row = self._choose()
+        if row is not None and await self._confirm_secret(f"The personal address of {row.name} opens their lab."):
+            address = self._client.do(Command("address", (row.number,)))
+            self.app.push_screen(ClassText(f"Personal address of {row.name}", address))
+
+    @work(exit_on_error=False)
     async def action_page(self) -> None:
         """Show the address of the board as a web page, after confirmation."""
         page = self._board.page if self._board is not None else ""

@@ -104,7 +104,7 @@ class SwarmService(ClassService):
 
     async def run_command(self, command: Command) -> str:
         """Run a command on the machines whose participants it concerns; raises LabError if it fails on all of them."""
-        if command.action in ("add", "end"):
+        if command.action in ("add", "end", "address"):
             return await super().run_command(command)
         numbers = set(command.participants)
         requests: list[Awaitable[str]] = []

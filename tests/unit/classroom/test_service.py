@@ -109,6 +109,16 @@ async def test_participants_join_while_their_labs_are_created():
     assert [(each.name, each.ready) for each in saved.participants] == [("Ada", True), ("Ada (2)", True)]
 
 
+async def test_personal_address_is_returned_only_on_request():
+    service = ClassService(classroom(2), shipped_course(), FakeLabs(), FakeConsoles(), "https://here/class/join/")
+    await service.join("Ada")
+    assert (await service.run_command(Command("address", (1,)))).startswith("https://here/class/code1/\n")
+    assert "code1" not in repr(service.build_board())
+    for numbers in ((), (1, 2), (2,), (9,)):
+        with pytest.raises(LabError):
+            await service.run_command(Command("address", numbers))
+
+
 async def test_failed_labs_are_created_again(monkeypatch):
     monkeypatch.setattr(lab_changes, "RETRY_SECONDS", 0.01)
     async with running(classroom(2), closed_gate=True) as started:

@@ -12,6 +12,7 @@ import aiohttp
 import pytest
 
 from pghalab import cli
+from pghalab.classroom.address import join_address
 from pghalab.classroom.board_server import Command
 from pghalab.classroom.consoles.console_pool import ParticipantConsoles
 from pghalab.classroom.models import Classroom, Machine, create_participant
@@ -42,7 +43,7 @@ MACHINE = "mmmmmmmm"
 async def serving(classroom, create):
     """Serve a class on one machine, with labs in memory."""
     consoles = ParticipantConsoles()
-    service = create(classroom, shipped_course(), FakeLabs(), consoles)
+    service = create(classroom, shipped_course(), FakeLabs(), consoles, join_address(classroom))
     web = ClassServer(service, consoles)
     await service.open()
     await web.start(open_socket(classroom.listen, classroom.port))
@@ -101,6 +102,7 @@ async def test_first_machine_sends_participants_to_the_emptiest(plan, browser):
             assert page.url.host == OTHER and page.status == 200
 
         assert {row.name: row.lab for row in own.build_board().rows} == {"Ada": "class-a2", "Ben": "class-a1"}
+        assert (await own.run_command(Command("address", (2,)))).startswith(f"{base}/{joined['Ada']}/\n")
         answer = await own.run_command(Command("notice", text="Lunch"))
         assert answer == "The message was sent to 1 participant.\nThe message was sent to 1 participant."
         assert await own.run_command(Command("pause", (2,))) == "Pausing Ada."
