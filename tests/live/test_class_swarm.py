@@ -85,6 +85,7 @@ async def test_class_on_two_machines(engine, image, machines, tmp_path):
         # The next server controls the labs of the killed one.
         await instructor.get_by_role("button", name=joined[two.address]).click()
         await instructor.get_by_role("button", name="Pause", exact=True).click()
+        await instructor.locator("#yes").click()
         await expect(instructor.locator("#rows")).to_contain_text("‖ paused")
         await browser.close()
 

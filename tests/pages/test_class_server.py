@@ -116,6 +116,19 @@ async def test_instructor_gives_a_lab_back_and_a_name_does_not(classroom, browse
     await expect(laptop.locator("#notice")).to_contain_text("on another device")
 
 
+async def test_page_warns_before_a_pause(instructor):
+    await instructor.get_by_role("button", name="Ben").click()
+    question = instructor.get_by_role("dialog")
+    for button, answer in (("Pause all", "Cancel"), ("Pause", "Pause")):
+        await instructor.get_by_role("button", name=button, exact=True).click()
+        await expect(question).to_contain_text("closes their shells")
+        await question.get_by_role("button", name=answer).click()
+    await expect(instructor.locator("#rows")).to_contain_text("‖ paused")
+    assert [participant.paused for participant in load_classroom().participants] == [False, True]
+    await instructor.get_by_role("button", name="Resume all").click()
+    await expect(instructor.locator("#rows")).not_to_contain_text("‖ paused")
+
+
 async def test_class_continues_after_its_server_was_killed(classroom):
     expect.set_options(timeout=30_000)
     board = await ensure_server()

@@ -138,7 +138,7 @@ async def test_board_lists_participants_and_runs_commands(folder):
         # The selection follows the participant, not the line.
         server.board = replace(BOARD, rows=(BoardRow(9, "New", "class-a9", waiting=0), *ROWS))
         await until(pilot, lambda: "New" in shown(app))
-        await pilot.press("p")
+        await pilot.press("p", "y")
         await until(pilot, lambda: server.done[-1] == Command("pause", (2,)))
         await pilot.press("m")
         await until(pilot, lambda: bool(app.screen.query(Input)))
@@ -179,6 +179,21 @@ async def test_secret_address_is_shown_only_after_a_question(folder, key, secret
             await until(pilot, lambda: "Do not project it." in shown_on_app(app))
             await pilot.press(answer)
             await until(pilot, lambda expected=expected: expected in shown_on_app(app))
+
+
+@pytest.mark.parametrize(("key", "numbers"), [("p", (7,)), ("P", ())])
+async def test_pause_warns_first_and_resume_does_not(folder, key, numbers):
+    app = board_app(folder)
+    async with served(folder) as server, app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, lambda: "Team Lisbon" in shown(app))
+        for answer in ("enter", "y"):
+            await pilot.press(key)
+            await until(pilot, lambda: "closes their shells" in shown_on_app(app))
+            await pilot.press(answer)
+        server.board = replace(BOARD, rows=tuple(replace(row, paused=True) for row in ROWS))
+        await until(pilot, lambda: "paused" in shown(app))
+        await pilot.press(key)
+        await until(pilot, lambda: server.done == [Command("pause", numbers), Command("resume", numbers)])
 
 
 async def test_ended_class_is_not_started_again(folder):

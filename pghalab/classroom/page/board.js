@@ -134,6 +134,10 @@ const QUESTIONS = {
   notice: (who) => [`Message to ${who}`, "Send"],
   lesson: (who) => [`Move ${who} to the start of which lesson? Their labs are saved first.`, "Move"],
   restore: (who) => [`Bring back the lab of ${who} from before the last move?`, "Restore"],
+  pause: (who) => [
+    `Pause the lab of ${who}? This closes their shells and editors, and unsaved text is lost. Files, data and progress remain.`,
+    "Pause",
+  ],
   reset: (who) => [`Return the lab of ${who} to the start of its lesson? Its state is saved.`, "Reset"],
   remove: (who) => [`Remove ${who} from the class? This deletes their lab and its snapshots.`, "Remove"],
 };

@@ -41,6 +41,7 @@ CONNECTING = "Connecting to the server of the class…"
 NOT_RUNNING = "The server of the class is not running. Close the board and run `pghalab class` to start it again."
 ENDED = "The class has ended. Close the board."
 NOT_JOINED = "No participant has joined yet. They open the address above. {class.address} shows it with a QR code."
+PAUSE_WARNING = "This closes their shells and editors, and unsaved text is lost. Files, data and progress remain."
 Watch = Callable[[int], Awaitable[None]]
 """Opens the console of a lab in this terminal until it is closed."""
 
@@ -245,12 +246,15 @@ class BoardScreen(Screen[None]):
         self._confirm("restore", everyone, "Bring back the lab of {} from before the last move?", "Restore")
 
     def action_pause(self, everyone: bool) -> None:
-        """Pause labs, or resume them if they are paused."""
-        row = None if everyone else self._choose()
-        if row is not None:
-            self._do("resume" if row.paused else "pause", (row.number,))
-        elif everyone and self._board is not None:
-            self._do("resume" if all(row.paused for row in self._board.rows) else "pause")
+        """Pause labs after confirmation, or resume them if they are paused."""
+        selection = self._choose_participants(everyone, name_for_all="every participant")
+        if selection is None or self._board is None:
+            return
+        numbers, name = selection
+        if all(row.paused for row in self._board.rows if everyone or row.number in numbers):
+            self._do("resume", numbers)
+        else:
+            self._ask_and_do(f"Pause the lab of {name}? {PAUSE_WARNING}", "Pause", Command("pause", numbers))
 
     def action_reset(self) -> None:
         """Replace the selected participant's lab by a new one, after confirmation."""
