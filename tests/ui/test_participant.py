@@ -1,5 +1,7 @@
 """The console of a participant in a class, with the actions of its policy."""
 
+import json
+
 from textual.widgets import Button, OptionList
 
 from pghalab.classroom.screens.help import ParticipantHelpScreen
@@ -94,3 +96,13 @@ async def test_right_answer_is_hidden_while_the_instructor_asks(folder):
         actions.set_presented_question("")
         await until(pilot, lambda: "✓ Right. Five members" in shown(console))
         assert mark() == "✓"
+
+
+async def test_console_reopens_in_a_finished_lesson_and_not_in_the_first(folder):
+    steps = {"second-start": {"done": True}, "second-edit": {"done": True}}
+    folder.mkdir(exist_ok=True)
+    (folder / "progress.json").write_text(json.dumps({"version": 1, "last": "second-start", "steps": steps}))
+    console = Console(folder, kind=ParticipantApp)
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
+        assert console.app.screen.step.id == "second-start"

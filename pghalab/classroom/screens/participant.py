@@ -117,6 +117,11 @@ class ParticipantApp(PghalabApp):
 
 
 def _continue(app: PghalabApp) -> None:
-    """Open the step: the lab of a participant is prepared for the lesson of the class."""
-    if isinstance(app.screen, HomeScreen):
+    """Open the participant's last step, or the one that their lab was prepared for."""
+    if not isinstance(app.screen, HomeScreen):
+        return
+    if place := app.session.state.place:
+        # After a finished lesson, "Continue" can lead to an earlier one that the class has left out.
+        app.open_step(place)
+    else:
         app.screen.action_go_on()
