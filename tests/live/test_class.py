@@ -7,26 +7,40 @@ The participants have no browser, because Chromium drops its requests whenever t
 import asyncio
 import contextlib
 import json
+import os
 import re
+import signal
 from pathlib import Path
 
 import aiohttp
 import pytest
 from yarl import URL
 
+from pghalab.classroom.board_server import read_board
 from pghalab.classroom.labs.engine_labs import list_class_labs
+from pghalab.classroom.store import class_folder, load_classroom
 from tests.console_view import ConsoleView
-from tests.live.course_lab import run_class
+from tests.live.course_lab import PGHALAB, run_class
+from tests.paths import ROOT
+from tests.terminal import Terminal
 
 SIZE = (120, 40)
 MAX_WAIT_SECONDS = 180
+NIGHT_SECONDS = 40
+"""Longer than Patroni's `ttl`, so that the leader's lease expires as in a real night."""
 
 
 @pytest.fixture
-async def address(make_settings):
-    """The address of a class of two, which is removed afterwards."""
+def places():
+    """The number of labs in the class."""
+    return 2
+
+
+@pytest.fixture
+async def address(make_settings, places):
+    """The address of a class, which is removed afterwards."""
     instructor = (await make_settings(5)).name
-    words = ("start", "2", "--lesson", "replication", "--listen", "127.0.0.1", "--lab", instructor, "--force")
+    words = ("start", str(places), "--lesson", "replication", "--listen", "127.0.0.1", "--lab", instructor, "--force")
     try:
         yield URL(re.search(r"http://\S+", await asyncio.to_thread(run_class, *words))[0].rstrip("/") + "/")
     finally:
@@ -35,13 +49,14 @@ async def address(make_settings):
 
 
 @contextlib.asynccontextmanager
-async def join(address, name):
-    """Join as the page does, and yield the console's screen and a function that types."""
+async def join(address, name, code=""):
+    """Join as the page does, or return with a code, and yield the console's screen and a function that types."""
     cookies = aiohttp.CookieJar(unsafe=True)
     headers = {"Origin": str(address.origin())}
     async with aiohttp.ClientSession(cookie_jar=cookies, headers=headers, raise_for_status=True) as session:
         await (await session.get(address)).read()
-        code = (await (await session.post(address / "join", json={"name": name})).json())["code"]
+        if not code:
+            code = (await (await session.post(address / "join", json={"name": name})).json())["code"]
         terminal = address.origin() / code / "terminal" % {"width": SIZE[0], "height": SIZE[1]}
         async with session.ws_connect(terminal) as socket:
             shown = ConsoleView(SIZE)
@@ -82,3 +97,61 @@ async def test_participants_have_labs_of_their_own_and_get_handouts(address, eng
     assert await list_class_labs(None) == []
     handouts = [path.read_text() for path in Path(re.search(r"\S*/handouts\S*", stopped)[0]).rglob("*.html")]
     assert sum("Team Lisbon" in text and "create database foobar" in text for text in handouts) == 1
+
+
+def read_overnight_steps():
+    """Return the command and the keys of each step in the manual that has some."""
+    section = (ROOT / "docs/class.md").read_text().partition("To stop overnight")[2].partition("\n## ")[0]
+    return [re.findall(r"`(.+?)`", step) for step in re.findall(r"^\d\. .*`.*", section, re.MULTILINE)]
+
+
+def use_board(step, answers):
+    """Run the command of a step, and wait for a text after each of its keys."""
+    command, *keys = step
+    with Terminal([*PGHALAB, *command.removeprefix("pghalab ").split()]) as board:
+        board.wait_for("Team Lisbon", MAX_WAIT_SECONDS)
+        for key, answer in zip(keys, answers, strict=True):
+            board.press(key)
+            board.wait_for(answer)
+
+
+async def wait_for_board(condition):
+    async with asyncio.timeout(MAX_WAIT_SECONDS):
+        while not condition(await read_board(class_folder())):
+            await asyncio.sleep(0.2)
+
+
+async def shut_down(nodes):
+    """End the server and the nodes, as a machine does that shuts down."""
+    os.kill(int((class_folder() / "server.lock").read_text()), signal.SIGTERM)
+    await wait_for_board(lambda board: board is None)
+    await asyncio.gather(*(asyncio.to_thread(node.stop) for node in nodes))
+
+
+@pytest.mark.parametrize("places", [1])
+async def test_class_stops_overnight_as_in_the_manual(address, engine):
+    evening, morning = read_overnight_steps()
+    async with join(address, "Team Lisbon") as (shown, press):
+        await shown.until_shown("▶ Run", MAX_WAIT_SECONDS)
+        await shown.until_shown("○ A replica lists its databases", MAX_WAIT_SECONDS)
+        await press("n")
+        await shown.until_shown("○ The database foobar", MAX_WAIT_SECONDS)
+        await press("r")
+        await shown.until_shown("✓ done", MAX_WAIT_SECONDS)
+    (participant,) = load_classroom().participants
+
+    for stays_on in (True, False):
+        await asyncio.to_thread(use_board, evening, ("closes their shells", "Pausing Team Lisbon."))
+        await wait_for_board(lambda board: all(row.paused and not row.activity for row in board.rows))
+        nodes = engine.client.containers.list(filters={"label": f"pghalab.lab={participant.lab}"})
+        assert {node.status for node in nodes} == {"paused"}
+        if stays_on:
+            await asyncio.sleep(NIGHT_SECONDS)
+        else:
+            await shut_down(nodes)
+        await asyncio.to_thread(use_board, morning, ("Resuming Team Lisbon.",))
+        async with join(address, participant.name, participant.code) as (shown, _):
+            await shown.until_shown("accepts writes", MAX_WAIT_SECONDS)
+            await shown.until_shown("Create a database  ✓ done", MAX_WAIT_SECONDS)
+            await wait_for_board(lambda board: board.rows[0].health == "healthy")
+        assert "foobar" in list_databases(engine, participant.lab)
