@@ -10,13 +10,13 @@ from pathlib import Path
 
 from pghalab.course.events import SUCCESSFUL, StepEnded
 from pghalab.course.models import Lesson, Step
+from pghalab.course.progress.lesson_progress import credit_own_steps, list_lasting_steps, restore_progress
 from pghalab.course.running.preparation import Preparation, find_goal, is_passive
 from pghalab.course.running.runner import Runner
 from pghalab.lab.deploy.export import plan_export, to_compose_file, to_shell_script, write_file
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.types import LabError, ProgressText, Report, report_nothing
 from pghalab.session.backend import Backend
-from pghalab.session.home.own_cluster import list_lasting_steps
 
 
 async def export(settings: LabSettings, folder: Path, report: Report) -> None:
@@ -191,17 +191,11 @@ async def replace_lab(
     runner = backend.runner
     course = runner.course
     progress = runner.progress
-    lasting = list_lasting_steps(runner)
+    lasting = list_lasting_steps(progress, course)
     await backend.lab.down(report, volumes=True)
-    lost = [step for step in course.steps if step.id not in lasting and step.kind.acts]
-    # Without a mark, the next cluster does not count as another one, which would reset all lessons.
-    progress.set_cluster("", "")
-    progress.forget_all_runs(keep={step.id for step in course.steps})
-    runner.tracker.reopen(lost)
-    forget_results([step.id for step in lost])
+    restore_progress(progress, course, (), "", {}, lasting=lasting)
+    runner.tracker.save()
+    forget_results([step.id for step in course.steps if step.id not in lasting and step.kind.acts])
     await prepare_lab(runner, lesson.id, report)
-    # A preparation leaves out disruptions, and steps that only print.
-    for step in course.steps[: course.steps.index(lesson.steps[0])]:
-        if progress.record(step.id).was_own and not progress.record(step.id).done:
-            runner.tracker.mark_done(step.id)
-    progress.save()
+    credit_own_steps(progress, course, lesson.id)
+    runner.tracker.save()

@@ -9,9 +9,8 @@ from typing import Literal
 from pghalab.cluster.health import etcd
 from pghalab.cluster.models import ClusterState
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.progress.lesson_progress import list_needed_steps
+from pghalab.course.progress.lesson_progress import find_building_lessons, list_needed_steps
 from pghalab.course.steps import ActionStep
-from pghalab.session.home.first_failure import find_building_lessons
 from pghalab.session.state import SessionState
 
 SETTLE_SECONDS = 5.0

@@ -13,6 +13,7 @@ from textual.widgets import Button, OptionList
 from pghalab.classroom.screens.participant import ParticipantApp
 from pghalab.cluster.models import NodeHealth, Reading
 from pghalab.course.models import FIRST_FAILURE
+from pghalab.course.progress.lesson_progress import find_building_lessons
 from pghalab.course.reading.selection import LESSONS_FOLDER
 from pghalab.lab.doctor import Finding
 from pghalab.lab.types import LabError
@@ -22,7 +23,6 @@ from pghalab.screens.home import HomeScreen
 from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.session import session as session_module
 from pghalab.session.events import LabErrorChanged, StatesChanged
-from pghalab.session.home.first_failure import find_building_lessons
 from pghalab.session.session import Session
 from pghalab.theme import LIGHT
 from pghalab.widgets.home_list import HomeList, Preview

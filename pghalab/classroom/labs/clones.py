@@ -15,11 +15,25 @@ from dataclasses import replace
 from pghalab.advice import DEFAULT_LAB
 from pghalab.classroom.labs.capacity import PARALLEL, choose_limits, measure_capacity
 from pghalab.course.definition import CourseDefinition
+from pghalab.course.journal import Journal
+from pghalab.course.journal.journal import record_lab_command
+from pghalab.course.models import Course
+from pghalab.course.progress.lesson_progress import (
+    credit_own_steps,
+    forget_cluster,
+    list_lasting_steps,
+    restore_progress,
+)
+from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.lab_settings import fit_settings
+from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import read_chosen_definition
+from pghalab.course.templating import LabNames, use_lesson_names
 from pghalab.lab.deploy import lifecycle, planning, subnets
 from pghalab.lab.deploy.planning import EngineSurvey
+from pghalab.lab.deploy.recorded_settings import SUBNET
 from pghalab.lab.docker.client import Engine
+from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings, NodeLimits, default_settings, load_settings, save_settings
@@ -27,7 +41,7 @@ from pghalab.lab.snapshots.clone import fits
 from pghalab.lab.snapshots.store import SnapshotInfo, find, restoring
 from pghalab.lab.types import LabError, Report
 from pghalab.session.lesson_start import wait_for_replicas
-from pghalab.session.snapshots import adopt_progress, restore_without_console
+from pghalab.session.snapshots import restore, restore_without_console
 
 log = logging.getLogger(__name__)
 
@@ -85,6 +99,12 @@ async def create_instructor_lab(name: str, snapshot: SnapshotInfo, report: Repor
         capacity = measure_capacity(await engine.info())
     if not capacity.labs:
         raise LabError(f"It does not fit beside the class. {capacity.scarcest}", kind="no-space")
+    course = await asyncio.to_thread(load_course)
+    async with open_lab(name):
+        # Its user has deleted the earlier cluster. A participant keeps the finished lessons in a new lab.
+        progress = _load_progress(name, course)
+        forget_cluster(progress, course)
+        progress.save()
     await create_labs([name], snapshot, report, limits=NodeLimits())
     return True
 
@@ -127,18 +147,54 @@ async def _create(lab: LocalLab, snapshot: SnapshotInfo | None) -> None:
 
 async def restore_lab(lab: LocalLab, snapshot: SnapshotInfo, report: Report) -> str:
     """Restore a snapshot, and return its name in this lab."""
-    position = None
-    if not fits(lab.settings, snapshot):
-        source = snapshot
-        snapshot = await lab.clone(snapshot, report)
-        if source.lab != lab.name:
-            # First, so that an interrupted restore needs no more than to be finished.
-            # Loading the course would interrupt the terminals that the server of a class serves.
-            position = await asyncio.to_thread(adopt_progress, lab, source)
-    await restore_without_console(lab, report, name=snapshot.name, position=position)
+    source = snapshot
+    if not fits(lab.settings, source):
+        snapshot = await lab.clone(source, report)
+    if source.lab == lab.name:
+        await restore_without_console(lab, report, name=snapshot.name)
+    else:
+        # Loading the course would interrupt the terminals that the server of a class serves.
+        course = await asyncio.to_thread(load_course)
+        command = restore(lab, snapshot.name, lambda _: _adopt_progress(lab, course, source), report)
+        await record_lab_command(Journal(lab_folder(lab.name) / "journal"), f"Restore {snapshot.name}", command)
     # A restore ends when the leader accepts writes. Steps of the course need the replicas, too.
     await wait_for_replicas(lab, snapshot, report)
     return snapshot.name
+
+
+def _adopt_progress(lab: LocalLab, course: Course, source: SnapshotInfo) -> list[str]:
+    """Reset the progress of a lab that gets the data of another one, and return the pages that are no longer done.
+
+    Texts that the other lab's user has read and questions that they answered do not count.
+    """
+    place = source.place
+    progress = _load_progress(lab.name, course)
+    done_before = set(progress.done())
+    beginning = [step for lesson in course.lessons if lesson.id == place.before for step in lesson.steps]
+    progress.forget_runs(step.id for step in beginning if step.kind.acts)
+    lasting = list_lasting_steps(progress, course, place.before)
+
+    names = LabNames.from_lab(lab)
+    source_names = replace(names, subnet=source.settings.get(SUBNET, names.subnet), network=source.network)
+    source_progress = Progress.load(lab_folder(source.lab) / "progress.json", read_only=True)
+    steps = map(course.step, course.to_current_ids(place.done or ()))
+    done = [step.id for step in steps if step.checks and step not in beginning]
+    progress.adopt(done, source_progress, lambda text: names.adapt_text(use_lesson_names(text, source_names)))
+
+    values = {**progress.values(), **place.values}
+    restore_progress(progress, course, done, place.last, values, place.prepared, lasting=lasting)
+    credit_own_steps(progress, course, place.before)
+    progress.save()
+    reopened = done_before.difference(progress.done())
+    return [page.id for lesson in course.lessons for page in lesson.pages if page.id in reopened]
+
+
+def _load_progress(lab: str, course: Course) -> Progress:
+    progress = Progress.load(lab_folder(lab) / "progress.json")
+    progress.course = course.definition.id
+    for step in course.steps:
+        progress.migrate_aliases(step)
+    return progress
 
 
 @contextlib.asynccontextmanager

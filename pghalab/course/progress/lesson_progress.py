@@ -4,9 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection
 
+from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.progress.progress import KeptValues, Progress
-from pghalab.course.steps import WaitStep
+from pghalab.course.steps import ActionStep, WaitStep
+
+FIRST_BUILT = "deploy"
+"""The first of the lessons in which users build a cluster."""
+LAST_BUILT = "replication"
 
 
 def list_required_commands(lesson: Lesson) -> list[Step]:
@@ -66,6 +71,54 @@ def find_cause(course: Course, step: Step) -> Step | None:
     return next((other for other in earlier if (other.disrupts or other.kind.stage_work) and not other.optional), None)
 
 
+def find_building_lessons(course: Course) -> tuple[Lesson, ...]:
+    """Return the lessons in which users build the cluster; none if the course leaves out the first or the last."""
+    ids = [lesson.id for lesson in course.lessons]
+    if not {FIRST_BUILT, LAST_BUILT} <= set(ids):
+        return ()
+    return course.lessons[ids.index(FIRST_BUILT) : ids.index(LAST_BUILT) + 1]
+
+
+def list_lasting_steps(progress: Progress, course: Course, before: str = "") -> set[str]:
+    """Return the steps that can stay done on other data, which is built up to the lesson `before`, or is empty.
+
+    No lesson relies on their effect, or the data has it.
+    """
+    building = find_building_lessons(course)
+    built = _list_lessons_before(course, before)
+
+    def lasts(lesson: Lesson) -> bool:
+        if lesson.end:
+            return not is_unfinished(progress, lesson)
+        # A lesson of another course may have changed the cluster for good.
+        builds = lesson in building or get_course_id(lesson.id) != BUILTIN
+        return not builds or lesson in built
+
+    return {step.id for lesson in filter(lasts, course.lessons) for step in lesson.steps}
+
+
+def credit_own_steps(progress: Progress, course: Course, before: str) -> None:
+    """Mark the user's reopened steps as done, now that the cluster is built up to the lesson `before` again.
+
+    A preparation does not repeat all of them: it leaves out disruptions, and steps that only print.
+    """
+    steps = (step for lesson in _list_lessons_before(course, before) if not lesson.end for step in lesson.steps)
+    for step in steps:
+        if progress.record(step.id).was_own:
+            progress.mark_done(step.id)
+
+
+def _list_lessons_before(course: Course, lesson_id: str) -> tuple[Lesson, ...]:
+    ids = [lesson.id for lesson in course.lessons]
+    return course.lessons[: ids.index(lesson_id)] if lesson_id in ids else ()
+
+
+def forget_cluster(progress: Progress, course: Course) -> None:
+    """Reset the progress of a lab whose data was deleted. The image is not a part of that data."""
+    builds = [step.id for step in course.steps if isinstance(step.kind, ActionStep) and step.kind.action == "build"]
+    restore_progress(progress, course, [step for step in builds if progress.record(step).done], "", {})
+
+
 def restore_progress(
     progress: Progress,
     course: Course,
@@ -73,15 +126,25 @@ def restore_progress(
     last: str,
     values: KeptValues,
     prepared: Collection[str] = (),
+    *,
+    lasting: Collection[str] | None = None,
 ) -> list[str]:
-    """Return to the progress that was saved with a snapshot, and return the steps that are no longer done.
+    """Reset the progress of a lab that gets other data, and return the steps that were done and are forgotten.
 
-    The ids may be those of an earlier release. Pages read and questions answered are kept.
+    Every change of the data ends here. Afterwards, a command is done only if it is in `done`, the steps that made the
+    new data. Their ids may be those of an earlier release. Pages read and questions answered are kept.
+
+    If the user continues the course on the new data, `lasting` has the result of `list_lasting_steps`. These steps stay
+    as they are. The others are opened, but remain the user's work.
     """
     saved = course.update_saved_ids(done)
     read = {step.id for step in course.steps if not step.kind.acts}
     place = "".join(course.to_current_ids([last]))
-    reopened = progress.reset_to(saved - read, place, values, course.update_saved_ids(prepared))
+    keep: set[str] = set()
+    if lasting is not None:
+        keep = {step.id for step in course.steps}
+        progress.reopen(keep.difference(saved, read, lasting))
+    reopened = progress.reset_to(saved - read, place, values, course.update_saved_ids(prepared), keep)
     keep_finished_lessons(progress, course)
     return [step for step in reopened if not progress.record(step).done]
 

@@ -251,14 +251,20 @@ class Progress:
         return tuple(step for step, record in self._records.items() if record.prepared)
 
     def reset_to(
-        self, done: Collection[str], last: str, values: KeptValues, prepared: Container[str] = ()
+        self,
+        done: Collection[str],
+        last: str,
+        values: KeptValues,
+        prepared: Container[str] = (),
+        keep: Collection[str] = (),
     ) -> list[str]:
         """Mark exactly the steps in `done` as done, with their `values`, and return those that no longer are.
 
         Pages read and questions answered are kept. `last` becomes the user's place. The steps in `prepared` were not
-        the user's work.
+        the user's work. The steps in `keep` are not reset.
         """
-        later = {step: record.done for step, record in self._records.items() if step not in done and _has_run(record)}
+        kept = {*done, *keep}
+        later = {step: record.done for step, record in self._records.items() if step not in kept and _has_run(record)}
         self.forget_runs(later)
         for step in done:
             self.mark_done(step, prepared=step in prepared or self.record(step).prepared)
@@ -304,10 +310,6 @@ class Progress:
                 record.hints = before.hints
                 record.solved = "solution" if before.solved == "solution" else ""
             self._records[step] = record
-
-    def forget_all_runs(self, keep: Container[str]) -> None:
-        """Forget that steps were run, of every course, except those in `keep`."""
-        self.forget_runs([step for step, record in self._records.items() if step not in keep and _has_run(record)])
 
     def forget(self, steps: Iterable[str]) -> None:
         """Reset some steps."""

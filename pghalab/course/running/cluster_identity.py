@@ -12,12 +12,11 @@ from hashlib import sha256
 
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.config_files.reference import ETCD_YAML, PATRONI_YAML
-from pghalab.course.models import Course
-from pghalab.course.progress.lesson_progress import has_ended
+from pghalab.course.models import Course, Step
+from pghalab.course.progress.lesson_progress import forget_cluster, has_ended
 from pghalab.course.progress.progress import Progress
 from pghalab.course.progress.tracker import ProgressTracker
 from pghalab.course.running.evaluator import StepEvaluator
-from pghalab.course.steps import ActionStep
 from pghalab.lab.types import LabError
 
 KEY_FILE = "/etc/pghalab/keys/id_ed25519.pub"
@@ -47,13 +46,13 @@ class ClusterIdentity:
         return self._progress.cluster_removed
 
     async def forget_removed(self) -> None:
-        """Forget a cluster whose data was deleted, and which steps were run on it.
+        """Forget a cluster whose data was deleted or replaced, and which steps were run on it.
 
         Call this only before a new cluster is built: the user may have chosen another engine by mistake.
         """
-        if not self._progress.read_only and await self.check_removed():
-            self._progress.set_cluster("", "")
-            _forget_runs(self._course, self._progress)
+        await self.recognise()
+        if not self._progress.read_only and self._progress.cluster_removed:
+            forget_cluster(self._progress, self._course)
             self._tracker.save()
 
 
@@ -63,6 +62,7 @@ async def _forget_other_cluster(course: Course, evaluator: StepEvaluator) -> boo
     If no node answers, everything stays as it is.
     """
     progress = evaluator.progress
+    resets = progress.resets
     async with aclosing(evaluator.new_probe()) as probe:
         try:
             containers = [container.id for container in await probe.containers() if container.id]
@@ -73,16 +73,18 @@ async def _forget_other_cluster(course: Course, evaluator: StepEvaluator) -> boo
             return False
         mark = await _read_mark(probe)
         # Steps that were copied with a snapshot have no mark yet. Then only the nodes show that they are new.
-        is_unmarked = bool(mark) and not progress.cluster.startswith(_PREFIX) and _has_servers(course, progress)
+        is_unmarked = bool(mark) and not progress.cluster.startswith(_PREFIX) and _has_configuration(course, progress)
         is_new = is_unmarked and await _is_blank(probe)
-    if not mark:
+    # If a restore has begun meanwhile, the mark is that of the data which it replaces.
+    if not mark or progress.resets != resets:
         return False
     if not progress.cluster.startswith(_PREFIX):
         progress.cluster = ""
     if not progress.set_cluster(mark, nodes) and not is_new:
         return False
     _log.info("the lab has another cluster, so no step was run on it yet")
-    _forget_runs(course, progress)
+    forget_cluster(progress, course)
+    progress.set_cluster(mark, nodes)
     return True
 
 
@@ -90,7 +92,7 @@ async def _is_removed(evaluator: StepEvaluator) -> bool:
     """Return whether the saved progress belongs to a cluster whose nodes and data are gone."""
     lab = evaluator.lab
     progress = evaluator.progress
-    had_cluster = progress.cluster or _has_servers(evaluator.course, progress)
+    had_cluster = progress.cluster or _has_configuration(evaluator.course, progress)
     try:
         if not had_cluster or any(container.state != "absent" for container in await lab.containers()):
             return False
@@ -100,16 +102,15 @@ async def _is_removed(evaluator: StepEvaluator) -> bool:
         return False
 
 
-def _forget_runs(course: Course, progress: Progress) -> None:
-    # The image is no part of the cluster.
-    builds = [step.id for step in course.steps if isinstance(step.kind, ActionStep) and step.kind.action == "build"]
-    progress.forget_all_runs(keep=builds)
-
-
-def _has_servers(course: Course, progress: Progress) -> bool:
-    """Return whether a step has started Patroni. A lesson that has ended may have been taken on an earlier cluster."""
+def _has_configuration(course: Course, progress: Progress) -> bool:
+    """Return whether a step has set up etcd or Patroni. A lesson that has ended may be from an earlier cluster."""
     steps = (step for lesson in course.lessons if not has_ended(progress, lesson) for step in lesson.steps)
-    return any(step.kind.starts_patroni_on and progress.record(step.id).done for step in steps)
+    return any(progress.record(step.id).done and _leaves_configuration(step) for step in steps)
+
+
+def _leaves_configuration(step: Step) -> bool:
+    paths = [spec.params.get("path") for spec in step.checks if spec.name == "yaml"]
+    return ETCD_YAML in paths or bool(step.kind.starts_patroni_on)
 
 
 async def _is_blank(probe: ClusterProbe) -> bool:

@@ -2,12 +2,8 @@
 
 from __future__ import annotations
 
-from pghalab.course.models import Course, Lesson
+from pghalab.course.progress.lesson_progress import find_building_lessons
 from pghalab.session.state import SessionState
-
-FIRST_BUILT = "deploy"
-"""The first of the lessons in which users build a cluster."""
-LAST_BUILT = "replication"
 
 
 def has_ready_made_cluster(state: SessionState) -> bool:
@@ -21,11 +17,3 @@ def has_ready_made_cluster(state: SessionState) -> bool:
         and any(state.is_done(step.id) for step in steps if step.kind.acts)
         and not any(state.is_done(step.id) for step in steps if not step.kind.acts)
     )
-
-
-def find_building_lessons(course: Course) -> tuple[Lesson, ...]:
-    """Return the lessons in which users build the cluster; none if the course leaves out the first or the last."""
-    ids = [lesson.id for lesson in course.lessons]
-    if not {FIRST_BUILT, LAST_BUILT} <= set(ids):
-        return ()
-    return course.lessons[ids.index(FIRST_BUILT) : ids.index(LAST_BUILT) + 1]

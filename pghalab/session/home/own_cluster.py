@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.session.home.first_failure import FIRST_BUILT, find_building_lessons, has_ready_made_cluster
+from pghalab.course.progress import lesson_progress
+from pghalab.course.progress.lesson_progress import FIRST_BUILT, find_building_lessons
+from pghalab.session.home.first_failure import has_ready_made_cluster
 from pghalab.session.state import SessionState
 
 if TYPE_CHECKING:
@@ -43,10 +44,7 @@ def find_snapshot(course: Course, lesson: Lesson, snapshots: Sequence[SnapshotIn
 
 def list_lasting_steps(runner: Runner) -> set[str]:
     """Return the steps that stay done on another cluster, because no other lesson relies on their effect."""
-    bound = (*find_building_lessons(runner.course), runner.find_unfinished_lesson())
-    lessons = [lesson for lesson in runner.course.lessons if lesson not in bound]
-    # A lesson of another course may have changed the cluster for good.
-    return {step.id for lesson in lessons if lesson.end or get_course_id(lesson.id) == BUILTIN for step in lesson.steps}
+    return lesson_progress.list_lasting_steps(runner.progress, runner.course)
 
 
 def _list_ahead(course: Course, step: Step) -> list[Step]:

@@ -208,7 +208,7 @@ def test_new_cluster_makes_runs_of_other_courses_outdated(tmp_path):
     for step in ("own", "acme/ran", "acme/read"):
         progress.mark_done(step)
     progress.record("acme/read").read = True
-    progress.forget_all_runs(keep=["own"])
+    progress.reset_to((), "", {}, keep=["own"])
     assert progress.done() == ("own", "acme/read")
 
 

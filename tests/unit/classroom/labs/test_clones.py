@@ -11,14 +11,14 @@ from dataclasses import replace
 import pytest
 
 from pghalab.classroom.labs import clones, disk_guard
-from pghalab.classroom.labs.capacity import NODE_LIMITS
+from pghalab.classroom.labs.capacity import NODE_LIMITS, Capacity, Resource
 from pghalab.classroom.labs.engine_labs import EngineLabs
 from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.selection import use_course
 from pghalab.course.running.runner import Runner
 from pghalab.lab.deploy import planning
 from pghalab.lab.docker.client import Engine
-from pghalab.lab.host.paths import lab_folder
+from pghalab.lab.host.paths import lab_folder, state_dir
 from pghalab.lab.lab_lock import LabLock
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.node_pool import NodePool
@@ -31,6 +31,7 @@ from tests.paths import ROOT
 
 SOURCE = replace(default_settings("pgha"), password="secret", origin="file")
 DONE = ("leader-start", "replicas-pgha3")
+EARLY = ("etcd-yaml-rest",)
 NAMES = ("class-a1", "class-a2")
 
 
@@ -196,6 +197,49 @@ async def test_moved_participant_keeps_finished_steps_of_other_lessons(docker, s
     assert set(read_progress(NAMES[0])) == {*DONE, "hba-proof"}
     await EngineLabs().move_back(NAMES[0], 0.0, lambda _: None)
     assert set(read_progress(NAMES[0])) == {*DONE, "hba-proof", "failover-kill", "lost-crash"}
+
+
+def finish_steps(lab, *steps):
+    progress = Progress.load(state_dir(lab) / "progress.json")
+    for step in steps:
+        progress.mark_done(step)
+    progress.save()
+
+
+async def take_lesson_start(lesson, done):
+    snapshot = await take_snapshot(SOURCE, lesson, done)
+    return replace(snapshot, place=replace(snapshot.place, before=lesson, prepared=done))
+
+
+async def test_lab_of_the_instructor_forgets_its_deleted_cluster(disk, monkeypatch):
+    monkeypatch.setattr(clones, "measure_capacity", lambda info: Capacity((Resource("memory", 1.0, 1.0),)))
+    finish_steps("teacher", *DONE, "failover-kill", "quorum-writer-stop")
+    assert await clones.create_instructor_lab("teacher", await take_lesson_start("etcd-start", EARLY), print)
+    assert read_progress("teacher") == EARLY
+
+
+async def test_move_to_an_earlier_lesson_opens_the_building_steps_until_the_class_returns(snapshot):
+    lab = NAMES[0]
+    await clones.create_labs([lab], snapshot, print)
+    finished_lesson = {"failover-kill", "quorum-writer-stop"}
+    own = {*DONE, "leader-list", "replication-create", *finished_lesson}
+    finish_steps(lab, *own)
+    early = await take_lesson_start("etcd-start", EARLY)
+    for _ in range(2):
+        await EngineLabs().move(lab, early, print)
+        assert set(read_progress(lab)) == {*EARLY, *finished_lesson}
+    await EngineLabs().move(lab, await take_lesson_start("member", (*EARLY, *DONE)), print)
+    progress = Progress.load(lab_folder(lab) / "progress.json")
+    assert set(progress.done()) - set(progress.prepared()) == own
+
+
+async def test_move_that_leaves_the_data_leaves_the_progress(disk, snapshot):
+    await clones.create_labs(NAMES[:1], await take_lesson_start("etcd-start", EARLY), print)
+    disk.fails = "MEASURE"
+    async with clones.open_lab(NAMES[0]) as lab:
+        with pytest.raises(LabError):
+            await clones.restore_lab(lab, snapshot, print)
+    assert read_progress(NAMES[0]) == EARLY
 
 
 async def test_moves_keep_the_newest_states_and_the_participants_snapshots(docker, snapshot):

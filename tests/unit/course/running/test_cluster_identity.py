@@ -3,6 +3,7 @@
 import pytest
 
 from pghalab.course.diagnostics.base import ETCD_YAML
+from pghalab.course.running import cluster_identity
 from pghalab.course.running.cluster_identity import KEY_FILE
 from pghalab.course.running.preparation import find_building_steps
 from pghalab.lab.types import Container
@@ -71,11 +72,23 @@ async def test_silent_nodes_prove_nothing(runner, lab):
     assert runner.progress.cluster == before and runner.statuses["start"].done
 
 
-@pytest.fixture
-def copied(tmp_path, lab, sources):
+async def test_mark_that_was_read_before_a_restore_is_not_saved(runner, monkeypatch):
+    async def read_during_restore(probe):
+        runner.tracker.reset_to(["start"], "", {})
+        return "key:replaced"
+
+    with monkeypatch.context() as patch:
+        patch.setattr(cluster_identity, "_read_mark", read_during_restore)
+        await runner.recognise_cluster()
+    await runner.recognise_cluster()
+    assert runner.statuses["start"].done
+
+
+@pytest.fixture(params=["patroni-empty", "failover-kill"])
+def copied(request, tmp_path, lab, sources):
     """The progress of a lab that was copied from a class's snapshot, and was not opened since."""
     runner = runner_on(lab, sources, tmp_path / "state", shipped_course())
-    for step in find_building_steps(runner.course, runner.course.lesson_of("failover-kill")):
+    for step in find_building_steps(runner.course, runner.course.lesson_of(request.param)):
         runner.tracker.mark_done(step.id)
     return runner
 

@@ -39,7 +39,7 @@ def test_order_of_the_lessons_does_not_matter(state):
 def test_typed_command_outlasts_its_cluster_but_not_a_reset(state):
     progress = state.backend.runner.progress
     progress.mark_done("two-return")
-    progress.forget_all_runs(keep=())
+    progress.reset_to((), "", {})
     assert list_asked(state, "failover-return") == [START]
     progress.forget_all()
     assert list_asked(state, "failover-return") == []
