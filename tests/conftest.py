@@ -69,6 +69,12 @@ def pytest_make_parametrize_id(val):
 
 
 @pytest.fixture(autouse=True)
+def _waits_are_not_reported(monkeypatch):
+    """Keep the lines of a preparation independent of the machine's speed."""
+    monkeypatch.setattr("pghalab.course.running.wait_notice.NOTICE_AFTER_SECONDS", 3600.0)
+
+
+@pytest.fixture(autouse=True)
 def _log_files_are_closed():
     """Close the log files that a test has opened. Otherwise each later record would be written to all of them."""
     root = logging.getLogger()

@@ -112,9 +112,9 @@ class RecordedRunner(Runner):
         self._update_states()
         return self.statuses[step_id]
 
-    async def find_missing(self, condition: ClusterCondition) -> str:
-        """Return an empty string: the recorded cluster was ready."""
-        return ""
+    async def check_condition(self, condition: ClusterCondition) -> list[CheckResult]:
+        """Return nothing: the recorded cluster was ready."""
+        return []
 
     async def list_stopped(self) -> list[str]:
         """Return nothing: the recorded cluster was running."""

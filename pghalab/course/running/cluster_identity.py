@@ -19,6 +19,7 @@ from pghalab.course.progress.tracker import ProgressTracker
 from pghalab.course.running.evaluator import StepEvaluator
 from pghalab.lab.types import LabError
 
+CHECKING_IDENTITY = "Checking whether the lab has a new cluster"
 KEY_FILE = "/etc/pghalab/keys/id_ed25519.pub"
 _PREFIX = "key:"
 """Earlier releases saved the time at which the engine created a volume, which changes with some engines."""

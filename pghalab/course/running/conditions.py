@@ -43,3 +43,12 @@ CONDITIONS: Final[Mapping[ClusterCondition, tuple[CheckSpec, ...]]] = {
 - `cluster`: the cluster after lesson 12, in which the nodes can also log in to the leader.
 - `free`: like `cluster`, and no PostgreSQL runs on pgha4 and pgha5.
 """
+NEEDED_SERVICES: Final[Mapping[ClusterCondition, Mapping[str, int]]] = {
+    "etcd": {"etcd": 5},
+    "patroni-config": {"etcd": 5},
+    "leader": {"etcd": 5, "patroni": 1},
+    "replicas": {"etcd": 5, "patroni": 3},
+    "cluster": {"etcd": 5, "patroni": 3},
+    "free": {"etcd": 5, "patroni": 3},
+}
+"""The number of nodes on which each program must run before the checks of a condition can pass."""

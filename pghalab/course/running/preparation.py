@@ -11,11 +11,15 @@ from pghalab.course.definition import BUILTIN, get_course_id
 from pghalab.course.events import CheckResult, explain
 from pghalab.course.models import ClusterCondition, Course, Lesson, Step
 from pghalab.course.progress.lesson_progress import can_continue, list_needed_steps
+from pghalab.course.running.cluster_identity import CHECKING_IDENTITY
 from pghalab.course.running.intended_changes import checks_file
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.service_start import ServiceError, remove_incomplete_cluster, undo_start
 from pghalab.course.running.slow_machine import watch_speed
+from pghalab.course.running.unstarted_services import find_unstarted, list_started_by
+from pghalab.course.running.wait_notice import report_wait
 from pghalab.course.running.waiting import (
+    CHECKING_CLUSTER,
     REBUILT,
     UnmetCondition,
     describe_causes,
@@ -24,7 +28,7 @@ from pghalab.course.running.waiting import (
     wait_for_condition,
 )
 from pghalab.course.steps import WaitStep
-from pghalab.lab.types import LabError
+from pghalab.lab.types import LabError, report_nothing
 from pghalab.text import join_words
 
 RECOVERY_SECONDS: Final = 90.0
@@ -83,11 +87,16 @@ def is_built(runner: Runner, steps: Sequence[Step]) -> bool:
 def find_built_condition(runner: Runner) -> ClusterCondition | None:
     """Return the most complete condition whose building steps are done."""
     for condition in _LASTING:
-        lesson = next((lesson for lesson in runner.course.lessons if lesson.begins_with == condition), None)
-        steps = [] if lesson is None else find_building_steps(runner.course, lesson)
+        steps = _find_steps_for(runner.course, condition)
         if steps and is_built(runner, steps):
             return condition
     return None
+
+
+def _find_steps_for(course: Course, condition: ClusterCondition) -> list[Step]:
+    """Return the steps that build the cluster up to a condition."""
+    lesson = next((lesson for lesson in course.lessons if lesson.begins_with == condition), None)
+    return [] if lesson is None else find_building_steps(course, lesson)
 
 
 async def _check_effect(runner: Runner, step: Step) -> list[CheckResult]:
@@ -166,9 +175,10 @@ class Preparation:
         earlier = self._list_earlier_steps()
         try:
             if needs_lab(self._lesson):
-                await runner.identity.forget_removed()
+                with report_wait(self._report, CHECKING_IDENTITY):
+                    await runner.identity.forget_removed()
             needed = list_needed_steps(runner.progress, self._lesson)
-            results = [result for step in needed for result in await _check_effect(runner, step)]
+            results = [result for step in needed for result in await self._check_effect(step)]
             is_intact = not any(result.verdict == "fails" for result in results)
             unknown = next((result for result in results if not result.known), None)
             if is_intact and (any(step.disrupts for step in needed) or await self._has_failure(earlier)):
@@ -176,12 +186,13 @@ class Preparation:
                 if unknown is not None:
                     self._report(f"Nothing was started, because that could end this failure. {explain(unknown)}")
                 return await self._run_missing(earlier)
-            await self._announce(is_intact)
+            with report_wait(self._report, "Checking the nodes for stopped services"):
+                await self._announce(is_intact)
             started = False
             if needs_lab(self._lesson):
                 started = await runner.start_services(self._report, self._without)
             if is_intact and unknown is not None:
-                is_intact = not any([await is_effect_gone(runner, step) for step in needed])
+                is_intact = not any([await self._is_effect_gone(step) for step in needed])
             if not is_intact and not await self._restart_lesson():
                 return False
             unfinished = runner.find_unfinished_lesson()
@@ -193,13 +204,22 @@ class Preparation:
                     return False
             return await self._run_missing(earlier)
         except ServiceError as error:
-            lab = await runner.diagnose_lab()
+            with report_wait(self._report, "Checking why Patroni cannot start"):
+                lab = await runner.diagnose_lab()
             causes = [cause for cause in lab.diagnoses if explains_stop(cause) or cause == select_obstacle(lab)]
             self._report_problem(f"{error} {describe_causes(causes)}".rstrip())
             return False
         except LabError as error:
             self._report_problem(str(error))
             return False
+
+    async def _check_effect(self, step: Step) -> list[CheckResult]:
+        title = self._runner.names.adapt_text(step.title)
+        with report_wait(self._report, f"Checking the result of “{title}”"):
+            return await _check_effect(self._runner, step)
+
+    async def _is_effect_gone(self, step: Step) -> bool:
+        return any(result.verdict == "fails" for result in await self._check_effect(step))
 
     async def _has_failure(self, earlier: Sequence[Step]) -> bool:
         """Return whether the last disruption that was done is to be kept, and its checks still pass."""
@@ -210,7 +230,7 @@ class Preparation:
         # On a stopped lab, a check for a stopped service passes too.
         if not any(container.state == "running" for container in await runner.lab.containers()):
             return False
-        results = await _check_effect(runner, disruptions[-1])
+        results = await self._check_effect(disruptions[-1])
         return bool(results) and all(result.ok for result in results)
 
     async def _announce(self, is_intact: bool) -> None:
@@ -253,13 +273,15 @@ class Preparation:
         """Run the building steps that were never done, then those whose result is gone, until the cluster is there."""
         runner = self._runner
         condition = self._condition
+        if needs_lab(self._lesson):
+            await self._reopen_unbuilt()
         is_ready, lack = await self._wait_for_cluster(started)
         if is_ready:
             # A condition knows nothing of what the lessons of another course add to the cluster.
             return await self._run_missing([step for step in self._building if get_course_id(step.id) != BUILTIN])
         if await remove_incomplete_cluster(runner.evaluator, self._report):
             # The steps that had begun to create it have to run again.
-            runner.tracker.reopen([step for step in self._building if await is_effect_gone(runner, step)])
+            runner.tracker.reopen([step for step in self._building if await self._is_effect_gone(step)])
         elif lack is not None and _needs_user(lack):
             self._report_problem(lack.describe())
             return False
@@ -273,12 +295,34 @@ class Preparation:
             self._report_problem(lack.describe())
             return False
         for step in self._building:
-            if await is_effect_gone(runner, step):
+            if await self._is_effect_gone(step):
                 await self._run(step, True)
                 if (lack := await self._wait(condition, 0.0)) is None:
                     return True
         self._report_problem(lack.describe())
         return False
+
+    async def _reopen_unbuilt(self) -> None:
+        """Open the building steps after the last condition that the lab has reached, if the progress claims more.
+
+        This needs all later services to be missing. A single one without data is a fault of a cluster that was built.
+        """
+        runner = self._runner
+        steps = _find_steps_for(runner.course, "cluster")
+        with report_wait(self._report, "Checking which services the nodes have"):
+            unstarted = await find_unstarted(runner.evaluator)
+        for condition in reversed(_LASTING):
+            built = {step.id for step in _find_steps_for(runner.course, condition)}
+            later = [step for step in steps if step.id not in built]
+            starts = [step for step in later if list_started_by(step, runner.names)]
+            is_missing = all(list_started_by(step, runner.names) <= unstarted for step in starts)
+            if is_missing and any(map(self._is_done, starts)):
+                number = runner.course.lesson_of(later[0].id).number
+                self._report(f"The lab lacks the results of lesson {number} and later, so their steps are open again.")
+                lost = [step for step in (*later, *self._building) if step.id not in built]
+                # Steps that only print would not run again, and the user would lose them.
+                runner.tracker.reopen(step for step in lost if not step.reads_output)
+                return
 
     async def _wait(self, condition: ClusterCondition, patience: float) -> UnmetCondition | None:
         return await wait_for_condition(self._runner, condition, patience, self._report)
@@ -297,7 +341,8 @@ class Preparation:
         lack = await self._wait(existing, RECOVERY_SECONDS) if existing else None
         if condition is None:
             return built, lack
-        missing = await runner.find_missing(condition)
+        with report_wait(self._report, CHECKING_CLUSTER):
+            missing = await runner.find_missing(condition)
         return not missing, lack
 
     def _list_earlier_steps(self) -> list[Step]:
@@ -321,19 +366,22 @@ class Preparation:
             self._report(f"{count} {'step is' if count == 1 else 'steps are'} missing before “{title}”")
             self._report_total(count)
         missing = {step.id for step in waiting}
-        running: dict[asyncio.Task[bool], str] = {}
+        running: dict[asyncio.Task[bool], Step] = {}
         succeeded = True
         try:
             while waiting or running:
                 ready = [step for step in waiting if succeeded and not self._list_needs(step, steps) & missing]
                 for step in ready:
                     waiting.remove(step)
-                    running[asyncio.create_task(self._run_if_needed(step), name=f"the step {step.id}")] = step.id
+                    running[asyncio.create_task(self._run_if_needed(step), name=f"the step {step.id}")] = step
                 if not running:
                     return False
-                ended, _ = await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)
+                titles = [f"“{self._runner.names.adapt_text(step.title)}”" for step in running.values()]
+                # A step reports its own start. After its end, that line no longer names the wait.
+                with report_wait(report_nothing if ready else self._report, f"Waiting for {join_words(titles)}"):
+                    ended, _ = await asyncio.wait(running, return_when=asyncio.FIRST_COMPLETED)
                 for task in ended:
-                    missing.discard(running.pop(task))
+                    missing.discard(running.pop(task).id)
                     if not task.result():
                         succeeded = False
         finally:
@@ -352,8 +400,8 @@ class Preparation:
         # A missing output does no harm, unless later steps show a value from it, or it can be printed only now.
         is_staged = any(other.needed_until for other in self._runner.course.lesson_of(step.id).steps)
         may_skip = step.reads_output and not step.keeps and not is_staged
-        if may_skip and await has_effect(self._runner, step):
+        if may_skip and all(result.ok for result in await self._check_effect(step)):
             return True
-        if _joins_with_own_file(step) and await is_effect_gone(self._runner, step):
+        if _joins_with_own_file(step) and await self._is_effect_gone(step):
             await undo_start(self._runner.evaluator, step, self._report)
         return await self._run(step, False)

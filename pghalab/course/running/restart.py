@@ -31,6 +31,8 @@ async def restart_cluster(runner: Runner, report: Callable[[str], object], witho
                 report(complete_commands(f"{text} To start what has stopped: pghalab goto {faulty.id}"))
             return ""
         started = await runner.start_services(report, without)
+        # Stopped nodes could not show whether they have the cluster of the saved progress.
+        condition = find_built_condition(runner)
         if not started or condition is None or without:
             return ""
         lack = await wait_for_condition(runner, condition, RECOVERY_SECONDS, report)

@@ -38,7 +38,7 @@ from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.progress.tracker import ProgressTracker
 from pghalab.course.reading.loader import load_course
 from pghalab.course.run import Run
-from pghalab.course.running.cluster_identity import ClusterIdentity
+from pghalab.course.running.cluster_identity import CHECKING_IDENTITY, ClusterIdentity
 from pghalab.course.running.conditions import CONDITIONS
 from pghalab.course.running.diagnostician import Diagnostician
 from pghalab.course.running.evaluator import StepEvaluator, list_failures
@@ -46,6 +46,7 @@ from pghalab.course.running.reference_update import update_references
 from pghalab.course.running.service_start import list_stopped, start_services
 from pghalab.course.running.start_order_guard import StartOrderGuard
 from pghalab.course.running.step_execution import Confirm, StepExecution, fetch_target, fill_target
+from pghalab.course.running.wait_notice import report_wait
 from pghalab.course.steps import ActionStep, CommandTarget
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandResult, Lab
@@ -155,9 +156,13 @@ class Runner:
 
     async def find_missing(self, condition: ClusterCondition) -> str:
         """Return the first cause for which a lesson that begins with this condition cannot begin; empty if it can."""
-        groups = await self.evaluator.run_checks(CONDITIONS[condition])
-        failures = list_failures(chain.from_iterable(groups), self.evaluator.links())
+        failures = await self.check_condition(condition)
         return explain(failures[0]) if failures else ""
+
+    async def check_condition(self, condition: ClusterCondition) -> list[CheckResult]:
+        """Return the checks of a condition that fail or have no answer, the causes first."""
+        groups = await self.evaluator.run_checks(CONDITIONS[condition])
+        return list_failures(chain.from_iterable(groups), self.evaluator.links())
 
     async def list_stopped(self) -> list[str]:
         """Return the nodes or services that `start_services` would start; raises LabError."""
@@ -168,15 +173,9 @@ class Runner:
 
         `without` is as in `run`.
         """
-        started = False
-
-        def count(line: str) -> None:
-            nonlocal started
-            started = True
-            report(line)
-
-        await start_services(self.evaluator, self._start_order, count, without)
-        await self.recognise_cluster()
+        started = await start_services(self.evaluator, self._start_order, report, without)
+        with report_wait(report, CHECKING_IDENTITY):
+            await self.recognise_cluster()
         return started
 
     async def recognise_cluster(self) -> None:

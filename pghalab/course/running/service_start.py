@@ -23,6 +23,7 @@ from pghalab.course.running.start_order_guard import (
     RETRY_EVERY,
     StartOrderGuard,
 )
+from pghalab.course.running.wait_notice import report_wait
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import LabError, Node, Report, report_nothing
@@ -64,30 +65,58 @@ class ServiceError(LabError):
 
 async def start_services(
     evaluator: StepEvaluator, start_order: StartOrderGuard, report: Report, without: Collection[str] = ()
-) -> None:
-    """Start everything that has stopped; raises LabError with the reason if something cannot start.
+) -> bool:
+    """Start everything that has stopped, and return whether anything had; raises LabError if it cannot start.
 
     Patroni starts although the nodes in `without` are unreachable. Rows that exist only there may be lost.
     """
-    if not await _start_nodes(evaluator, report):
-        return
-    await evaluator.lab.remove_firewall_rules(report)
+    has_changed = False
+
+    def report_change(line: str) -> None:
+        nonlocal has_changed
+        has_changed = True
+        report(line)
+
+    with report_wait(report, "Waiting for the nodes"):
+        if not await _start_nodes(evaluator, report_change):
+            return False
+    with report_wait(report, "Checking the firewall rules of the nodes"):
+        await evaluator.lab.remove_firewall_rules(report_change)
     nodes = [node for node in evaluator.lab.nodes.values() if node.link in _REACHABLE]
-    await _run_on_all(nodes, _START_ETCD, report)
-    waiting = await _find_stopped_servers(evaluator)
-    if waiting:
+    with report_wait(report, "Checking whether etcd has stopped on a node"):
+        await _run_on_all(nodes, _START_ETCD, report_change)
+    with report_wait(report, "Checking whether Patroni has stopped on a node"):
+        stopped = await _find_stopped_servers(evaluator)
+        if not stopped:
+            return has_changed
         await _refuse_second_leader(evaluator)
+    await _start_servers(evaluator, start_order, stopped, report, without)
+    return True
+
+
+async def _start_servers(
+    evaluator: StepEvaluator,
+    start_order: StartOrderGuard,
+    waiting: list[Node],
+    report: Report,
+    without: Collection[str],
+) -> None:
+    """Start Patroni on some nodes, the last leader first; raises ServiceError."""
     speed = evaluator.lab.speed
     began = time.monotonic()
     leader_deadline = Deadline(LEADER_TIMEOUT_SECONDS, speed)
     answer_deadline = Deadline(ANSWER_TIMEOUT_SECONDS, speed)
     reported = False
     while waiting:
-        decisions = await start_order.decide_nodes([node.name for node in waiting], without)
+        names = [node.name for node in waiting]
+        with report_wait(report_nothing if reported else report, "Checking which server must start first"):
+            decisions = await start_order.decide_nodes(names, without)
         startable = [node for node in waiting if decisions[node.name].verdict == "start"]
-        await _run_on_all(startable, _START_PATRONI, report)
         waiting = [node for node in waiting if node not in startable]
         if startable:
+            with report_wait(report, f"Starting Patroni on {join_words([node.name for node in startable])}"):
+                await _run_on_all(startable, _START_PATRONI, report)
+            reported = False
             began = time.monotonic()
             leader_deadline = Deadline(LEADER_TIMEOUT_SECONDS, speed)
             answer_deadline = Deadline(ANSWER_TIMEOUT_SECONDS, speed)
@@ -102,11 +131,12 @@ async def start_services(
                 is_over = not can_answer or await answer_deadline.is_over()
             if is_over:
                 raise ServiceError(decision.reason)
+            if not reported:
+                awaited = join_words(decision.unreachable) if decision.verdict == "refuse" else "the leader"
+                report(f"Waiting for {awaited} before Patroni starts on {join_words(names)}")
+                reported = True
             if time.monotonic() - began >= _SETTLE_SECONDS:
                 await _require_etcd(evaluator)
-                if not reported:
-                    report(f"Waiting for the leader before Patroni starts on {join_words([n.name for n in waiting])}")
-                    reported = True
             await asyncio.sleep(RETRY_EVERY)
 
 
@@ -133,7 +163,8 @@ async def remove_incomplete_cluster(evaluator: StepEvaluator, report: Report) ->
     removed: list[str] = []
     async with aclosing(evaluator.new_probe()) as probe:
         nodes = [node for node in probe.data_nodes() if node.link in _REACHABLE]
-    await _run_on_all(nodes, _REMOVE_INCOMPLETE, removed.append)
+    with report_wait(report, "Checking the servers for an incomplete database"):
+        await _run_on_all(nodes, _REMOVE_INCOMPLETE, removed.append)
     for line in removed:
         report(line)
     return any(line.endswith("incomplete database") for line in removed)
@@ -142,7 +173,9 @@ async def remove_incomplete_cluster(evaluator: StepEvaluator, report: Report) ->
 async def undo_start(evaluator: StepEvaluator, step: Step, report: Report) -> None:
     """Stop the replicas that the user has started for a step, so that it can start them with a new file."""
     names = [evaluator.names.adapt_text(name) for name in step.kind.starts_patroni_on]
-    await _run_on_all([node for node in evaluator.lab.nodes.values() if node.name in names], _STOP_REPLICA, report)
+    nodes = [node for node in evaluator.lab.nodes.values() if node.name in names]
+    with report_wait(report, f"Making sure that Patroni is not running on {join_words(names)}"):
+        await _run_on_all(nodes, _STOP_REPLICA, report)
 
 
 async def _start_nodes(evaluator: StepEvaluator, report: Report) -> bool:

@@ -14,11 +14,14 @@ from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
 from pghalab.course.models import ClusterCondition
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.slow_machine import SLOW_ADVICE, describe_time_limit
+from pghalab.course.running.unstarted_services import describe_unstarted
+from pghalab.course.running.wait_notice import report_wait
 from pghalab.lab.speed import Deadline
 
 RETRY_EVERY: Final = 1.0
 DIAGNOSE_EVERY: Final = 3.0
 """Seconds between two diagnoses. A cluster that is ready sooner needs none."""
+CHECKING_CLUSTER: Final = "Checking the cluster"
 _STOPPED: Final = ("etcd-ended", "patroni-ended")
 _OF_ETCD: Final = ("etcd-ended", "etcd-stranger", "etcd-no-space", "disk-full")
 _OF_PATRONI: Final = ("patroni-ended", "patroni-yaml-cluster", "watchdog-missing")
@@ -129,31 +132,40 @@ async def wait_for_condition(
 ) -> UnmetCondition | None:
     """Return what the cluster lacks after at most `patience` seconds, or as soon as its cause is known.
 
-    The limit is longer on a slow machine.
+    The limit is longer on a slow machine. A service that nothing has started ends the wait, too.
     """
     deadline = Deadline(patience, runner.lab.speed)
     stages: set[str] = set()
     diagnosed = time.monotonic()
     servers = list(runner.lab.nodes)[: runner.course.definition.data_nodes]
     earlier: tuple[Diagnosis, ...] = ()
+    earlier_unstarted = ""
     reported = ""
-    while missing := await runner.find_missing(condition):
+    with report_wait(report, CHECKING_CLUSTER):
+        missing = await runner.find_missing(condition)
+    while missing:
         summary = missing.split(" (expected")[0].split("; ")[0]
         if summary not in stages:
             stages.add(summary)
             deadline.note_progress()
         if await deadline.is_over():
             return UnmetCondition(missing, slow_limit=describe_time_limit(deadline) if deadline.is_slow else "")
-        if time.monotonic() - diagnosed >= DIAGNOSE_EVERY:
-            if summary != reported:
-                report(f"Waiting for the cluster: {summary}")
-                reported = summary
+        is_due = time.monotonic() - diagnosed >= DIAGNOSE_EVERY
+        if not reported or (is_due and summary != reported):
+            report(f"Waiting for the cluster: {summary}")
+            reported = summary
+        if is_due:
             causes = select_lasting(await runner.diagnose_lab(), condition, servers)
             # A process that was just started may not be listed yet, so only a second sight counts.
             seen = {(cause.name, cause.nodes) for cause in earlier}
             if confirmed := tuple(cause for cause in causes if (cause.name, cause.nodes) in seen):
                 return UnmetCondition(missing, confirmed)
+            unstarted = await describe_unstarted(runner.evaluator, condition)
+            if unstarted and unstarted == earlier_unstarted:
+                return UnmetCondition(unstarted, causes)
             earlier = causes
+            earlier_unstarted = unstarted
             diagnosed = time.monotonic()
         await asyncio.sleep(RETRY_EVERY)
+        missing = await runner.find_missing(condition)
     return None

@@ -9,7 +9,7 @@ from pghalab import cli
 from pghalab.course.progress.lesson_progress import find_unfinished_lesson, has_begun
 from pghalab.course.reading.course_folder import parse_course
 from pghalab.course.reading.loader import load_course
-from pghalab.course.running import preparation, waiting
+from pghalab.course.running import preparation, wait_notice, waiting
 from pghalab.course.running.preparation import Preparation, find_building_steps, find_condition
 from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.lab.types import CommandResult
@@ -19,6 +19,7 @@ from tests.fake_lab.lab import FakeLab
 from tests.fake_lab.sources import FakeSources, cluster_of_three
 from tests.paths import ROOT
 from tests.shipped import shipped_course
+from tests.waiting import until
 
 COURSE = shipped_course()
 READ = "id: a\nkind: read"
@@ -339,12 +340,13 @@ async def test_own_lesson_waits_for_the_restarted_cluster(tmp_path, lab, sources
     monkeypatch.setattr(preparation, "RECOVERY_SECONDS", 3600.0)
     monkeypatch.setattr(waiting, "RETRY_EVERY", 0.0)
     course = load_course(ROOT / "examples/acme-rules")
+    cluster_of_three(lab, sources)
     runner = runner_on(lab, sources, tmp_path / "state", course)
     for step in find_building_steps(course, course.lesson_of("acme-rules/report")):
         runner.tracker.mark_done(step.id)
     monkeypatch.setattr(runner, "start_services", AsyncMock(return_value=True))
     monkeypatch.setattr(runner, "find_missing", AsyncMock(side_effect=["no leader", ""]))
-    assert await prepare(runner, "acme-rules/on-call") == (True, [], [])
+    assert await prepare(runner, "acme-rules/on-call") == (True, [], ["Waiting for the cluster: no leader"])
     assert runner.find_missing.await_count == 2
 
 
@@ -379,3 +381,23 @@ async def test_step_is_not_repeated_because_its_node_does_not_answer(tmp_path, l
     monkeypatch.setattr(preparation, "find_condition", lambda course, lesson: "cluster")
     assert (await prepare(runner, "a"))[:2] == (False, ["pgha3"])
     assert runner.statuses["pgha2"].done
+
+
+async def test_step_that_outlasts_another_is_reported(tmp_path, lab, monkeypatch):
+    monkeypatch.setattr(wait_notice, "NOTICE_AFTER_SECONDS", 0.0)
+    runner = open_runner(tmp_path, lab, starts("pgha1"), starts("pgha2"), starts("pgha3") + "\nneeds: pgha1", READ)
+    lines = []
+
+    async def run(step, again):
+        if step.id == "pgha2":
+            await until(lambda: lines[-1] == "Waiting for “Step 2”")
+        return True
+
+    assert await Preparation(runner, "a", run, lines.append).prepare()
+
+
+async def test_reported_wait_does_not_count_as_a_start(tmp_path, lab, monkeypatch):
+    monkeypatch.setattr(wait_notice, "NOTICE_AFTER_SECONDS", 0.0)
+    lines = []
+    assert not await open_runner(tmp_path, lab, READ).start_services(lines.append)
+    assert "Checking whether etcd has stopped on a node" in lines
