@@ -8,6 +8,7 @@ import time
 from dataclasses import dataclass
 
 from pghalab.cluster.models import ClusterState
+from pghalab.course.events import explain
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import has_begun
 from pghalab.course.running.evaluator import is_node_slow
@@ -56,6 +57,8 @@ class StepWatcher:
         self._checking = asyncio.Lock()
         self._checked_lesson = ""
         """The lesson whose condition was checked since the last change of the cluster."""
+        self._answered_lesson = ""
+        """The lesson to which the obstacle in the state belongs."""
         self._awaited_step = ""
         """The step whose command has ended, and whose effect may still appear."""
         self._awaited_until = 0.0
@@ -179,8 +182,13 @@ class StepWatcher:
         if lesson.id != self._checked_lesson:
             self._checked_lesson = lesson.id
             obstacle = await self._find_obstacle(backend, lesson)
-            if not obstacle:
+            if obstacle is None:
+                # The next round asks again. Until then, the last answer for this lesson stays.
+                self._checked_lesson = ""
+                obstacle = state.obstacle if lesson.id == self._answered_lesson else ""
+            elif not obstacle:
                 state.preparation_failures.pop(lesson.id, None)
+            self._answered_lesson = lesson.id
             lacks_image = await self._lacks_image(backend, lesson)
             if (obstacle, lacks_image) != (state.obstacle, state.lacks_image):
                 state.obstacle = obstacle
@@ -200,15 +208,20 @@ class StepWatcher:
         ended = step.id == self._awaited_step and time.monotonic() < self._awaited_until
         return ended or isinstance(step.kind, WaitStep) or step.kind.exercise
 
-    async def _find_obstacle(self, backend: Backend, lesson: Lesson) -> str:
-        """Return why a lesson cannot begin yet; empty if it can, or if it has begun."""
-        await backend.runner.identity.check_removed()
+    async def _find_obstacle(self, backend: Backend, lesson: Lesson) -> str | None:
+        """Return why a lesson cannot begin yet; empty if it can or has begun, and None while answers are missing."""
+        # The menu or another terminal may have created new nodes. A running task may be about to replace them.
+        if not self._task_runner.busy:
+            await backend.runner.recognise_cluster()
         if (unfinished := self._state.find_blocking_lesson(lesson)) is not None:
             return self._state.text(f"The lesson “{unfinished.title}” is unfinished")
         condition = find_condition(self._state.course, lesson)
         if condition is None or has_begun(backend.runner.progress, lesson):
             return ""
-        return await backend.runner.find_missing(condition)
+        results = await backend.runner.check_condition(condition)
+        if not results:
+            return ""
+        return next((explain(result) for result in results if result.known), None)
 
 
 def _can_recheck(step: Step) -> bool:
