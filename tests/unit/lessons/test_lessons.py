@@ -105,7 +105,12 @@ def test_commands_of_the_tutorial_are_unchanged(course):
 
 def test_only_some_steps_are_judged_by_their_output_alone(course):
     alone = {step.id for step in course.steps if {check.name for check in step.checks} == {"output"}}
-    assert alone == {"deploy-versions", "etcd-nodelist", "etcd-sudo", "leader-log"}
+    assert alone == {
+        "deploy-versions", "etcd-nodelist", "etcd-sudo", "leader-list", "leader-log", "leader-keys",
+        "replicas-pgha2-streaming", "replicas-list-final", "hba-rules-before", "hba-show-config",
+        "replication-look", "replication-look-again", "replication-refused", "replication-senders",
+        "back-processes", "back-ports",
+    }  # fmt: skip
 
 
 def test_deleting_data_needs_a_guard(course):
