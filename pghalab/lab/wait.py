@@ -11,6 +11,8 @@ from pghalab.text import one_line, truncate
 MAX_SILENCE_SECONDS = 1.5
 """Seconds after which a wait is shown. The line for a shorter one would only flicker."""
 MAX_PART_CHARACTERS = 160
+SLOW_PROBLEM = "This machine is slow: the nodes have to wait for the processor."
+"""Begins a line that explains the whole wait, and is not a part of it."""
 
 
 class Wait:
@@ -36,6 +38,8 @@ class Wait:
 
     def report(self, text: str) -> None:
         """Take the task's output. Other lines do not replace a numbered part before the last one."""
+        if text.startswith(SLOW_PROBLEM):
+            return
         if isinstance(text, ProgressText):
             self.progress = text
             self._set_part(f"{text.number} of {text.of}: {text.words}")

@@ -48,8 +48,8 @@ OUTCOME_INTERVAL = 0.1
 """Seconds between two checks whether a command has ended."""
 WAIT_INTERVAL = 0.25
 """Seconds between two updates of a wait."""
-MIN_RESULT_SECONDS = 0.6
-"""A key that follows a result or an answer sooner is a double click, or was meant for the page before."""
+MIN_PAGE_SECONDS = 0.6
+"""A key that follows a new page sooner is a double click, or was meant for the page before."""
 RESTART_SECONDS = 30.0
 """Seconds after which a repeated, unattended presentation restarts after a failed step."""
 CONTINUED = "Continued where the last presentation of these lessons ended. You can restart it."
@@ -233,7 +233,7 @@ class Presentation(PresentationSwitches):
         if self.black or self.cluster:
             self.black = False
             self.cluster = False
-        elif self.own_shell or self._is_result_new:
+        elif self.own_shell or self._is_page_new:
             pass
         elif self.history.back is None:
             self._continue()
@@ -242,9 +242,11 @@ class Presentation(PresentationSwitches):
         self._publish_change()
 
     @property
-    def _is_result_new(self) -> bool:
-        is_shown = self.phase == "seen" and self.history.back is None
-        return is_shown and not self.typing_speed.instant and self.clock() - self._phase_began < MIN_RESULT_SECONDS
+    def _is_page_new(self) -> bool:
+        """Whether a result, or a step that one key would run, has only just appeared."""
+        appears_at_once = self.phase == "seen" or (self.phase == "ready" and not is_typed(self.step))
+        is_shown = appears_at_once and self.history.back is None
+        return is_shown and not self.typing_speed.instant and self.clock() - self._phase_began < MIN_PAGE_SECONDS
 
     def _continue(self) -> None:
         match self.phase:

@@ -10,19 +10,15 @@ import time
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from pathlib import Path
 
 from pghalab.course.definition import CourseDefinition
 from pghalab.course.journal import Journal
 from pghalab.course.journal.journal import record_lab_command
 from pghalab.course.models import Course, Lesson, Step
-from pghalab.course.progress.lesson_progress import is_unfinished
 from pghalab.course.progress.lesson_progress import restore_progress as restore_saved_progress
 from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import read_chosen_definition
-from pghalab.course.templating import LabNames, use_lesson_names
-from pghalab.lab.deploy.recorded_settings import SUBNET
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
 from pghalab.lab.types import LabError, Report, report_nothing
@@ -84,13 +80,8 @@ def read_position(lab: SessionLab, before: str = "") -> CoursePosition:
     return CoursePosition(before, progress.last, done, progress.values(), progress.prepared())
 
 
-async def restore_without_console(
-    lab: SessionLab, report: Report = report_nothing, *, name: str | None = None, position: CoursePosition | None = None
-) -> None:
-    """Restore a snapshot of a lab that no console controls, and record it in the journal.
-
-    The progress returns to `position`, by default to the one that was saved with the snapshot.
-    """
+async def restore_without_console(lab: SessionLab, report: Report = report_nothing, *, name: str | None = None) -> None:
+    """Restore a snapshot of a lab that no console controls, and record it in the journal."""
 
     def restore_progress(place: CoursePosition) -> Sequence[str]:
         progress = _progress(lab)
@@ -98,8 +89,7 @@ async def restore_without_console(
         progress.course = course.definition.id
         for step in course.steps:
             progress.migrate_aliases(step)
-        target = position or place
-        steps = restore_saved_progress(progress, course, target.done or (), target.last, target.values, target.prepared)
+        steps = restore_saved_progress(progress, course, place.done or (), place.last, place.values, place.prepared)
         progress.save()
         return _select_pages(course, steps)
 
@@ -109,34 +99,8 @@ async def restore_without_console(
     await record_lab_command(journal, f"Restore {name}", restore(lab, name, restore_progress, report))
 
 
-def adopt_progress(lab: SessionLab, source: SnapshotInfo) -> CoursePosition:
-    """Mark the steps as done that were done in a snapshot of another lab, before this lab restores a copy of it.
-
-    Texts that the other lab's user has read and questions that they answered do not count.
-
-    Return the position for that restore. Everything that was done in this lab stays done, except in the lesson that
-    begins, and in an unfinished one, whose changes are lost.
-    """
-    course = load_course()
-    progress = _progress(lab)
-    names = LabNames.from_lab(lab)
-    others = replace(names, subnet=source.settings.get(SUBNET, names.subnet), network=source.network)
-    done = [step for step in course.to_current_ids(source.place.done or ()) if course.step(step).checks]
-    other = Progress.load(_progress_file(source.lab), read_only=True)
-    progress.adopt(done, other, lambda text: names.adapt_text(use_lesson_names(text, others)))
-    progress.save()
-    begins = {source.before, *(lesson.id for lesson in course.lessons if is_unfinished(progress, lesson))}
-    reset = {step.id for lesson in course.lessons if lesson.id in begins for step in lesson.steps}
-    kept = tuple(step for step in progress.done() if step not in reset)
-    return replace(source.place, done=kept, values={**progress.values(), **source.place.values})
-
-
 def _progress(lab: SessionLab) -> Progress:
-    return Progress.load(_progress_file(lab.settings.name))
-
-
-def _progress_file(lab: str) -> Path:
-    return lab_folder(lab) / "progress.json"
+    return Progress.load(lab_folder(lab.settings.name) / "progress.json")
 
 
 @dataclass(frozen=True, slots=True)

@@ -27,8 +27,9 @@ class ActivityBar(ProgressBar):
 
     def describe_activity(self) -> str:
         """Return what the command is doing now."""
-        progress = self.wait.progress
-        return self.wait.title if progress is None else progress.words
+        if self.wait.progress is not None:
+            return self.wait.progress.words
+        return self.wait.part or self.wait.title
 
     def note_output(self) -> None:
         """Count the silence from now, because something was printed."""

@@ -13,11 +13,12 @@ from pghalab.course.progress.lesson_progress import has_begun
 from pghalab.course.run import Run
 from pghalab.course.running.preparation import find_condition, is_effect_gone
 from pghalab.course.running.runner import Runner
-from pghalab.course.running.slow_machine import SLOW_ADVICE, SLOW_PROBLEM
+from pghalab.course.running.slow_machine import SLOW_ADVICE
 from pghalab.course.running.waiting import is_lasting, without_restart
 from pghalab.course.templating import LabNames
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.types import Lab, LabError
+from pghalab.lab.wait import SLOW_PROBLEM
 
 UNPREPARED = "left-out"
 

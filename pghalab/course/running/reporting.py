@@ -274,9 +274,15 @@ async def prepare(
         )
         return reports[-1].ok
 
-    return await Preparation(
-        runner, place, run, report, report_total=report_total, report_problem=report_problem, without=without
-    ).prepare()
+    with reporter.follow("Preparing the lab") as show_part:
+
+        def report_line(line: str) -> None:
+            show_part(line)
+            report(line)
+
+        return await Preparation(
+            runner, place, run, report_line, report_total=report_total, report_problem=report_problem, without=without
+        ).prepare()
 
 
 async def run_steps(

@@ -10,9 +10,9 @@ from typing import Final
 from pghalab.lab.background import run_beside
 from pghalab.lab.speed import Deadline, SpeedMeter
 from pghalab.lab.types import Report
+from pghalab.lab.wait import SLOW_PROBLEM
 
 MEASURE_EVERY_SECONDS: Final = 10.0
-SLOW_PROBLEM: Final = "This machine is slow: the nodes have to wait for the processor."
 SLOW_ADVICE: Final = "Close other programs, or give the container engine more processors. Then try again."
 
 

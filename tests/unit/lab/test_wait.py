@@ -4,7 +4,7 @@ import io
 
 from pghalab.course.running import activity
 from pghalab.lab.types import ProgressText
-from pghalab.lab.wait import Wait
+from pghalab.lab.wait import SLOW_PROBLEM, Wait
 from tests.waiting import until
 
 
@@ -19,6 +19,7 @@ def test_wait_shows_its_time_and_its_last_part():
     wait.report(ProgressText("", 2, 2, "starting"))
     wait.report("Waiting for \x1b[2Ja leader\n")
     wait.report("\n")
+    wait.report(f"{SLOW_PROBLEM}\n")
     assert wait.describe() == "◐ Restore · 2 s · Waiting for a leader"
 
 

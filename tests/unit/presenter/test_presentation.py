@@ -12,7 +12,7 @@ import pytest
 from pghalab.lab.types import CommandResult, LabError, LinkChanged, Output
 from pghalab.presenter.lab_preparation import SNAPSHOT
 from pghalab.presenter.playlist import Playlist, create_playlist, playlist_from
-from pghalab.presenter.presentation import CONTINUED, MIN_RESULT_SECONDS, RESTART_SECONDS, Presentation
+from pghalab.presenter.presentation import CONTINUED, MIN_PAGE_SECONDS, RESTART_SECONDS, Presentation
 from pghalab.presenter.status import PresentationChanged
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.session.events import CommandTyped, Noticed, QuestionHidden, QuestionShown, VotesCounted
@@ -134,7 +134,7 @@ class PresentationTester:
         except TimeoutError:
             raise AssertionError((phase, step, self.show.phase, self.show.step.id, self.status.warnings)) from None
         if phase == "seen":
-            self.advance(MIN_RESULT_SECONDS + 0.1)
+            self.advance(MIN_PAGE_SECONDS + 0.1)
 
     def advance(self, seconds):
         self.now += seconds
@@ -410,6 +410,9 @@ async def test_console_runs_steps_that_are_not_typed(bench):
         tester.show.next()
         await tester.wait_for("ready")
         tester.show.next()
+        assert not tester.show.player.preparing, "a double click runs nothing"
+        tester.advance(1.0)
+        tester.show.next()
         await tester.wait_for("seen")
         assert [ran.step for ran in bench.runner.ran] == ["everywhere"] and tester.board.front is None
         assert tester.status.commands[-1].who == "postgres on every node"
@@ -441,7 +444,7 @@ async def test_question_is_asked_and_revealed(bench):
         tester.advance(0.15)
         tester.show.next()
         assert tester.is_at("seen"), "a double click does not hide the answer"
-        tester.advance(MIN_RESULT_SECONDS)
+        tester.advance(MIN_PAGE_SECONDS)
         tester.show.next()
         await tester.wait_for("say", "read")
         assert tester.status.question is None and tester.show.votes == ()
