@@ -30,6 +30,8 @@ READY_SECONDS = 60.0
 READY_PER_NODE = 5.0
 """Additional seconds for each further node."""
 POLL_SECONDS = 0.2
+MAX_POLL_SECONDS = 0.3
+"""An attempt is slow when the first logins succeed, and then the other nodes are almost ready."""
 LoginCheck = Callable[[str, FoundContainer], Awaitable[bool]]
 """Whether the console can log in to a node's container; raises LabError if the node refuses the login.
 
@@ -326,7 +328,7 @@ async def wait_ready(
                         ready[name] = containers[name]
                 waiting -= ready.keys()
                 if waiting:
-                    await rest_after(began, POLL_SECONDS)
+                    await rest_after(began, POLL_SECONDS, MAX_POLL_SECONDS)
     except TimeoutError as error:
         late = ", ".join(sorted(waiting))
         first = min(waiting)
