@@ -16,7 +16,7 @@ from pghalab.lab.deploy import create, lifecycle, planning, recorded_settings
 from pghalab.lab.deploy.node_access import NodeAccess
 from pghalab.lab.deploy.planning import plan_deployment
 from pghalab.lab.docker.client import Engine, finish_uncancelled
-from pghalab.lab.docker.resources import SNAPSHOT_LABEL
+from pghalab.lab.docker.resources import SNAPSHOT_LABEL, FoundContainer
 from pghalab.lab.host import disk_space, paths
 from pghalab.lab.image.build import build_image, image_versions
 from pghalab.lab.lab_lock import LabLock
@@ -66,7 +66,8 @@ class LocalLab:
             self.engine,
             self.changing,
             self.image_versions,
-            partial(self._up, False),
+            # A restore has only new containers, which set their packet filters themselves.
+            partial(self._create_nodes, False),
             self._containers.ignore_pauses,
             self.speed,
         )
@@ -326,6 +327,12 @@ class LocalLab:
         return find_pausable_containers(await engine.volumes(), self.name)
 
     async def _up(self, auto: bool, report: Report) -> None:
+        ready = await self._create_nodes(auto, report)
+        warnings = await self._access.apply_filters(await self.engine(), ready, to_open=self._settings.open_network)
+        for warning in (*warnings, *create.outdated_warnings(ready.values())):
+            report(f"{warning}\n")
+
+    async def _create_nodes(self, auto: bool, report: Report) -> dict[str, FoundContainer]:
         engine = await self.engine()
         taken: list[str] = []
         while True:
@@ -349,9 +356,7 @@ class LocalLab:
         report("the console is connected to every node\n")
         await self._access.remove_other_pins(container.id for container in ready.values())
         await self._nodes.wait_for_hooks()
-        warnings = await self._access.apply_filters(engine, ready, to_open=settings.open_network)
-        for warning in (*warnings, *create.outdated_warnings(ready.values())):
-            report(f"{warning}\n")
+        return ready
 
     def _with_settings(
         self, function: Callable[[Engine, LabSettings, Report], Awaitable[None]]

@@ -277,16 +277,14 @@ async def _resume(engine: Engine, container: FoundContainer) -> None:
 
 
 async def _remove_saved_files(engine: Engine, running: Mapping[str, FoundContainer]) -> None:
-    """Remove the files that `_save_node_files` copied into the nodes' volumes."""
-
-    async def remove_files(container: FoundContainer) -> None:
+    """Remove the files that `_save_node_files` copied into the volume that the nodes share."""
+    for container in running.values():
         try:
             await scripts.run_script(engine, container.id, scripts.FORGET)
+            return
         except LabError as error:
-            # The node has stopped. The next snapshot or a restore removes the files.
+            # The node has stopped. Another node, the next snapshot or a restore removes the files.
             log.warning("%s: %s", container.name, error)
-
-    await lifecycle.run_all(remove_files(container) for container in running.values())
 
 
 def _describe(services: _Running) -> str:

@@ -32,7 +32,7 @@ class SnapshotManager:
         engine: Callable[[], Awaitable[Engine]],
         changing: Callable[[str], AbstractAsyncContextManager[None]],
         versions: Callable[[], Awaitable[Mapping[str, str] | None]],
-        up: Callable[[Report], Awaitable[None]],
+        up: Callable[[Report], Awaitable[object]],
         ignore_pauses: Callable[[], AbstractContextManager[None]],
         speed: SpeedMeter,
     ) -> None:

@@ -15,7 +15,6 @@ from pghalab.lab.deploy.lifecycle import join_names
 from pghalab.lab.deploy.planning import VolumeSpec, plan_deployment
 from pghalab.lab.docker.client import Engine, finish_uncancelled
 from pghalab.lab.docker.resources import LAB_LABEL, FoundContainer
-from pghalab.lab.polling import rest_after
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.snapshots import scripts, store
 from pghalab.lab.snapshots.create import MIN_FREE_BYTES, disk_space_error
@@ -30,7 +29,7 @@ LEADS_SECONDS = 120.0
 
 Its old leader key expires after 30 s. PostgreSQL then recovers as from a crash, which takes a minute on a busy machine.
 """
-POLL_SECONDS = 0.2
+POLL_SECONDS = 0.1
 
 
 async def restore(
@@ -40,7 +39,7 @@ async def restore(
     report: Report,
     *,
     versions: Mapping[str, str] | None,
-    up: Callable[[Report], Awaitable[None]],
+    up: Callable[[Report], Awaitable[object]],
     on_start: Callable[[SnapshotInfo], object],
     speed: SpeedMeter,
 ) -> SnapshotInfo:
@@ -96,7 +95,8 @@ async def restore(
     await _run_on(engine, running, scripts.FILES)
     try:
         await _start_services(engine, settings, snapshot, running, report, progress, speed)
-        await _run_on(engine, nodes, scripts.FORGET)
+        first = settings.node_names[0]
+        await scripts.run_on_node(engine, first, nodes[first], scripts.FORGET)
         await lifecycle.run_in_turn(
             engine.call(f"Stopping {node}", engine.api.stop, container.id, timeout=lifecycle.STOP_SECONDS)
             for node, container in nodes.items()
@@ -209,11 +209,13 @@ async def _run_on(engine: Engine, nodes: Mapping[str, FoundContainer], script: s
 async def wait_on_nodes(
     engine: Engine, nodes: Mapping[str, FoundContainer], script: str, deadline: Deadline
 ) -> list[str]:
-    """Wait until a script succeeds on each node; return the nodes on which it did not in time."""
+    """Wait until a script succeeds on each node; return the nodes on which it did not in time.
+
+    The script should wait for a moment itself, because each start of it through the engine is expensive.
+    """
 
     async def succeeds_in_time(container: FoundContainer) -> bool:
         while True:
-            began = time.monotonic()
             try:
                 await scripts.run_script(engine, container.id, script)
                 return True
@@ -222,7 +224,7 @@ async def wait_on_nodes(
                     raise
             if await deadline.is_over():
                 return False
-            await rest_after(began, POLL_SECONDS)
+            await asyncio.sleep(POLL_SECONDS)
 
     answers = await asyncio.gather(*map(succeeds_in_time, nodes.values()))
     return [name for name, answered in zip(nodes, answers, strict=True) if not answered]

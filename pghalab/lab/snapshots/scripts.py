@@ -73,7 +73,8 @@ cd /
 {{ printf 'etc/hosts\\0'; changed "$1"; }} | pack -f {FOLDER}/files.tar -T -
 """
 
-FORGET = f"rm -rf {FOLDER}"
+# Removes the folders of all nodes, which share that volume.
+FORGET = f"rm -rf {FOLDER.removesuffix('$HOSTNAME')}*"
 
 # Restores the files outside the volumes of a new container. /etc/hosts is a mount, so it can be written but not
 # replaced.
@@ -117,18 +118,44 @@ for folder in {FOLDER}/$1.*; do
 done
 """
 
-# Without `--cluster`, which would wait for missing members.
-ETCD_ANSWERS = "etcdctl --command-timeout=2s endpoint health --endpoints=http://localhost:2379"
-# Patroni holds the leader key before PostgreSQL has recovered and accepts writes.
-LEADS = """
-ask() { curl -sk -m 2 "$1://localhost:8008/patroni"; }
-{ ask http || ask https; } | jq -e '.role == "primary" and .state == "running"' >/dev/null
+# `wait_for_health PORT PATTERN...` succeeds as soon as a service's answer to `GET /health` has all patterns. It fails
+# after a second or two, because a command in a container cannot be cancelled. bash sends the request itself: starting
+# curl five times a second would take the processor from the service. A port with TLS does not answer that request.
+_WAIT_FOR_HEALTH = r"""
+trap '' PIPE
+health_has() {
+    local port=$1 answer='' pattern
+    shift
+    {
+        printf 'GET /health HTTP/1.0\r\n\r\n' >&3
+        read -r -d '' -t 2 answer <&3 || true
+    } 3<>/dev/tcp/localhost/$port || return
+    [[ $answer == HTTP/* ]] || answer=$(curl -sk -m 2 https://localhost:$port/health)
+    for pattern; do
+        [[ $answer =~ $pattern ]] || return
+    done
+}
+wait_for_health() {
+    until health_has "$@"; do
+        ((SECONDS < 2)) || return
+        sleep 0.2
+    done
+}
+"""
+
+ETCD_ANSWERS = f"""{_WAIT_FOR_HEALTH}
+wait_for_health 2379 '"health":"true"'
+"""
+
+# Patroni holds the leader key before PostgreSQL has recovered and accepts writes. `GET /patroni` has the same fields,
+# but answers a second late while PostgreSQL is starting.
+LEADS = f"""{_WAIT_FOR_HEALTH}
+wait_for_health 8008 '"state": "running"' '"role": "primary"'
 """
 
 # Succeeds if Patroni reports that PostgreSQL is running.
-HEALTHY = """
-ask() { curl -fsk -m 2 -o /dev/null "$1://localhost:8008/health"; }
-ask http || ask https
+HEALTHY = f"""{_WAIT_FOR_HEALTH}
+wait_for_health 8008 '"state": "running"'
 """
 
 # In the copy container: prints the size of the lab's volumes and the free space for the snapshot, in bytes.
