@@ -26,8 +26,9 @@ pack() { tar -c --null --no-recursion --warning=no-file-changed --warning=no-fil
 """
 
 # Extracts the archive $1. tar cannot put a link in place of a folder that has files, so such a folder is removed first.
+# Few archives have a link, and Python takes longer to start than tar to extract.
 EXTRACT = r"""
-extract() {
+make_room_for_links() {
     python3 - "$1" <<'END'
 import os, shutil, sys, tarfile
 with tarfile.open(sys.argv[1]) as archive:
@@ -36,6 +37,9 @@ with tarfile.open(sys.argv[1]) as archive:
         if member.issym() and os.path.isdir(path) and not os.path.islink(path):
             shutil.rmtree(path)
 END
+}
+extract() {
+    if tar -tvf "$1" | grep ^l >/dev/null; then make_room_for_links "$1"; fi
     tar -xpf "$@" -C /
 }
 """

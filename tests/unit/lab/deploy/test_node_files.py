@@ -1,6 +1,7 @@
 """The files of a node outside its volumes survive the replacement of its container."""
 
 import subprocess
+import tarfile
 import time
 from dataclasses import replace
 
@@ -149,3 +150,15 @@ def test_files_that_still_wait_are_not_lost(tmp_path):
     new = Node(tmp_path, "new")
     new.run(node_files.RESTORE)
     assert new.read() == {"root/notes": "a"}
+
+
+def test_saved_link_replaces_a_folder_with_files(tmp_path):
+    logs = tmp_path.resolve() / "logs"
+    logs.symlink_to("elsewhere")
+    with tarfile.open(tmp_path / "files.tar", "w") as archive:
+        archive.add(logs)
+    logs.unlink()
+    logs.mkdir()
+    (logs / "old.log").touch()
+    subprocess.run(["bash", "-euc", f'{node_files.EXTRACT}extract "$0"', tmp_path / "files.tar"], check=True)
+    assert logs.is_symlink()
