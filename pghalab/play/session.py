@@ -39,6 +39,7 @@ class PlaySession:
 
     async def run(self) -> None:
         """Play until `leave` is called, and return when the nodes have stopped; raises LabError."""
+        self.progress = ProgressText("", 0, 0, "opening the lab")
         async with self._open_lab() as lab:
             await self._interruption.run(lambda: self._play(lab))
 

@@ -89,16 +89,17 @@ async def create_snapshot(
     )
     _require_data_and_no_paused_node(settings, nodes, lab_volumes)
     running = {node: container for node, container in nodes.items() if container.state == "running"}
-    progress = ProgressReporter(report, 4)
+    progress = ProgressReporter(report, 6)
     progress.next("measuring the volumes")
     try:
         labels = {PAUSED_LABEL: " ".join(container.id for container in running.values())}
         await make_snapshot_volume(engine, settings, name, data_volume(settings.name, name), **labels)
         async with scripts.copy_container(engine, settings, name, lab_volumes, back=False) as copier:
             free = await _require_free_space(engine, copier, report)
-            progress.next("copying the volumes while the nodes run")
+            progress.next("saving the files outside the volumes")
             services = await _save_node_files(engine, running)
             report(f"{_describe(services)}\n")
+            progress.next("copying the volumes while the nodes run")
             await scripts.run_script(engine, copier, scripts.COPY_FIRST)
             progress.next("copying the latest changes while the nodes are paused")
             paused_at, frozen = await _copy_changes(engine, copier, running)
@@ -131,8 +132,10 @@ async def create_snapshot(
     except BaseException:
         await finish_uncancelled(remove_unfinished(engine, settings))
         raise
+    progress.next("checking for old automatic snapshots")
+    pruned = await store.prune(engine, settings.name, free=free - size)
     report(f"snapshot {name}: {megabytes(size)}\n")
-    for removed in await store.prune(engine, settings.name, free=free - size):
+    for removed in pruned:
         report(f"old automatic snapshot {removed} removed\n")
     return snapshot
 

@@ -59,7 +59,7 @@ async def restore(
         create.make_volume(engine, volume, created) for volume in plan.volumes if volume.name not in existing
     )
     began = time.monotonic()
-    progress = ProgressReporter(report, 5)
+    progress = ProgressReporter(report, 10)
     progress.next("checking the disk space", f"restoring snapshot {snapshot.name}: {snapshot.services}\n")
     started = False
     try:
@@ -71,9 +71,10 @@ async def restore(
             # Before the marker: if the process is killed in between, the lab is unchanged.
             on_start(snapshot)
             await _mark_restore(engine, settings, snapshot.name)
-            progress.next(f"removing the nodes and copying {megabytes(snapshot.size)}")
+            progress.next("stopping the nodes")
             # Killed at once, because their data is replaced anyway.
             await lifecycle.stop(engine, settings, lambda _: None, seconds=0, save=False)
+            progress.next(f"removing the nodes and copying {megabytes(snapshot.size)}")
             # New containers, so that no changes outside the volumes remain.
             replaced = [container for container in await engine.lab_containers(settings.name) if container.id != copier]
             await lifecycle.run_all(
@@ -92,15 +93,17 @@ async def restore(
     running = {node: container for node, container in nodes.items() if node in snapshot.running}
     if running:
         report(f"{join_names(running)} recreated and started\n")
+    progress.next("restoring the files outside the volumes")
     await _run_on(engine, running, scripts.FILES)
     try:
         await _start_services(engine, settings, snapshot, running, report, progress, speed)
+        stopped = [node for node in nodes if node not in running]
+        progress.next(f"stopping {join_names(stopped)}, as in the snapshot" if stopped else "removing temporary files")
         first = settings.node_names[0]
         await scripts.run_on_node(engine, first, nodes[first], scripts.FORGET)
         await lifecycle.run_in_turn(
-            engine.call(f"Stopping {node}", engine.api.stop, container.id, timeout=lifecycle.STOP_SECONDS)
-            for node, container in nodes.items()
-            if node not in running
+            engine.call(f"Stopping {node}", engine.api.stop, nodes[node].id, timeout=lifecycle.STOP_SECONDS)
+            for node in stopped
         )
     finally:
         # The data is restored, so a failure after that needs no second restore. A cancellation does.
@@ -176,8 +179,8 @@ async def _start_services(
             report(f"etcd answers on {join_names(answering)}\n")
         if silent:
             report(f"etcd does not answer yet on {join_names(silent)}\n")
-    progress.next("starting Patroni" if patroni else "Patroni was not running")
     leader = {name: container for name, container in patroni.items() if name == snapshot.leader}
+    progress.next(f"waiting for {snapshot.leader} to become the leader" if leader else "the cluster had no leader")
     await _run_on(engine, leader, scripts.START, "patroni")
     deadline = Deadline(LEADS_SECONDS, speed)
     if await wait_on_nodes(engine, leader, scripts.LEADS, deadline):
@@ -191,9 +194,11 @@ async def _start_services(
     if leader:
         report(f"{snapshot.leader} is the leader again\n")
     others = {name: container for name, container in patroni.items() if name not in leader}
+    progress.next(f"starting Patroni on {join_names(others)}" if others else "no replica was running")
     await _run_on(engine, others, scripts.START, "patroni")
     if others:
         report(f"Patroni started on {join_names(others)}\n")
+    progress.next("starting the remaining services")
     for program in scripts.PROXIES:
         await _run_on(engine, select_running(snapshot.proxies), scripts.START, program)
     await _run_on(engine, select_running(snapshot.writers), scripts.START, "writer")

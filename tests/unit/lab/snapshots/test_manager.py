@@ -26,7 +26,7 @@ from pghalab.lab.snapshots.store import (
     data_volume,
     restore_volume,
 )
-from pghalab.lab.types import LabError
+from pghalab.lab.types import LabError, ProgressText
 from tests.fake_lab.engine import FakeDocker, refusal
 from tests.reported import output_of
 from tests.substitution import substitute
@@ -154,6 +154,24 @@ async def test_restore_starts_last_leader_first(lab, docker, disk):
     order = [name for name, _ in disk.done]
     assert order.index("COPY_BACK") < order.index("FILES") < order.index("START") < order.index("LEADS")
     assert restore_volume("pgha") not in docker.vols
+
+
+async def test_each_phase_is_reported_before_it_runs(lab, docker, disk):
+    lines = []
+    activities = {}
+
+    def answer(node, command):
+        last = lines[-1]
+        activities[command[2]] = last.words if isinstance(last, ProgressText) else None
+        return disk.answers(node, command)
+
+    docker.answers = answer
+    await lab.snapshot("a", lines.append)
+    await lab.restore("a", lines.append)
+    assert all(activities.values())
+    assert activities[scripts.COPY_FIRST] == "copying the volumes while the nodes run"
+    assert activities[scripts.LEADS] == "waiting for pgha2 to become the leader"
+    assert lines[-1].number == lines[-1].of
 
 
 async def test_proxies_and_writer_start_after_the_cluster(lab, docker, disk):
