@@ -195,6 +195,7 @@ async def _restore(lab: LocalLab, runner: Runner, snapshot: SnapshotInfo, report
 
 async def wait_for_replicas(lab: LocalLab, snapshot: SnapshotInfo, report: Report) -> None:
     """Wait until PostgreSQL runs on the nodes of a restored snapshot. A restore only waits for the leader."""
+    report(ProgressText("", 1, 1, "waiting for the replicas"))
     engine = await lab.engine()
     nodes = await lifecycle.fetch_nodes(engine, lab.settings)
     members = {name: nodes[name] for name in snapshot.patroni if name in nodes}

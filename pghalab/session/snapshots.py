@@ -262,6 +262,9 @@ class AutoSnapshots:
         """A snapshot that is being saved in the background."""
         self.saving: Wait | None = None
         """The wait for that snapshot."""
+        self._saving_lesson = ""
+        self._declined_lesson = ""
+        """The lesson whose snapshot the user has stopped. Its next step must not begin another one."""
         state.bus.listen(self._on_event)
 
     def _on_event(self, event: SessionEvent) -> None:
@@ -293,6 +296,7 @@ class AutoSnapshots:
     def lab_restored(self, before: str) -> None:
         """After a restore, save snapshots again before all lessons except `before`."""
         self._saved_lessons = {before} if before else set()
+        self._declined_lesson = ""
 
     async def save_before_step(self, backend: Backend, run: LiveRun) -> None:
         """Save a snapshot before a step if its lesson begins with it; a failure is only reported."""
@@ -313,19 +317,18 @@ class AutoSnapshots:
             self.saving = Wait("Saving a snapshot")
             creation = self._create(state.backend.lab, lesson, self.saving.report)
             self._task = self._background.spawn(creation, "saving a snapshot")
-            self._task.add_done_callback(partial(self._end_saving, lesson))
+            self._task.add_done_callback(self._end_saving)
+            self._saving_lesson = lesson
 
-    def _end_saving(self, lesson: str, task: asyncio.Task[None]) -> None:
+    def _end_saving(self, _: asyncio.Task[None]) -> None:
         self.saving = None
-        if task.cancelled():
-            # The user does not want to wait for it, so the next step must not begin it again.
-            self._saved_lessons.add(lesson)
 
     def stop(self) -> None:
         """Do without the snapshot that is being saved in the background."""
         # Cancel only once: a second cancellation would interrupt the cleanup.
         if self._task is not None and self.saving is not None and not self._task.cancelling():
             self.saving.title = "Stopping the snapshot"
+            self._declined_lesson = self._saving_lesson
             self._task.cancel()
 
     async def wait(self) -> None:
@@ -363,6 +366,8 @@ class AutoSnapshots:
         if os.environ.get(DISABLE_VARIABLE):
             return ""
         lesson = state.course.lesson_of(step_id)
+        if lesson.id == self._declined_lesson:
+            return ""
         acting = [step.id for step in lesson.steps if step.kind.acts]
         begun = any(state.is_done(step) for step in acting)
         return "" if begun or not acting or lesson.id in self._saved_lessons else lesson.id

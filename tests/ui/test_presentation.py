@@ -568,7 +568,7 @@ async def test_first_command_shows_the_snapshot_that_it_waits_for(console, monke
         await tester.wait_for("ready", "second-start")
 
 
-async def test_console_of_a_presentation_never_shows_the_home_screen(console):
+async def test_console_of_a_presentation_never_shows_the_home_screen():
     async def hang(*_):
         await asyncio.Event().wait()
 

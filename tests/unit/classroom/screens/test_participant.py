@@ -16,6 +16,8 @@ KNOWN_PLACES = (
     "class-text",
     "demo",
     "demo-end",
+    "demo-jump",
+    "demo-start",
     "notes",
     "settings",
     *NIGHT_PLACES,
