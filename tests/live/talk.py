@@ -86,6 +86,8 @@ class Speaker:
 
     async def wait_for_page(self):
         """Return the status once a page has waited for a click for `SPEAKING_SECONDS`."""
+        # Changes of the screen are only noticed once there is a status.
+        await self.projector.until(bool, MAX_STEP_SECONDS)
         shown = self.projector.screen.screen
         changed_at = time.monotonic()
         busy_at = changed_at
