@@ -11,7 +11,9 @@ from pghalab.course.command_lines import split_commands
 from pghalab.course.models import Step
 from pghalab.course.running.needed_commands import keep_needed_commands
 from pghalab.course.running.runner import Runner
+from pghalab.course.running.slow_machine import MEASURE_EVERY_SECONDS
 from pghalab.course.steps import ActionStep, CommandTarget
+from pghalab.lab.speed import SLOW_LIMIT_FACTOR, SpeedMeter
 from pghalab.lab.types import ContainerState, LabError, User
 from pghalab.lab.wait import Wait
 from pghalab.presenter.pages import is_typed, only_reports, runs_at_once
@@ -113,6 +115,13 @@ class EnteredCommand:
         self._prompts = board.prompts
         self._ended: float | None = None
         self._last_run = session.task_runner.runs.get(step.id)
+        self.is_slow = False
+        """The machine was slow while it ran, so it may take longer."""
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether the shell has shown its next prompt."""
+        return self._ended is not None
 
     def press_enter(self) -> None:
         """Run the command at the prompt."""
@@ -134,6 +143,8 @@ class EnteredCommand:
     def find_problem(self) -> str:
         """Return why the command will have no result; empty if it can still succeed."""
         limit = self._step.kind.timeout + EFFECT_SECONDS
+        if self.is_slow:
+            limit *= SLOW_LIMIT_FACTOR
         is_late = self._clock() - self._entered > limit
         if self._ended is None:
             if problem := self._board.problem:
@@ -293,6 +304,7 @@ class StepPlayer:
             session.command_tracker.expect(step.id, target)
             self._entered = EnteredCommand(step, session, self._board, self._clock, self._following)
             self._entered.press_enter()
+            self._background.spawn(self._measure_speed(self._entered, runner.lab.speed), "measuring the speed")
             self._has_unsent_text = False
         elif not session.task_runner.run_step(step.id, again=True):
             raise LabError(session.task_runner.refusal())
@@ -302,6 +314,15 @@ class StepPlayer:
         self._on_phase("running")
 
     # Running
+
+    async def _measure_speed(self, command: EnteredCommand, speed: SpeedMeter) -> None:
+        while not command.is_slow:
+            await asyncio.sleep(MEASURE_EVERY_SECONDS)
+            if command is not self._entered or command.has_ended:
+                return
+            command.is_slow = await speed.is_slow()
+        if command is self._entered and not command.has_ended:
+            self.wait.report("slow machine")
 
     @property
     def is_typing(self) -> bool:

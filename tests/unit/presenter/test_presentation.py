@@ -10,6 +10,7 @@ from random import Random
 import pytest
 
 from pghalab.lab.types import CommandResult, LabError, LinkChanged, Output
+from pghalab.presenter import step_player
 from pghalab.presenter.lab_preparation import SNAPSHOT
 from pghalab.presenter.playlist import Playlist, create_playlist, playlist_from
 from pghalab.presenter.presentation import CONTINUED, MIN_PAGE_SECONDS, RESTART_SECONDS, Presentation
@@ -702,6 +703,20 @@ async def test_slow_prompt_is_reported_and_awaited(bench):
         node.shells[-1].prompt()
         await tester.wait_for("ready")
         assert node.shells[-1].typed == b"start etcd" and tester.status.wait is None
+
+
+async def test_command_may_take_longer_on_a_slow_machine(bench, monkeypatch):
+    monkeypatch.setattr(BashTerminal, "slow", True)
+    monkeypatch.setattr(step_player, "MEASURE_EVERY_SECONDS", 0.01)
+    bench.lab.slowdown = 10
+    async with presentation(bench, f"{START}\ntimeout: 20") as tester:
+        await tester.wait_for("say")
+        await tester.run_command()
+        await tester.until(lambda: tester.status.wait and tester.status.wait.text.endswith("slow machine"))
+        tester.advance(60.0)
+        assert tester.is_at("running")
+        tester.advance(70.0)
+        assert tester.status.warnings[0] == "The command had not ended after 125 s."
 
 
 async def test_endless_command_stops_the_presentation(bench, monkeypatch):
