@@ -19,6 +19,7 @@ ESCAPE = "\x1b"
 
 SPEAKING_SECONDS = 1.2
 """How long the speaker stays on a page."""
+MAX_DRAWING_SECONDS = 60.0
 MAX_STEP_SECONDS = 900.0
 
 
@@ -91,11 +92,13 @@ class Speaker:
         shown = self.projector.screen.screen
         changed_at = time.monotonic()
         busy_at = changed_at
+        clicked = self.pages[-1][1] if self.pages else None
 
         def has_spoken(status):
             nonlocal shown, changed_at, busy_at
             now = time.monotonic()
-            if not awaits_click(status):
+            assert shown != clicked or now - changed_at < MAX_DRAWING_SECONDS, f"A click showed nothing new:\n{shown}"
+            if shown == clicked or not awaits_click(status):
                 busy_at = now
                 longest = self.still_seconds_by_step.get(status.step, 0.0)
                 self.still_seconds_by_step[status.step] = max(longest, now - changed_at)

@@ -2,7 +2,6 @@
 
 import re
 import shlex
-from itertools import pairwise
 
 import pytest
 
@@ -30,5 +29,4 @@ async def test_talk_of_the_manual_fits_its_slot(make_settings, minutes):
     first = projector.received[0]
     assert round(first.planned / 60) == int(planned) < minutes == first.slot.seconds / 60
     assert len(speaker.pages) <= MAX_CLICKS_PER_MINUTE * int(planned)
-    assert [status.step for (status, page), (_, following) in pairwise(speaker.pages) if page == following] == []
     print(f"{len(speaker.pages)} clicks; the screen was still for {max(speaker.still_seconds_by_step.values()):.1f} s")

@@ -517,6 +517,15 @@ async def test_presentation_follows_the_size(console):
         await tester.wait_for("seen")
 
 
+async def test_key_does_not_skip_a_page_that_is_not_drawn_yet(console):
+    async with presentation(console, tempo=TypingSpeed()) as tester:
+        await tester.wait_for_text("What is read")
+        tester.show.next()
+        following = tester.show.step
+        tester.show.next()
+        assert (tester.show.step, tester.show.phase) == (following, "say") and following.id != "first-read"
+
+
 async def test_list_of_lessons_opens_on_the_current_one(console):
     async with presentation(console) as tester:
         await tester.skip_to("second-edit")

@@ -647,6 +647,10 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
 
     def next_page(self) -> bool:
         """Show the next page. Return False on the last one."""
+        is_late = self.content not in ("work", "live") and self.page.drawn != self._page_key
+        if is_late and not self.presentation.typing_speed.instant:
+            # On a busy machine, a second key must not skip a page that is still being drawn.
+            return True
         if self._turn(1):
             return True
         if not self._has_explanation():
