@@ -221,6 +221,9 @@ class StepWatcher:
         results = await backend.runner.check_condition(condition)
         if not results:
             return ""
+        if self._state.without_engine:
+            # No answer will come, and the user needs the offer of the recording.
+            return explain(results[0])
         return next((explain(result) for result in results if result.known), None)
 
 
