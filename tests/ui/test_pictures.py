@@ -117,7 +117,10 @@ def test_audience_sees_a_question(console, snap_compare):
     assert snap_compare(console.app, terminal_size=(80, 24), run_before=run)
 
 
-def test_audience_sees_a_command(console, snap_compare):
+def test_audience_sees_a_command(console, snap_compare, monkeypatch):
+    # On a slow machine, the map would be dimmed as outdated.
+    monkeypatch.setattr("pghalab.presenter.screens.cluster_views.STALE_AFTER_SECONDS", float("inf"))
+
     async def run(pilot):
         tester = await present(console, pilot)
         await tester.type_command()
