@@ -3,7 +3,7 @@
 import re
 from itertools import groupby
 
-from pghalab.course.answers.pages import split_page
+from pghalab.course.answers.pages import TESTED_ON, split_page
 from pghalab.course.places import find_practice_lesson
 from tests.paths import ROOT
 from tests.shipped import shipped_course
@@ -16,8 +16,11 @@ These are the answers of the course, for your own cluster. To find one, press `/
 
 [Explanations](#explanations) only read. [Procedures](#procedures) change a cluster, after a check that confirms your \
 case. Tests type all commands as printed, on the machines of `pghalab export --real`: Debian 13 with systemd, TLS and \
-pgBackRest. Run them as `postgres`, unless the text names root, and use [your own values](#placeholders) for the names \
-in capitals.
+pgBackRest. For the procedures, that cluster also has a tablespace, a logical slot, an unlogged table and a \
+hand-edited pg_hba.conf. No test covers every cluster, so rehearse on a copy of yours.
+
+Run the commands as `postgres`, unless the text names root, and use [your own values](#placeholders) for the names in \
+capitals.
 
 <!-- Written by `python -m tests.answer_reference` from pghalab/lessons/answers. -->"""
 
@@ -43,6 +46,8 @@ def format_answer(course, answer):
     lesson = find_practice_lesson(course, answer)
     practice = f", lesson {lesson.number}" if lesson else ""
     text = f"### {answer.question} (`{answer.id}`{practice})\n\n"
+    if answer.is_procedure:
+        text += f"{TESTED_ON}\n\n"
     for part in split_page(answer.text):
         if part.kind == "heading":
             text += f"##{part.text}\n\n"

@@ -159,6 +159,7 @@ placeholders:
   ETCD_DATA_DIR: "`data-dir` in etcd.yaml"
   ETCD_MEMBER: the name of the lost member
   ETCD_YAML: the path of etcd's configuration file
+  HBA_FILE: the path of pg_hba.conf, usually in the data directory
   LEADER: the leader's name in `patronictl list`
   LEADER_HOST: the leader's Host in `patronictl list`
   MEMBER_HOST: the address of the lost member
@@ -167,6 +168,7 @@ placeholders:
   OLD_LEADER: the name of the server that was the leader before
   OLD_LEADER_HOST: the address of the lost leader
   OTHER_REPLICA: the name of each further replica
+  PATRONI_SETTING: the name of a setting of Patroni, such as synchronous_mode
   PATRONI_YAML: the path of Patroni's configuration file
   PEER_URL: "`initial-advertise-peer-urls` in its etcd.yaml"
   PGPASS_FILE: "`pgpass` in patroni.yaml, by default ~/pgpass"
@@ -182,6 +184,7 @@ placeholders:
   TABLE: the table with its schema, such as public.orders
   TIME: a moment with its zone, such as 2026-03-01 14:30:00+01:00
   TIMELINE: the leader's TL in `patronictl list`
+  UNLOGGED_TABLE: an unlogged table whose rows you need
   VALUE: the new value
 sheet:
   Look:

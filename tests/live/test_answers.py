@@ -3,7 +3,7 @@
 from datetime import UTC, datetime
 
 from pghalab.course.answers.pages import split_page
-from pghalab.course.reading.builtin_answer_lint import list_inline_commands
+from pghalab.course.reading.builtin_answer_lint import RESUME, list_inline_commands
 from tests.live.answers.building import build_cluster
 from tests.live.answers.cluster import SERVERS
 from tests.live.answers.instructions import read_instructions
@@ -45,6 +45,9 @@ def follow_page(reader, answer):
     """Yield the problems of a page. Of a procedure, only the commands in its sentences run here."""
     page = print_page(answer.id)
     for command in list_inline_commands(split_page(page)):
+        if command == RESUME:
+            # It needs a paused cluster, which a test of the procedures has.
+            continue
         status, printed = reader.type(reader.leader, command, "root")
         # `is-enabled` reports `disabled` with its status.
         if status and printed != "disabled":

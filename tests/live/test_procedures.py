@@ -4,26 +4,32 @@ A test first shows that the page stops its reader in the most similar wrong case
 that the owner has lost nothing.
 """
 
+import json
 import re
 from contextlib import contextmanager
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
-from pghalab.course.answers.pages import split_page
-from pghalab.course.reading.builtin_answer_lint import CHANGE, ONLY_IF
+from pghalab.course.answers.pages import TESTED_ON, split_page
+from pghalab.course.reading.builtin_answer_lint import CHANGE, ONLY_IF, RESULT, RESUME
 from tests.live.answers.building import build_cluster
 from tests.live.answers.cluster import (
     BACKUP_MACHINE,
     DATA_DIR,
     ETCD_YAML,
+    HBA_FILE,
     NAME,
     OFFICE,
     PATRONI_YAML,
     SERVERS,
     wait_until,
 )
+from tests.live.answers.features import SLOT, Feature, Features
+from tests.live.answers.instructions import read_instructions
 from tests.live.answers.reader import EDITOR, SAVED, Reader, Stopped, print_page
+from tests.live.readme import read_blocks
 
 pytestmark = pytest.mark.soak
 
@@ -39,6 +45,12 @@ value=$(head -c 1500 /dev/urandom | base64 -w 0)
 (echo; for number in $(seq 128); do echo "put /filler/$number $value"; done; echo; echo) > /tmp/transaction
 while etcdctl txn < /tmp/transaction > /dev/null; do :; done"""
 ETCD_QUOTA_BYTES = 64_000_000
+RECORD_LOCKS = """\
+create table locks (mode text);
+create function record_locks() returns event_trigger language plpgsql as $$ begin
+  insert into public.locks select mode from pg_locks where relation = 'public.customers'::regclass;
+end $$;
+create event trigger record_locks on ddl_command_end execute function record_locks()"""
 
 
 @pytest.fixture(scope="module")
@@ -59,29 +71,43 @@ def reader(cluster):
     return Reader(cluster)
 
 
-@contextmanager
-def losing_nothing(cluster):
-    """Check afterwards that all backups, files and confirmed orders remain, and that a failover works.
+@pytest.fixture
+def features(cluster, reader):
+    added = Features(cluster)
+    added.add(reader.leader)
+    return added
 
-    It yields a set, to which a test adds the orders that a page states as its cost.
+
+@contextmanager
+def losing_nothing(cluster, features, but=()):
+    """Check afterwards that all backups, files, features and confirmed orders remain, and that a failover works.
+
+    `but` has the features that a page states as its cost. It yields a set, to which a test adds such orders.
     """
     before = cluster.list_possessions()
     cost = set()
     yield cost
     cluster.assert_backups_remain(before)
     cluster.assert_files_remain(before, SAVED)
-    cluster.find_roles()
+    leader, *_ = cluster.find_roles()
     cluster.assert_rows_remain(cluster.read_confirmed() - cost)
+    assert features.list_lost(leader) == set(but)
     cluster.assert_failover_works(cost)
 
 
-def assert_stops(reader, name, heading=ONLY_IF, **values):
-    """The reader stops under a heading, and forgets these values afterwards."""
+def assert_stops(reader, name, heading=ONLY_IF, *, at, **values):
+    """The reader stops under a heading, at the block with a text, and forgets these values afterwards."""
     earlier = dict(reader.values)
     with pytest.raises(Stopped) as stopped:
         reader.follow(name, **values)
-    assert stopped.value.heading == heading, stopped.value
+    assert stopped.value.heading == heading and at in stopped.value.commands, stopped.value
     reader.values = earlier
+
+
+def stop_for_rule_by_hand(reader, features, name):
+    """The page stops its reader, who then moves the rule to the list."""
+    assert_stops(reader, name, at="HBA_FILE")
+    features.move_rule_to_list(reader.leader)
 
 
 @contextmanager
@@ -127,28 +153,109 @@ def read_saved_orders(cluster, name):
     return orders
 
 
-def test_switchover(cluster, reader):
+def test_switchover(cluster, reader, features):
     with without_replication(cluster, reader, reader.replica):
-        assert_stops(reader, "switchover")
-    with losing_nothing(cluster):
-        reader.follow("switchover")
+        assert_stops(reader, "switchover", at="pg_stat_replication")
+    assert_stops(reader, "switchover", at="pg_replication_slots")
+    # This restarts the replicas, so only the leader keeps its rule.
+    features.copy_slot_to_replicas(reader.leader)
+    stop_for_rule_by_hand(reader, features, "switchover")
+    with losing_nothing(cluster, features):
+        assert ["carts"] in reader.follow("switchover")
         assert cluster.query(reader.replica, IS_IN_RECOVERY) == "f"
+        assert cluster.ask_shop("select count(*) from carts") == "0"
+        reader.finish("switchover")
 
 
-def test_setting(cluster, reader):
+def test_failover_slot_is_checked_copied_and_dropped(cluster, reader):
+    old_leader = reader.leader
+    create = "select pg_create_logical_replication_slot('reports', 'test_decoding', failover => true)"
+    cluster.query(old_leader, create, "-d shop")
+    assert_stops(reader, "switchover", at="pg_replication_slots")
+    cluster.add_rule(old_leader, "hostssl postgres replicator samenet scram-sha-256")
+    cluster.configure(old_leader, "-p sync_replication_slots=on -p hot_standby_feedback=on")
+    wait_for_synced_slot(cluster, old_leader, reader.replica)
+    reader.follow("switchover", SAVE_DIR=f"{SAVED}/switchover")
+
+    # The old leader has a slot of that name, but it is outdated.
+    assert_stops(reader, "switchover", at="pg_replication_slots", LEADER=reader.replica, REPLICA=old_leader)
+    reader.finish("switchover")
+    wait_for_synced_slot(cluster, reader.replica, old_leader)
+    reader.take_roles(*cluster.find_roles())
+    reader.follow("drop-slot", SLOT="reports", SAVE_DIR=f"{SAVED}/drop-slot")
+
+
+def wait_for_synced_slot(cluster, leader, replica):
+    def is_synced():
+        # A copy stays temporary until the slot's client has read past it.
+        advance = "select pg_log_standby_snapshot(), pg_replication_slot_advance('reports', pg_current_wal_lsn())"
+        cluster.query(leader, advance, "-d shop")
+        return cluster.query(replica, "select 1 from pg_replication_slots where synced and not temporary")
+
+    wait_until(is_synced, f"a copy of the slot on {replica}")
+
+
+def test_setting(cluster, reader, features):
     cluster.run(reader.leader, "psql -c \"alter system set work_mem = '8MB'\" -c 'select pg_reload_conf()'")
-    assert_stops(reader, "setting", SETTING="work_mem", VALUE="16MB")
-    with losing_nothing(cluster):
+    assert_stops(reader, "setting", at="pg_settings", SETTING="work_mem", VALUE="16MB")
+    with losing_nothing(cluster, features):
         reader.follow("setting", SETTING="maintenance_work_mem", VALUE="80MB")
         cluster.wait(reader.replica, "psql -Atc 'show maintenance_work_mem' | grep 80MB")
+        refuse_all_logins_and_go_back(cluster, reader)
+        assert not features.list_lost(reader.leader)
+        features.move_rule_to_list(reader.leader)
         restart_with_misspelled_library(cluster, reader, follow_setting_and_restart)
         reader.follow("setting", VALUE="pg_stat_statements")
+
+
+def refuse_all_logins_and_go_back(cluster, reader):
+    with patch.object(reader, "max_wait_seconds", 0):
+        assert_stops(reader, "setting", RESULT, at="pg_settings", SETTING="session_preload_libraries", VALUE="typo")
+    for name in SERVERS:
+        cluster.wait(name, "psql -c select 2>&1 | grep 'could not access file'")
+    assert [member["State"] for member in cluster.list_members(reader.leader)].count("streaming") == 2
+    reader.finish("setting")
+    for name in SERVERS:
+        cluster.wait(name, "psql -Atc 'show maintenance_work_mem' | grep 80MB")
+    cluster.wait_for_order()
+
+
+def test_patroni_setting(cluster, reader, features):
+    for name, value in [("synchronus_mode", "true"), ("ttl", "20s"), ("max_connections", "150")]:
+        assert_stops(reader, "patroni-setting", at="grep", PATRONI_SETTING=name, VALUE=value)
+    with losing_nothing(cluster, features):
+        for name, value in [("loop_wait", "4"), ("retry_timeout", "8"), ("ttl", "25"), ("failsafe_mode", "false")]:
+            reader.follow("patroni-setting", PATRONI_SETTING=name, VALUE=value)
+        reader.finish("patroni-setting")
+        cluster.run(reader.leader, "patronictl show-config | grep -x 'failsafe_mode: true'")
+        wait_until(lambda: "TTL(25s)" in read_leader_lease(cluster, reader.leader), "the new ttl")
+        for mode, state in [("quorum", "quorum"), ("false", "async"), ("true", "sync")]:
+            reader.follow("patroni-setting", PATRONI_SETTING="synchronous_mode", VALUE=mode)
+            states = "select max(sync_state) from pg_stat_replication"
+            cluster.wait(reader.leader, f"psql -Atc '{states}' | grep -x {state}")
+        reader.follow("patroni-setting", PATRONI_SETTING="synchronous_mode_strict", VALUE="true")
+
+
+def read_leader_lease(cluster, name):
+    (key,) = json.loads(cluster.run(name, f"etcdctl get -w json /pgha/{NAME}/leader"))["kvs"]
+    return cluster.run(name, f"etcdctl lease timetolive {key['lease']:x}")
+
+
+def test_pages_name_the_tested_versions(cluster):
+    commands = {
+        "Debian": "cut -d . -f 1 /etc/debian_version",
+        "PostgreSQL": f"cat {DATA_DIR}/PG_VERSION",
+        "Patroni": r"patronictl version | grep -oP ' \d+\.\d+'",
+        "etcd": r"etcd --version | grep -oP 'etcd Version: \K\d+\.\d+'",
+    }
+    for program, command in commands.items():
+        assert f"{program} {cluster.run(SERVERS[0], command)}" in TESTED_ON
 
 
 def follow_setting_and_restart(reader):
     reader.follow("setting", **MISSPELLED_LIBRARY)
     reader.cluster.wait(reader.leader, "patronictl list | grep -c pg_stat_statemnts | grep -x 3")
-    assert_stops(reader, "restart", CHANGE)
+    assert_stops(reader, "restart", CHANGE, at="patronictl restart")
 
 
 def restart_with_misspelled_library(cluster, reader, follow):
@@ -161,14 +268,22 @@ def is_running(cluster, name):
     return cluster.machines.run(name, "pg_isready")[0] == 0
 
 
-def test_restart(cluster, reader):
+def test_restart(cluster, reader, features):
     with without_replication(cluster, reader, reader.other_replica):
-        assert_stops(reader, "restart")
-    with losing_nothing(cluster):
+        assert_stops(reader, "restart", at="patronictl list")
+    stop_for_rule_by_hand(reader, features, "restart")
+    with losing_nothing(cluster, features):
+        reader.follow("patroni-setting", PATRONI_SETTING="synchronous_mode", VALUE="true")
+        standby = cluster.query(reader.leader, "show synchronous_standby_names")
         reader.follow("setting", SETTING="max_connections", VALUE="150")
         cluster.wait(reader.leader, "patronictl list | grep -c max_connections | grep -x 3")
         reader.follow("restart")
+        cluster.run_as_root(standby, "journalctl -u patroni | grep 'Waiting for primary to release us'")
+        reader.follow("patroni-setting", VALUE="false")
+        assert_stops(reader, "switchover", at="pg_replication_slots")
+        features.copy_slot_to_replicas(reader.leader)
         reader.follow("switchover")
+        reader.finish("switchover")
         assert {cluster.query(name, "show max_connections") for name in SERVERS} == {"150"}
 
 
@@ -176,39 +291,55 @@ def test_allow_login(cluster, reader):
     cluster.query(reader.leader, "create role reports login password 'reports'")
     reader.values |= {"APP_USER": "reports", "NETWORK": f"{cluster.addresses[OFFICE]}/32"}
     rule = next(part.text for part in split_page(print_page("allow-login")) if part.language == "yaml")
-    reader.answers |= {"user reports: $": "reports\n", EDITOR: f"?^  - host\ro{reader.fill(rule)}\x1b:wq\r"}
+    reader.answers["user reports: $"] = "reports\n"
 
     # The rules are only in each server's pg_hba.conf.
-    cluster.run(
-        reader.leader, "patronictl show-config > ~/config; patronictl edit-config --force -s postgresql.pg_hba=null"
-    )
-    assert_stops(reader, "allow-login")
-    cluster.run(reader.leader, "patronictl edit-config --force --replace ~/config")
+    cluster.run(reader.leader, "patronictl show-config > ~/config")
+    cluster.configure(reader.leader, "-s postgresql.pg_hba=null")
+    assert_stops(reader, "allow-login", at="show-config")
+    cluster.configure(reader.leader, "--replace ~/config")
+    cluster.add_rule(reader.leader, "hostssl template1 shop samenet reject")
 
+    features = Features(cluster)
+    features.add(reader.leader)
     rules = "select count(*) from pg_hba_file_rules"
     before = int(cluster.query(reader.leader, rules))
     assert "no pg_hba.conf entry" in reader.type(OFFICE, "psql -w -h LEADER_HOST -U APP_USER -d DATABASE")[1]
-    with losing_nothing(cluster):
-        reader.follow("allow-login")
+    with losing_nothing(cluster, features):
+        # The reader overlooks the rule that was added by hand, and the last check names it.
+        reader.answers[EDITOR] = f"?^  - host\ro{reader.fill(rule)}\x1b:wq\r"
+        assert_stops(reader, "allow-login", RESULT, at="diff")
+        assert features.list_lost(reader.leader) == {Feature.RULE_BY_HAND}
+        for name in SERVERS:
+            cluster.wait(name, f"grep reports {HBA_FILE}")
+
+        features.add_rule_by_hand()
+        reader.answers[EDITOR] = f"?^  - host\ro  - {features.rule}\x1b:wq\r"
+        outputs = reader.follow("allow-login")
+        assert [f"> {features.rule}".split()] * 3 in [[text.split() for text in block] for block in outputs]
+        for name in SERVERS:
+            cluster.wait(name, f"grep -x '{features.rule}' {HBA_FILE}")
         assert int(cluster.query(reader.leader, rules)) == before + 1
 
 
 def test_reinit(cluster, reader):
     # The old leader has rows of its own, and cannot follow without pg_rewind.
-    cluster.run(reader.leader, "patronictl edit-config --force -s postgresql.use_pg_rewind=false")
+    cluster.configure(reader.leader, "-s postgresql.use_pg_rewind=false")
     old_leader = reader.leader
     own_orders = fail_over_without_last_orders(cluster, reader)
     cluster.run_as_root(old_leader, "systemctl enable --now patroni")
     cluster.wait(reader.leader, f"patronictl list | grep '{old_leader} .* Replica'")
     timeline = cluster.run(reader.leader, "patronictl list -f json | jq '.[] | select(.Role == \"Leader\").TL'")
-    assert_stops(reader, "reinit", REPLICA=old_leader, TIMELINE=timeline)
+    assert_stops(reader, "reinit", at="pg_controldata", REPLICA=old_leader, TIMELINE=timeline)
 
-    cluster.run(reader.leader, "patronictl edit-config --force -s postgresql.use_pg_rewind=true")
+    cluster.configure(reader.leader, "-s postgresql.use_pg_rewind=true")
     cluster.find_roles()
     cluster.query(reader.replica, "checkpoint")
     table = f"{DATA_DIR}/" + cluster.query(reader.replica, "select pg_relation_filepath('totals')", "-d shop")
     cluster.run(reader.replica, f"touch {table}.damaged")
-    with losing_nothing(cluster) as cost:
+    features = Features(cluster)
+    features.add(reader.leader)
+    with losing_nothing(cluster, features, but=[Feature.RULE_BY_HAND]) as cost:
         cost |= own_orders
         reader.follow("reinit", TIMELINE=timeline)
         cluster.run(reader.replica, f"test ! -e {table}.damaged")
@@ -243,11 +374,11 @@ def find_missing_orders(cluster):
     return missing
 
 
-def test_two_leaders(cluster, reader):
+def test_two_leaders(cluster, reader, features):
     old_leader = reader.leader
     split_brain(cluster, reader)
-    assert_stops(reader, "two-leaders", OLD_LEADER=reader.leader)
-    with losing_nothing(cluster) as cost:
+    assert_stops(reader, "two-leaders", at="patronictl list", OLD_LEADER=reader.leader)
+    with losing_nothing(cluster, features, but=Feature) as cost:
         reader.follow("two-leaders", OLD_LEADER=old_leader)
         cluster.wait_for_order()
         cost |= find_missing_orders(cluster)
@@ -256,19 +387,24 @@ def test_two_leaders(cluster, reader):
         cluster.run_as_root(old_leader, "nft delete table inet test")
 
 
-def test_old_leader(cluster, reader):
-    assert_stops(reader, "old-leader", OLD_LEADER=reader.leader)
+def test_old_leader(cluster, reader, features):
+    assert_stops(reader, "old-leader", at="patronictl list", OLD_LEADER=reader.leader)
     old_leader = reader.leader
-    with losing_nothing(cluster) as cost:
+    with losing_nothing(cluster, features, but=Feature) as cost:
         cost |= fail_over_without_last_orders(cluster, reader)
         reader.follow("old-leader", OLD_LEADER=old_leader)
         assert cost <= read_saved_orders(cluster, old_leader)
 
 
-def test_force_failover(cluster, reader):
+def test_force_failover(cluster, reader, features):
     old_leader = reader.leader
-    with losing_nothing(cluster) as cost:
-        block_replication(cluster, old_leader, reader.replica, reader.other_replica)
+    with losing_nothing(cluster, features, but=Feature) as cost:
+        behind = reader.replica
+        ahead = reader.other_replica
+        block_replication(cluster, old_leader, behind)
+        cluster.query(old_leader, "create table extra as select generate_series(1, 50000)")
+        cluster.wait(ahead, "psql -c 'select count(*) from extra'")
+        block_replication(cluster, old_leader, ahead)
         cluster.wait_for_order()
         position = cluster.query(old_leader, f"select {WRITE_3_MB} - '0/0'")
         status = f"etcdctl get --print-value-only /pgha/{NAME}/status"
@@ -280,15 +416,18 @@ def test_force_failover(cluster, reader):
         assert "exceeds maximum replication lag" in logs[0]
         reader.values["OLD_LEADER_HOST"] = cluster.addresses[old_leader]
         # The cluster has no leader, but the old one still accepts writes.
-        assert_stops(reader, "force-failover")
+        assert_stops(reader, "force-failover", at="pg_isready")
 
         cluster.machines.cut_power(old_leader)
-        positions = {name: read_position(cluster, name) for name in (reader.replica, reader.other_replica)}
-        behind, ahead = sorted(positions, key=positions.get)
+        cluster.run_as_root(ahead, "systemctl restart patroni")
+        cluster.wait(ahead, "psql -c 'select count(*) from extra'")
+        wait_until(lambda: choose_by_list(cluster, ahead, ["Receive LSN", "Replay LSN"]) == ahead, "the positions")
+        assert choose_by_list(cluster, ahead, ["Receive LSN"]) == behind
         received = set(cluster.query(ahead, "select number from orders", "-d shop").split())
         cost |= cluster.read_confirmed() - received
         reader.take_roles(old_leader, ahead, behind)
         reader.follow("force-failover")
+        assert cluster.query(ahead, "select count(*) from extra") == "50000"
 
         cluster.machines.restore_power(old_leader)
         reader.take_roles(ahead, behind, old_leader)
@@ -296,18 +435,37 @@ def test_force_failover(cluster, reader):
         assert cost and cost <= read_saved_orders(cluster, old_leader)
 
 
-def read_position(cluster, name):
-    return int(cluster.query(name, "select pg_last_wal_receive_lsn() - '0/0'"))
+def choose_by_list(cluster, name, columns):
+    """Return the member with the highest TL, and among those the highest LSN in some columns."""
+
+    def rank(member):
+        positions = [
+            [int(half, 16) for half in member[one].split("/")] for one in columns if "/" in member.get(one, "")
+        ]
+        return member.get("TL", 0), max(positions, default=[])
+
+    return max(cluster.list_members(name), key=rank, default={}).get("Member")
 
 
-def test_passwords(cluster, reader):
-    assert_stops(reader, "passwords", REPLICATION_USER="shop")
+def test_paused_cluster_gets_a_leader(cluster, reader):
+    cluster.run(reader.leader, "patronictl pause --wait")
+    cluster.machines.cut_power(reader.leader)
+    wait_until(lambda: len(cluster.list_members(reader.replica)) == 2, "the end of the leader key")
+    assert_stops(reader, "maintenance-mode", at="patronictl list")
+    assert f"`{RESUME}`" in print_page("no-leader")
+    reader.type(reader.replica, RESUME)
+    cluster.wait_for_order()
+
+
+def test_passwords(cluster, reader, features):
+    assert_stops(reader, "passwords", at="username", REPLICATION_USER="shop")
+    stop_for_rule_by_hand(reader, features, "passwords")
     reader.answers |= {
         EDITOR: f"/^    replication:\r/password:\rCpassword: {NEW_PASSWORD}\x1b:wq\r",
         "Enter new password.*: $": f"{NEW_PASSWORD}\n",
         "Enter it again: $": f"{NEW_PASSWORD}\n",
     }
-    with losing_nothing(cluster):
+    with losing_nothing(cluster, features):
         reader.follow("passwords")
         assert_new_password_works(cluster, reader)
 
@@ -317,77 +475,107 @@ def assert_new_password_works(cluster, reader):
     assert reader.type(reader.replica, login)[0] == 0, "the replication user does not have the new password"
 
 
-def test_maintenance_mode(cluster, reader):
+def test_maintenance_mode(cluster, reader, features):
     folder = "/etc/systemd/system/patroni.service.d"
     override = f"mkdir {folder}; printf '[Service]\\nKillMode=control-group\\n' > {folder}/kill.conf"
     cluster.run_as_root(reader.leader, f"{override}; systemctl daemon-reload")
-    assert_stops(reader, "maintenance-mode")
+    assert_stops(reader, "maintenance-mode", at="KillMode")
     cluster.run_as_root(reader.leader, f"rm -r {folder}; systemctl daemon-reload")
-    with losing_nothing(cluster):
+    stop_for_rule_by_hand(reader, features, "maintenance-mode")
+    with losing_nothing(cluster, features):
         started = read_start_times(cluster)
         reader.follow("maintenance-mode")
         assert read_start_times(cluster) == started
 
 
-def test_etcd_member(cluster, reader):
+def test_etcd_member(cluster, reader, features):
     address = cluster.addresses[reader.replica]
     member = cluster.run(reader.leader, f"etcdctl member list | grep ' {reader.replica},'").partition(",")[0]
     reader.values |= {"ETCD_MEMBER": reader.replica, "MEMBER_ID": member}
     reader.values |= {"MEMBER_HOST": address, "PEER_URL": f"https://{address}:2380"}
     # The reader wanted to add a member to a healthy cluster.
-    assert_stops(reader, "etcd-member")
+    assert_stops(reader, "etcd-member", at="endpoint health")
 
     # etcd's sample file quotes the state. The machines are the same, so the list is too.
     cluster.run_as_root(reader.replica, f"sed -i \"s/state: new/state: 'new'/\" {ETCD_YAML}")
     cluster.run_as_root(reader.replica, "systemctl stop etcd; rm -r /pgha/data/etcd/member; systemctl start etcd")
     reader.answers[EDITOR] = "/^initial-cluster-state\rCinitial-cluster-state: existing\x1b:wq\r"
-    with losing_nothing(cluster):
+    with losing_nothing(cluster, features):
         reader.follow("etcd-member")
         members = cluster.run(reader.replica, "etcdctl member list")
         assert member not in members and members.count(", started, ") == len(SERVERS)
 
 
-def test_etcd_full(cluster, reader):
-    assert_stops(reader, "etcd-full")
+def test_etcd_full(cluster, reader, features):
+    assert_stops(reader, "etcd-full", at="alarm list")
     for name in SERVERS:
         cluster.run_as_root(
             name, f"echo 'quota-backend-bytes: {ETCD_QUOTA_BYTES}' >> {ETCD_YAML}; systemctl restart etcd"
         )
         cluster.wait(name, "etcdctl endpoint health")
     assert "database space exceeded" in cluster.run(reader.leader, FILL_ETCD)
-    with losing_nothing(cluster):
+    with losing_nothing(cluster, features):
         reader.follow("etcd-full", REVISION=lambda _: max(re.findall(r"\d+", reader.last_output), key=int))
         sizes = cluster.run(reader.leader, "etcdctl endpoint status -w json | jq '.[].Status.dbSize'").split()
         assert max(map(int, sizes)) < ETCD_QUOTA_BYTES * 0.6
 
 
-def test_patch(cluster, reader):
+def test_patch(cluster, reader, features):
     # The reboot would cost etcd its majority.
     cluster.run_as_root(reader.other_replica, "systemctl stop etcd")
-    assert_stops(reader, "patch")
+    assert_stops(reader, "patch", at="endpoint health")
     cluster.run_as_root(reader.other_replica, "systemctl start etcd")
     cluster.wait(reader.leader, "etcdctl endpoint health")
-    with losing_nothing(cluster):
+    stop_for_rule_by_hand(reader, features, "patch")
+    with losing_nothing(cluster, features):
         cluster.run_as_root(reader.replica, "touch /run/before-reboot")
         reader.follow("patch")
         cluster.run_as_root(reader.replica, "test ! -e /run/before-reboot")
 
 
-def test_drop_slot(cluster, reader):
-    cluster.run(reader.leader, "patronictl edit-config --force -s slots.reports.type=physical")
+def test_patch_stops_if_the_cluster_needs_the_machine(cluster, reader):
+    member = cluster.run(reader.leader, f"etcdctl member list | grep ' {reader.other_replica},'").partition(",")[0]
+    cluster.run(
+        reader.leader, f"ETCDCTL_ENDPOINTS={cluster.addresses[reader.leader]}:2379 etcdctl member remove {member}"
+    )
+    cluster.run_as_root(reader.other_replica, "systemctl stop etcd")
+    cluster.wait(reader.replica, "etcdctl endpoint health --cluster")
+    assert_stops(reader, "patch", at="endpoint health")
+    assert "unhealthy" not in reader.last_output
+
+    cluster.configure(reader.leader, "-s synchronous_mode=true -s synchronous_mode_strict=true")
+    cluster.run_as_root(reader.other_replica, "systemctl stop patroni")
+    cluster.wait(reader.leader, f"patronictl list | grep '{reader.replica} .* Sync Standby'")
+    reader.replica_count = 1
+    assert_stops(reader, "patch", at="patronictl list")
+    cluster.run_as_root(reader.replica, "systemctl stop patroni")
+    cluster.wait(
+        reader.leader,
+        "psql -Atc \"select wait_event from pg_stat_activity where now() - query_start > '20 s'\" | grep SyncRep",
+    )
+
+
+def test_drop_slot(cluster, reader, features):
+    cluster.configure(reader.leader, "-s slots.reports.type=physical -s 'ignore_slots=[{name: archive}]'")
     for name in SERVERS:
         cluster.wait(name, "psql -Atc 'table pg_replication_slots' | grep reports")
     # The idle slot belongs to a replica that is about to return.
     with without_replication(cluster, reader, reader.replica):
-        assert_stops(reader, "drop-slot", SLOT=reader.replica)
-    with losing_nothing(cluster):
+        assert_stops(reader, "drop-slot", at="show-config", SLOT=reader.replica)
+    assert_stops(reader, "drop-slot", at="unused", SLOT=SLOT)
+    with losing_nothing(cluster, features):
         reader.follow("drop-slot", SLOT="reports")
+        cluster.query(reader.leader, "select pg_create_physical_replication_slot('archive', true)")
+        reader.follow("drop-slot", SLOT="archive")
 
 
-def test_stop_and_start(cluster, reader):
+def test_stop_and_start(cluster, reader, features):
     # After a power cut, the reader may take the wrong server for the leader.
-    assert_stops(reader, "stop-and-start", LEADER=reader.replica)
-    with losing_nothing(cluster):
+    assert_stops(reader, "stop-and-start", at="patronictl list", LEADER=reader.replica)
+    assert_stops(reader, "stop-and-start", at="pg_replication_slots")
+    cluster.configure(reader.leader, f"-s 'ignore_slots=[{{name: {SLOT}}}]'")
+    stop_for_rule_by_hand(reader, features, "stop-and-start")
+    with losing_nothing(cluster, features):
         reader.follow("stop-and-start")
         for name in SERVERS:
             cluster.machines.cut_power(name)
@@ -402,30 +590,59 @@ def make_mistake(cluster, sql):
     return cluster.ask_shop(f"lock orders; select clock_timestamp(); {sql}")
 
 
-def test_restore_practice(cluster, reader):
+def test_restore_practice(cluster, reader, features):
     cluster.wait_for_order()
     confirmed = cluster.read_confirmed()
     reader.values["TIME"] = make_mistake(
         cluster, "delete from orders_odd; update totals set orders = (select count(*) from orders)"
     )
     deleted = find_missing_orders(cluster)
-    assert_stops(reader, "restore-practice", COPY_DIR=DATA_DIR)
-    with losing_nothing(cluster) as cost:
+    assert_stops(reader, "restore-practice", at="ls -d", COPY_DIR=DATA_DIR)
+    with losing_nothing(cluster, features) as cost:
         cost |= deleted
         reader.follow("restore-practice")
-        assert confirmed | deleted <= set(cluster.query(reader.replica, "table orders", "-p 5433 -d shop").split())
+        assert confirmed | deleted <= set(
+            cluster.query(reader.replica, "select number from orders", "-p 5433 -d shop").split()
+        )
         # The table still exists, so it must not be loaded again.
-        assert_stops(reader, "restore-table")
+        assert_stops(reader, "restore-table", at="psql -d")
         reader.finish("restore-practice")
 
 
-def test_restore_table(cluster, reader):
+def test_copy_with_a_newer_tablespace_is_not_started(cluster, reader):
+    readme = cluster.run_as_root(OFFICE, "cat cluster/README.md")
+    restore, remove = (block for block in read_blocks(readme) if block.section == "Test a restore")
+    (server,) = restore.places
+    for block in (restore, remove):
+        cluster.machines.follow(block, {server: (server, "/root")})
+
+    cluster.create_tablespace(reader.leader, "third_disk")
+    cluster.ask_shop("create table prices tablespace third_disk as select generate_series(1, 100)")
+    reader.values["TIME"] = make_mistake(cluster, "update totals set orders = orders")
+    cluster.ask_shop("insert into prices table prices")
+    assert_stops(reader, "restore-practice", CHANGE, at="pg_tblspc")
+    assert re.search(r"(?m)^< \d+$", cluster.machines.run(server, restore.commands)[1])
+    cluster.run(server, "test ! -e /pgdata/restored/start.log")
+
+    # The check is needed: a reader who continues damages the replica. Its restarts write and read the table's file.
+    restart = f"patronictl restart {NAME} {reader.replica} --force"
+    cluster.query(reader.leader, "checkpoint")
+    cluster.run(reader.leader, restart)
+    for instruction in read_instructions(print_page("restore-practice"))[-3:]:
+        reader.carry_out(instruction)
+    cluster.run(reader.leader, restart)
+    assert cluster.query(reader.replica, "select count(*) from prices", "-d shop") == "100"
+
+
+def test_restore_table(cluster, reader, features):
     reader.values["TIME"] = make_mistake(cluster, "drop table orders")
     # Without a copy, there is nothing to load.
-    assert_stops(reader, "restore-table")
-    with losing_nothing(cluster):
+    assert_stops(reader, "restore-table", at="psql -p 5433")
+    with losing_nothing(cluster, features):
         reader.follow("restore-practice")
+        cluster.query(reader.leader, RECORD_LOCKS, "-d shop")
         reader.follow("restore-table")
+        assert "ShareRowExclusiveLock" in cluster.query(reader.leader, "table locks", "-d shop")
         reader.finish("restore-practice")
 
 
@@ -435,14 +652,14 @@ def read_released(name):
     return [part.text for part in split_page(page) if part.language == "sh"]
 
 
-def test_released_backup_page_fails(cluster, reader):
+def test_released_backup_page_fails(cluster, reader, features):
     for name in SERVERS:
         cluster.run_as_root(name, "cp -r /root/.ssh ~postgres/; chown -R postgres: ~postgres/.ssh")
     reader.values |= {"LEADER": cluster.addresses[reader.leader], "REPLICA": cluster.addresses[reader.replica]}
     write_file, archive, back_up = (
         block.replace("BACKUP_MACHINE", cluster.addresses[BACKUP_MACHINE]) for block in read_released("backup")
     )
-    with pytest.raises(AssertionError, match="backups are gone"), losing_nothing(cluster):
+    with pytest.raises(AssertionError, match="backups are gone"), losing_nothing(cluster, features):
         for name in SERVERS:
             reader.type(name, write_file)
         reader.type(reader.leader, archive)

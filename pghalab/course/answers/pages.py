@@ -13,6 +13,8 @@ from pghalab.markdown import create_block_parser
 
 WARNING: Final = "**Danger:**"
 """A paragraph that begins with this is shown in colour."""
+TESTED_ON: Final = "Tested on three Debian 13 servers: PostgreSQL 17, Patroni 4.1, etcd 3.5."
+"""The cluster on which each built-in procedure is proven."""
 _NAME: Final = re.compile(r"(?<![\w$-])[A-Z][A-Z_]{3,}\d?(?![\w=])")
 _FIRST_HEADING: Final = re.compile(r"^(?=## )", re.MULTILINE)
 
@@ -80,6 +82,8 @@ def explain_placeholders(answer: Answer) -> str:
 def format_page(course: Course, answer: Answer) -> str:
     """Return the Markdown below the question: the answer, and where to practise it."""
     text = explain_placeholders(answer)
+    if answer.is_builtin and answer.is_procedure:
+        text = f"{TESTED_ON}\n\n{text}"
     lesson = find_practice_lesson(course, answer)
     if lesson is None:
         return f"The course does not practise this.\n\n{text}"

@@ -9,7 +9,7 @@ from typing import Final
 
 _READERS: Final = re.compile(
     r"""
-    (?:df|du|grep|ls|md5sum|pg_controldata|pg_isready|pg_lsclusters|ps|tail)(?:\ .*)?
+    (?:df|diff|du|echo|grep|jq|ls|md5sum|pg_controldata|pg_isready|pg_lsclusters|ps|tail)(?:\ .*)?
     | apt-mark\ showhold
     | curl\ -ksS\ \S+ | curl\ -ks\ -o\ /dev/null\ -w\ \S+\ \S+
     | etcdctl\ (?:alarm\ list|endpoint\ health|endpoint\ status|get|member\ list)(?:\ .*)?
@@ -28,7 +28,9 @@ _READERS: Final = re.compile(
 )
 _SQL_FUNCTIONS: Final = frozenset(
     {
+        "and",
         "any",
+        "array",
         "coalesce",
         "count",
         "current_setting",
@@ -60,6 +62,8 @@ def is_read_only(commands: str) -> bool:
 def list_program_calls(commands: str) -> Iterator[list[str]]:
     """Yield the words of each program that some commands start, without the variables in front of it."""
     text = _HARMLESS_REDIRECTION.sub("", commands.replace("\\\n", " "))
+    # A process substitution starts a program of its own.
+    text = text.replace("<(", "; ")
     lexer = shlex.shlex(text, posix=True, punctuation_chars="|&;>\n")
     lexer.whitespace = " "
     lexer.whitespace_split = True

@@ -22,6 +22,8 @@ SECTIONS: Final = (ONLY_IF, COST, SAVE_FIRST, CHANGE, RESULT)
 MAX_PROCEDURES: Final = 20
 MAX_CODE_COLUMNS: Final = 74
 """A longer line would be wrapped in a console of 80 columns."""
+RESUME: Final = "patronictl resume"
+"""The only change that a sentence may name: it ends an outage, and is refused if the cluster is not paused."""
 _PROGRAM: Final = re.compile(
     r"(?:apt|apt-mark|cp|curl|etcdctl|journalctl|kill|killall|mv|patronictl|pg_ctl|pg_dump|pgbackrest|psql|rm|sed|sudo"
     r"|systemctl) "
@@ -76,7 +78,7 @@ def _list_code_spans(parts: Sequence[Part]) -> list[str]:
 
 def _check_prose(course: Course, parts: Sequence[Part]) -> Iterator[Finding]:
     for command in list_inline_commands(parts):
-        if not is_read_only(command):
+        if command != RESUME and not is_read_only(command):
             yield command, f"`{command}` is not known to only read: a change belongs in a block of a procedure"
     for span in _list_code_spans(parts):
         name = span.removeprefix("pghalab ask ")

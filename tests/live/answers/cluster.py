@@ -19,6 +19,7 @@ OFFICE = "office"
 """The machine of the application."""
 NAME = "pgha_patroni_cluster"
 DATA_DIR = "/pgdata/17/data"
+HBA_FILE = f"{DATA_DIR}/pg_hba.conf"
 PATRONI_YAML = "/pgha/config/patroni.yaml"
 ETCD_YAML = "/pgha/config/etcd.yaml"
 BACKUPS = 4
@@ -26,7 +27,10 @@ MAX_WAIT_SECONDS = 180
 FILES = "/pgha/config /pgha/certs /etc/pgbackrest.conf /etc/haproxy/haproxy.cfg /etc/pgbouncer /etc/systemd/system"
 """The files that the owner has written."""
 SCHEMA = """\
-create table orders (number bigint primary key) partition by hash (number);
+create table customers (id int primary key) tablespace second_disk;
+insert into customers values (1);
+create unlogged table carts (id serial primary key);
+create table orders (number bigint primary key, customer int default 1 references customers) partition by hash (number);
 create table orders_even partition of orders for values with (modulus 2, remainder 0);
 create table orders_odd partition of orders for values with (modulus 2, remainder 1);
 create table totals as select 0 as orders;
@@ -86,10 +90,17 @@ class ExportedCluster:
                 break
             if block.section != TAKEOVER:
                 self.machines.follow(block, places)
+        self.create_tablespace(SERVERS[0], "second_disk")
         self.ask_shop(SCHEMA)
         self.run_as_root(OFFICE, CLIENT)
         while len(self.list_backups()) < BACKUPS:
             self.run_as_root(BACKUP_MACHINE, "systemctl start pgbackrest-backup")
+
+    def create_tablespace(self, leader, name):
+        """Create a tablespace for the application, with its directory on each server."""
+        for server in SERVERS:
+            self.run(server, f"mkdir /pgdata/{name}")
+        self.query(leader, f"create tablespace {name} owner shop location '/pgdata/{name}'")
 
     def save(self):
         """Stop the servers in order, and save the machines. After a crash, any server could become the leader."""
@@ -117,6 +128,17 @@ class ExportedCluster:
 
     def query(self, name, sql, options=""):
         return self.run(name, f"psql {options} -qAtc {shlex.quote(sql)}")
+
+    def configure(self, name, options):
+        """Change the dynamic configuration."""
+        self.run(name, f"patronictl edit-config --force {options}")
+
+    def add_rule(self, name, rule):
+        """Append a rule to the list `pg_hba`, and wait until each Patroni has written its file."""
+        rules = yaml.safe_load(self.run(name, "patronictl show-config"))["postgresql"]["pg_hba"]
+        self.configure(name, "-s " + shlex.quote(f"postgresql.pg_hba={json.dumps([*rules, rule])}"))
+        for server in SERVERS:
+            self.wait(server, f"grep -x '{rule}' {HBA_FILE}")
 
     def ask_shop(self, sql):
         """Run a query as the application does."""
@@ -151,7 +173,7 @@ class ExportedCluster:
 
     def _has_both_replicas(self, leader):
         # The list can be ten seconds old.
-        query = "select count(*) from pg_stat_replication where state = 'streaming'"
+        query = "select count(*) from pg_stat_replication where state = 'streaming' and usename = 'replicator'"
         return self.machines.run(leader, _as_postgres(f'psql -Atc "{query}"'))[1].strip() == "2"
 
     def read_confirmed(self):

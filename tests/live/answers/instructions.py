@@ -12,11 +12,14 @@ from pghalab.course.answers.pages import split_page
 from pghalab.course.reading.builtin_answer_lint import split_sections
 
 PLACE = re.compile(
-    r"\bon (`[A-Z_]+`|the (?:old )?leader|the replica|each replica|(?:any|that|each) server"
+    r"\bon (`[A-Z_]+`(?: and `[A-Z_]+`)?|the (?:old )?leader|the replica|each replica|(?:any|that|each) server"
     r"|(?:any|another|each) etcd member|the backup machine|the application's machine|your computer)|\b(there)\b",
     re.IGNORECASE,
 )
-_TERM = re.compile(r"(?P<word>each replica as |not? )?(?:`(?P<row>[^`]+)` as )?(?P<texts>`[^`]+`(?: or `[^`]+`)*)")
+_TEXTS = r"`[^`]+`(?: or `[^`]+`)*"
+_TERM = re.compile(
+    rf"(?P<word>each replica as |not? |at least (?:two|three) lines with )?(?:`(?P<row>[^`]+)` as )?(?P<texts>{_TEXTS})"
+)
 REPLICAS = 2
 
 
@@ -29,6 +32,8 @@ class Instruction:
     expectation: str
     """The words after “must print” or “must show”; empty without them."""
     may_take_time: bool
+    condition: str
+    """The words after “If it printed”, about the block before; empty without them."""
 
 
 def read_instructions(markdown):
@@ -46,6 +51,7 @@ def read_instructions(markdown):
             assert named, f"this sentence names no machine: {sentence}"
             place = named[1] or place
             expectation = re.search(r"must (?:print|show) (.*):", sentence)
+            condition = re.match(f"If it printed ({_TEXTS})", sentence)
             instruction = Instruction(
                 heading=heading,
                 place=place,
@@ -53,28 +59,33 @@ def read_instructions(markdown):
                 commands=part.text,
                 expectation=expectation[1] if expectation else "",
                 may_take_time=bool(re.search(r"\b(?:within|when)\b", sentence, re.IGNORECASE)),
+                condition=condition[1] if condition else "",
             )
             instructions.append(instruction)
     return instructions
 
 
-def is_as_expected(expectation, printed):
+def is_as_expected(expectation, printed, replicas=REPLICAS):
     """Return whether one machine's output is what the page promises."""
     lines = printed.splitlines()
     if expectation == "nothing":
         return not lines
     if not lines or ("only one line" in expectation and len(lines) != 1):
         return False
-    return all(_has_term(term, lines) for term in _TERM.finditer(expectation))
+    return all(_has_term(term, lines, replicas) for term in _TERM.finditer(expectation))
 
 
-def _has_term(term, lines):
+def _has_term(term, lines, replicas):
     texts = re.findall(r"`([^`]+)`", term["texts"])
     rows = [line for line in lines if not term["row"] or _has_text(line, term["row"])]
     matching = [line for line in rows if any(_has_text(line, text) for text in texts)]
     match term["word"]:
         case "each replica as ":
-            return len(matching) == REPLICAS
+            return len(matching) == replicas
+        case "at least two lines with ":
+            return len(matching) >= 2
+        case "at least three lines with ":
+            return len(matching) >= 3
         case "no " | "not ":
             return not matching
         case _:

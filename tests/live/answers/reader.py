@@ -15,7 +15,7 @@ from pghalab import cli
 from pghalab.course.answers.pages import to_pattern
 from pghalab.course.reading.builtin_answer_lint import AFTERWARDS
 from tests.live.answers import cluster as exported
-from tests.live.answers.instructions import is_as_expected, read_instructions
+from tests.live.answers.instructions import REPLICAS, is_as_expected, read_instructions
 from tests.live.subjects import COURSE
 
 CONFIRMATIONS = {r"\[y/N\]: $": "y\n", r"Primary \[\w+\]: $": "\n", r"\[now\]: $": "\n", r"\[\]: $": "\n"}
@@ -34,6 +34,7 @@ class Stopped(Exception):
             f"{instruction.heading}: {instruction.commands}\nmust print {instruction.expectation}\n{outputs}"
         )
         self.heading = instruction.heading
+        self.commands = instruction.commands
 
 
 @cache
@@ -51,6 +52,8 @@ class Reader:
         """`computer` is a folder for the commands that run on the reader's own computer."""
         self.cluster = cluster
         self.last_output = ""
+        self.replica_count = REPLICAS
+        self.max_wait_seconds = exported.MAX_WAIT_SECONDS
         self._computer = computer
         self._pages = 0
         self.answers = CONFIRMATIONS | self._read_passwords()
@@ -62,7 +65,8 @@ class Reader:
     def _read_passwords(self):
         users = self.cluster.read_config(exported.SERVERS[0])["postgresql"]["authentication"]
         shop = self.cluster.run_as_root(exported.OFFICE, "sed -n 's/^password=//p' .pg_service.conf").split()[0]
-        return {"user postgres: $": users["superuser"]["password"] + "\n", "user shop: $": f"{shop}\n"}
+        # pg_dump does not name the user.
+        return {"(?:user postgres|^Password): $": users["superuser"]["password"] + "\n", "user shop: $": f"{shop}\n"}
 
     def _describe_cluster(self):
         addresses = self.cluster.addresses
@@ -77,6 +81,7 @@ class Reader:
             "DATA_DIR": exported.DATA_DIR,
             "ETCD_DATA_DIR": "/pgha/data/etcd",
             "ETCD_YAML": exported.ETCD_YAML,
+            "HBA_FILE": exported.HBA_FILE,
             "PATRONI_YAML": exported.PATRONI_YAML,
             "PGPASS_FILE": f"{HOMES}/patroni.pgpass",
             "PG_LOG": lambda name: self.cluster.run(name, "ls -t /var/log/postgresql/pgha/*").split()[0],
@@ -86,6 +91,7 @@ class Reader:
             "COPY_DIR": f"{SAVED}/copy",
             "STANZA": "pgha",
             "TABLE": "public.orders",
+            "UNLOGGED_TABLE": "carts",
         }
 
     def take_roles(self, leader, replica, other_replica):
@@ -112,7 +118,9 @@ class Reader:
 
     def carry_out(self, instruction):
         """Run a block on its machines, and return their outputs; raises Stopped."""
-        deadline = time.monotonic() + exported.MAX_WAIT_SECONDS
+        if instruction.condition and not is_as_expected(instruction.condition, self.last_output):
+            return []
+        deadline = time.monotonic() + self.max_wait_seconds
         while True:
             results = {
                 name: self.type(name, instruction.commands, instruction.user) for name in self._find(instruction)
@@ -169,8 +177,8 @@ class Reader:
                 return [exported.OFFICE]
             case "your computer":
                 return [None]
-            case placeholder:
-                return [self.values[placeholder.strip("`")]]
+            case placeholders:
+                return [self.values[name.strip("`")] for name in placeholders.split(" and ")]
 
     def _is_satisfied(self, instruction, results):
         if not all(_has_worked(instruction, status, printed) for status, printed in results.values()):
@@ -178,7 +186,8 @@ class Reader:
         if instruction.expectation == "the same" and len({printed for _, printed in results.values()}) != 1:
             return False
         return not instruction.expectation or all(
-            is_as_expected(self.fill(instruction.expectation, name), printed) for name, (_, printed) in results.items()
+            is_as_expected(self.fill(instruction.expectation, name), printed, self.replica_count)
+            for name, (_, printed) in results.items()
         )
 
 

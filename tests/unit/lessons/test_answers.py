@@ -2,10 +2,11 @@
 
 import re
 import subprocess
+from itertools import takewhile
 
 import pytest
 
-from pghalab.course.answers.pages import list_commands
+from pghalab.course.answers.pages import TESTED_ON, format_page, list_commands
 from pghalab.course.reading.builtin_answer_lint import ONLY_IF, RESULT
 from tests import answer_reference
 from tests.live import test_procedures
@@ -63,6 +64,23 @@ def test_each_check_of_a_procedure_says_what_it_must_print():
         assert checks and all(check.expectation for check in checks), answer.id
 
 
+def test_only_procedures_name_what_they_were_tested_on():
+    assert [answer for answer in COURSE.answers if TESTED_ON in format_page(COURSE, answer)] == PROCEDURES
+
+
+def test_each_procedure_that_rewrites_the_rules_compares_them_first():
+    (comparison,) = list_commands(COURSE.find_answer("hba-differs"))
+    rewrites = re.compile(
+        r"patronictl (?:reload|restart|switchover|edit-config$)|systemctl (?:reboot|\w*start patroni)"
+    )
+    names = [answer.id for answer in PROCEDURES if any(map(rewrites.search, list_commands(answer)))]
+    assert len(names) == 7
+    for name in names:
+        assert comparison in takewhile(
+            lambda block: not rewrites.search(block), list_commands(COURSE.find_answer(name))
+        )
+
+
 def test_each_procedure_has_its_test():
     assert [one.id for one in PROCEDURES if not hasattr(test_procedures, f"test_{one.id.replace('-', '_')}")] == []
 
@@ -79,6 +97,7 @@ def test_each_procedure_has_its_test():
         ("a `Leader`, but not `db1` as `Leader`", "db1 Leader\ndb2 Replica", False),
         ("a `Leader`, but not `db1` as `Leader`", "db1 Replica\ndb2 Leader", True),
         ("`db1` as `Replica` or `Standby`", "db1 Sync Standby", True),
+        ("at least three lines with `is healthy`", "a is healthy\nb is healthy", False),
         ("only one line, with `db1`", "db1\ndb2", False),
     ],
 )

@@ -59,6 +59,7 @@ def test_twenty_first_procedure_is_refused():
         "patronictl list > list.txt",
         "patronictl list | tee list.txt",
         "grep x $(rm x)",
+        "grep -f <(rm x) y",
         "etcdctl alarm disarm",
         "curl -ksS -XPOST API_URL/restart",
         "sed -n -i 1p x",
