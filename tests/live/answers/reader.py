@@ -194,5 +194,7 @@ class Reader:
 def _has_worked(instruction, status, printed):
     if status == 0 or (status == 1 and not printed and "grep " in instruction.commands):
         return True
+    if status == 1 and "diff " in instruction.commands:
+        return all(line.startswith(("<", ">")) for line in printed.splitlines())
     # Other programs report a state with their status. But psql's error can quote the expected word.
     return bool(instruction.expectation) and "psql " not in instruction.commands
