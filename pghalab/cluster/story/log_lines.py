@@ -9,14 +9,16 @@ from datetime import UTC, datetime
 from typing import Final
 
 MAX_LINE_CHARACTERS: Final = 4000
-"""A longer line is dropped. Cutting it could leave a part of a secret, which would not be recognised."""
+"""A longer message is left out. Cutting it could leave a part of a secret, which would not be recognised."""
 MAX_DISORDER_SECONDS: Final = 2.0
 """Patroni's threads can write their lines slightly out of order. A line that is older than this was read before."""
 MAX_REMEMBERED_LINES: Final = 200
 MIN_CLOCK_OFFSET_SECONDS: Final = 2.0
-"""A smaller difference between the clocks is the delay of the connection: most nodes share the host's clock."""
+"""A smaller difference between the clocks is ignored: most nodes share the host's clock."""
 CLOCK_COMMAND: Final = "date '+%F %T,%3N CLOCK: now'"
 """Prints the node's time as a log line, which must be the first of each connection."""
+_ERROR_LEVELS: Final = ("ERROR", "CRITICAL")
+_TOO_LONG: Final = "(too long to show; see Patroni's log)"
 _LINE: Final = re.compile(r"(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}) ([A-Z]+): (.+)", re.ASCII)
 
 
@@ -28,6 +30,11 @@ class LogLine:
     at: float
     level: str
     message: str
+
+    @property
+    def is_error(self) -> bool:
+        """Whether its level is ERROR or above."""
+        return self.level in _ERROR_LEVELS
 
 
 class LogParser:
@@ -42,11 +49,15 @@ class LogParser:
         self._since = since
         self._unfinished = ""
         self._clock_offset: float | None = None
+        self._min_clock_offset = 0.0
+        """The offset is between these two, because the time at which the node read its clock is not known exactly."""
+        self._asked_at = since
         self._newest_at = since
         self._recent: deque[str] = deque(maxlen=MAX_REMEMBERED_LINES)
 
-    def restart(self) -> None:
-        """Prepare for the output of a new connection."""
+    def restart(self, now: float) -> None:
+        """Prepare for the output of a connection that is about to be opened."""
+        self._asked_at = now
         self._unfinished = ""
         self._clock_offset = None
 
@@ -54,7 +65,7 @@ class LogParser:
         """Return the new messages that this piece completes. It has arrived at `now`."""
         *rows, unfinished = (self._unfinished + text).split("\n")
         self._unfinished = unfinished[: MAX_LINE_CHARACTERS + 1]
-        lines = [self._parse(row, now) for row in rows if len(row) <= MAX_LINE_CHARACTERS]
+        lines = [self._parse(row[: MAX_LINE_CHARACTERS + 1], now) for row in rows]
         return [line for line in lines if line is not None]
 
     def _parse(self, row: str, now: float) -> LogLine | None:
@@ -63,15 +74,31 @@ class LogParser:
         if match is None or written is None:
             return None
         if self._clock_offset is None:
-            offset = now - written
-            self._clock_offset = offset if abs(offset) >= MIN_CLOCK_OFFSET_SECONDS else 0.0
+            self._read_clock(written, now)
             return None
+        is_too_long = len(row) > MAX_LINE_CHARACTERS
+        if is_too_long and match[2] not in _ERROR_LEVELS:
+            return None
+        if self._min_clock_offset <= now - written < self._clock_offset:
+            # This line has arrived faster than that of the clock.
+            self._newest_at -= self._clock_offset - (now - written)
+            self._clock_offset = now - written
         at = min(now, written + self._clock_offset)
-        if at < max(self._since, self._newest_at - MAX_DISORDER_SECONDS) or row in self._recent:
+        may_be_old = written + self._min_clock_offset < self._since
+        if may_be_old or at < self._newest_at - MAX_DISORDER_SECONDS or row in self._recent:
             return None
         self._recent.append(row)
         self._newest_at = max(self._newest_at, at)
-        return LogLine(self._node, at, match[2], match[3])
+        return LogLine(self._node, at, match[2], _TOO_LONG if is_too_long else match[3])
+
+    def _read_clock(self, written: float, now: float) -> None:
+        """Compare the clocks. If the node's time lies between the request and its answer, they agree."""
+        if self._asked_at - MIN_CLOCK_OFFSET_SECONDS < written < now + MIN_CLOCK_OFFSET_SECONDS:
+            self._min_clock_offset = 0.0
+            self._clock_offset = 0.0
+        else:
+            self._min_clock_offset = self._asked_at - written
+            self._clock_offset = now - written
 
 
 def _parse_time(text: str) -> float | None:

@@ -49,7 +49,7 @@ class LogWatch:
                 continue
 
     async def _read(self) -> None:
-        self._parser.restart()
+        self._parser.restart(time.time())
         try:
             async with aclosing(self._node.follow(_FOLLOW)) as pieces:
                 async for piece in pieces:

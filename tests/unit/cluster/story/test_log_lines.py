@@ -37,7 +37,7 @@ def test_each_new_message_comes_once_and_on_the_clock_of_the_host(seed):
         text = format_log_line("now", "CLOCK", now + offset) + file
         end = len(text) if is_last else chance.randrange(len(text))
         cuts = sorted(chance.randint(0, end) for _ in range(30))
-        parser.restart()
+        parser.restart(now)
         for first, last in zip([0, *cuts], [*cuts, end], strict=True):
             received += parser.feed(text[first:last], now)
     assert [(line.at, line.message) for line in received] == expected
@@ -47,3 +47,20 @@ def test_delay_of_the_connection_does_not_move_the_times():
     text = format_log_line("now", "CLOCK", START) + format_log_line("late", at=START + 0.25)
     (line,) = LogParser("pgha1", START).feed(text, START + 1)
     assert line.at == START + 0.25
+
+
+@pytest.mark.parametrize("offset", [0, 3600, -7.5])
+def test_late_clock_line_neither_admits_old_lines_nor_moves_new_ones(offset):
+    parser = LogParser("pgha1", START)
+    text = format_log_line("now", "CLOCK", START + offset) + format_log_line("old", at=START - 3 + offset)
+    assert parser.feed(text, START + 4) == []
+    lines = parser.feed(format_log_line("prompt", at=START + 5 + offset), START + 5)
+    lines += parser.feed(format_log_line("late", at=START + 6 + offset), START + 12)
+    assert [line.at - START for line in lines] == [5, 6]
+
+
+def test_error_that_is_too_long_is_reported_without_its_text():
+    text = format_log_line("now", "CLOCK", START) + format_log_line("secret" * MAX_LINE_CHARACTERS, "ERROR", START)
+    (line,) = LogParser("pgha1", START).feed(text, START)
+    assert "too long" in line.message
+    assert "secret" not in line.message
