@@ -21,9 +21,7 @@ class Decision:
 
 _DECISIONS_BY_PATTERN: Final = {
     # The election
-    r"promoted self to leader by acquiring": Decision(
-        "promoting", "was first to take the free key, and began to promote."
-    ),
+    r"promoted self to leader by acquiring": Decision("promoting", "took the free key, and began to promote."),
     r"promoted self to leader because I had": Decision(
         "promoting", "still held the leader key, so it began to promote."
     ),
@@ -37,11 +35,20 @@ _DECISIONS_BY_PATTERN: Final = {
     r"cancelled promotion|lost leader before promote|PostgreSQL promote cancelled": Decision(
         "promotion-cancelled", "cancelled its promotion.", good=False
     ),
-    r"following new leader after trying and failing": Decision(
-        "outrun", "tried to take the key, but another server was faster."
-    ),
+    # Patroni logs the same if etcd refuses the write, and no server wins.
+    r"following new leader after trying and failing": Decision("outrun", "tried to take the key, but did not get it."),
+    r"Request failed to (\S+): GET \S+ \('xlog'\)": Decision("no-answer", "asked {0}, which reported no WAL position."),
     r"Request failed to (\S+): GET": Decision("no-answer", "asked {0} for its state, and got no answer."),
-    r"Wal position of (\S+) is ahead": Decision("behind", "found that {0} has more WAL."),
+    r"Wal position of (\S+) is ahead": Decision("behind", "found that {0} had more WAL."),
+    r"(\S+) has equally tolerable WAL position": Decision(
+        "lower-priority", "left the key to {0}, which has the same WAL and a higher priority."
+    ),
+    r"Watchdog device is not usable": Decision(
+        "no-watchdog", "could not take over without its required watchdog.", good=False
+    ),
+    r"My timeline (\d+) is behind last known cluster timeline (\d+)": Decision(
+        "old-timeline", "could not take the key: it is on timeline {0}, and the cluster on {1}.", good=False
+    ),
     r"Ignoring the former leader being ahead": Decision(
         "ahead-ignored", "ignored the old leader's extra WAL in synchronous mode."
     ),
@@ -68,7 +75,8 @@ _DECISIONS_BY_PATTERN: Final = {
         "failsafe-failed", "got no answer from {0}, but failsafe mode needs all members.", good=False
     ),
     # The leader steps down
-    r"demoting self because I do not have the lock|demoted self after trying and failing": Decision(
+    r"demoted self after trying and failing": Decision("demoted-replaced", "did not get the key, so it stepped down."),
+    r"demoting self because I do not have the lock": Decision(
         "demoted-replaced", "found that another server has the key, so it stepped down."
     ),
     r"demoted self because failed to update leader lock": Decision(
@@ -78,6 +86,9 @@ _DECISIONS_BY_PATTERN: Final = {
         "switchover", "stepped down, because a {0} was requested."
     ),
     r"(?:switchover|manual failover): to (\S+), i am": Decision("not-chosen", "left the key to {0}, as requested."),
+    r".*: no healthy members found, (.+) is not possible": Decision(
+        "switchover-refused", "refused the {0}, because no candidate was healthy.", good=False
+    ),
     r"Leader key released": Decision("key-released", "gave up the leader key, so the replicas need not wait."),
     # A server returns
     r"starting primary after failure": Decision(
@@ -85,6 +96,10 @@ _DECISIONS_BY_PATTERN: Final = {
     ),
     r"starting as readonly because i had": Decision(
         "starting-read-only", "still held the key, and started PostgreSQL read-only."
+    ),
+    r"failed to start postgres": Decision("start-failed", "could not start PostgreSQL.", good=False),
+    r"removed leader key after trying and failing": Decision(
+        "leader-start-failed", "could not start PostgreSQL, so it gave up the leader key.", good=False
     ),
     r"doing crash recovery in a single user mode": Decision(
         "crash-recovery", "began crash recovery, to make the data consistent."
@@ -96,8 +111,26 @@ _DECISIONS_BY_PATTERN: Final = {
     r"Failed to rewind": Decision("rewind-failed", "could not rewind.", good=False),
     r"starting as a secondary": Decision("starting-replica", "started PostgreSQL as a replica."),
     r"trying to bootstrap from \w+ '(\S+)'": Decision("copying", "began to copy the database from {0}."),
+    r"replica has been created using (\S+)": Decision("copied", "finished copying the database with {0}."),
+    r"bootstrapped ": Decision("bootstrapped", "was ready to start its copy as a replica."),
     r"initialized a new cluster": Decision("initialized", "created the cluster, and became its first leader."),
+    # Maintenance mode
+    r"postgres is not running$": Decision(
+        "paused-stopped", "left PostgreSQL stopped, because of maintenance mode.", good=False
+    ),
+    r"removed leader lock because postgres is not running": Decision(
+        "paused-key-released", "gave up the leader key, because it had no running primary.", good=False
+    ),
+    r"continue to run as primary without lock": Decision(
+        "paused-primary", "stayed a primary without the key, because of maintenance mode.", good=False
+    ),
     # Synchronous mode
+    r"No standbys available": Decision(
+        "sync-blocked", "found no synchronous standby, so strict mode made commits wait.", good=False
+    ),
+    r"Waiting for primary to release us": Decision(
+        "sync-leaving", "waited for the leader to release it as the synchronous standby."
+    ),
     r"Enabled synchronous replication": Decision("sync-on", "turned synchronous mode on."),
     r"Disabled synchronous replication": Decision("sync-off", "turned synchronous mode off."),
     r"Synchronous standby status assigned to \['([^']+)'\]": Decision(
@@ -115,7 +148,6 @@ _DETAILS: Final = (
     r"updated leader lock during",
     r"Got response from",
     r"Demoting self \(",
-    r"failed to update leader lock",
     r"Could not take out TTL lock",
     r"Cleaning up failover key",
     r"received \w+ request",
@@ -126,11 +158,6 @@ _DETAILS: Final = (
     r"Selected new etcd server",
     r"Reconnection allowed",
     r"Retry",
-    r"KVCache\.run",
-    r"get_cluster$",
-    r"get_postgresql_status$",
-    r"watchprefix failed",
-    r"Error communicating with DCS",
     r"(?:establishing a new|closed) patroni",
     r"Loop time exceeded",
     r"Exception",
@@ -154,6 +181,15 @@ _DETAILS: Final = (
     r"std(?:out|err)=",
 )
 """Messages that are no decisions, and would bury them."""
+_ECHOES: Final = (
+    r"failed to update leader lock$",
+    r"Error communicating with DCS$",
+    r"get_cluster$",
+    r"KVCache\.run EtcdConnectionFailed",
+    r"watchprefix failed",
+    r"get_postgresql_status$",
+)
+"""The errors of a lost connection to etcd or PostgreSQL. If the loss lasts, the next decision reports it."""
 
 
 def find_decision(message: str) -> Decision | None:
@@ -164,6 +200,7 @@ def find_decision(message: str) -> Decision | None:
     return None
 
 
-def is_detail(message: str) -> bool:
+def is_detail(message: str, *, is_error: bool) -> bool:
     """Return whether a message is known, but not worth a line of the story."""
-    return any(re.match(pattern, message) for pattern in _DETAILS)
+    patterns = _ECHOES if is_error else _DETAILS
+    return any(re.match(pattern, message) for pattern in patterns)

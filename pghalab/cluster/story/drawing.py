@@ -23,8 +23,18 @@ _MORE: Final = "↑ more"
 _WITH_LONG_ERROR: Final = frozenset({"no-answer", "etcd-retry", "failsafe-failed"})
 """Their messages end with a Python exception, which is not worth another row."""
 
-_MINOR: Final = ("unknown", "etcd-retry", "no-answer", "following", "promoted", "sync-assigned", "waiting", "outrun")
-"""The decisions that give up their rows to the reasons of a failover, in this order."""
+_MINOR: Final = (
+    "unknown",
+    "bootstrapped",
+    "etcd-retry",
+    "no-answer",
+    "following",
+    "promoted",
+    "sync-assigned",
+    "waiting",
+    "outrun",
+)
+"""The decisions that give up their rows to the reasons of a failover, in this order. An error does not."""
 
 
 def draw_story(entries: Sequence[Entry], now: Situation | None, since: float | None, width: int) -> list[Block]:
@@ -50,7 +60,7 @@ def omit_minor_blocks(entries: Sequence[Entry], blocks: Sequence[Block], height:
     rows = sum(map(len, blocks))
     for decision in _MINOR:
         for index, entry in enumerate(entries[:-1]):
-            if rows > height and entry.event.decision == decision:
+            if rows > height and entry.event.decision == decision and entry.event.good:
                 rows -= len(kept.pop(index))
     return list(kept.values())
 
@@ -92,7 +102,7 @@ def _draw_entry(entry: Entry, head: Line, width: int) -> Block:
         names = join_words(sorted([event.node, *entry.others]))
         head = (head[0], Cell(f"{one_line(names)} ", bold=True))
     if event.decision == "unknown":
-        return _draw_sentence(head, f'{text} "{event.evidence}"', "quiet", width)
+        return _draw_sentence(head, f'{text} "{event.evidence}"', "quiet" if event.good else "bad", width)
     sentence = _draw_sentence(head, text, "" if event.good else "bad", width, inferred=event.inferred)
     # The start of a promotion has shown its message already.
     if not event.evidence or event.decision == "promoted":

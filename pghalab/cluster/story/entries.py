@@ -18,6 +18,7 @@ MAX_PAUSE_SECONDS: Final = 45.0
 _SHARED: Final = frozenset(
     {
         "waiting",
+        "failsafe-wait",
         "no-answer",
         "behind",
         "lagging",

@@ -18,12 +18,16 @@ MAX_EVIDENCE_CHARACTERS: Final = 200
 MAX_REPEAT_SECONDS: Final = 90.0
 """A message that returns within this time is a repetition. Without etcd, one of Patroni's cycles can take a minute."""
 MAX_UNKNOWN_MESSAGES: Final = 3
-"""The different unknown messages that are quoted in that time."""
+"""The different unknown messages of one level that are quoted in that time. Errors have no limit."""
 _LEADS: Final = re.compile(r"no action\. I am \(\S+\), the (?:standby )?leader with the lock")
 _FOLLOWS: Final = re.compile(r"no action\. I am \(\S+\), a secondary, and following a (?:standby )?leader \((\S+)\)")
-_NUMBER: Final = re.compile(r"0x[0-9a-f]+|\d+")
+_NUMBER: Final = re.compile(r"0x[0-9a-f]+|\b[0-9A-F]+/[0-9A-F]+\b|\b[0-9A-F]{24}\b|\b\d+")
+"""Addresses, positions and files of the WAL, and counts. The digit in a node's name makes another message."""
 _PROMOTED: Final = Decision("promoted", "became the leader, on a new timeline.")
 _UNKNOWN: Final = Decision("unknown", "logged:")
+_ERROR: Final = Decision("unknown", "logged an error:", good=False)
+_NOISY: Final = frozenset({"etcd-retry", "sync-blocked"})
+"""The decisions that repeat between ordinary cycles."""
 _OF_A_PRIMARY: Final = frozenset(
     {
         "demoted-no-etcd",
@@ -31,6 +35,7 @@ _OF_A_PRIMARY: Final = frozenset(
         "demoted-no-key",
         "failsafe",
         "key-retaken",
+        "paused-primary",
         "restarting-primary",
         "crash-recovery",
     }
@@ -43,6 +48,9 @@ _EXPLAINED_BY: Final = {
     "declined": {
         "behind",
         "lagging",
+        "lower-priority",
+        "no-watchdog",
+        "old-timeline",
         "primary-alive",
         "not-chosen",
         "switchover",
@@ -65,8 +73,8 @@ class Narrator:
         self._publish = publish
         self._decided_at: dict[Decision, float] = {}
         """When each decision was last logged, since the node's last ordinary cycle."""
-        self._noise_at: dict[str, float] = {}
-        """The same for messages that also repeat between ordinary cycles."""
+        self._noise_at: dict[tuple[str, str], float] = {}
+        """The same for messages that also repeat between ordinary cycles, by level and message."""
         self._promotion: LogLine | None = None
         """The start of a promotion that is not confirmed yet."""
         self._followed = ""
@@ -83,13 +91,13 @@ class Narrator:
         line = replace(line, message=truncate(message, MAX_EVIDENCE_CHARACTERS))
         message = line.message.removeprefix("PAUSE: ")
         if _LEADS.match(message):
-            self._read_leading(line)
+            self._read_leading(line, cluster)
         elif match := _FOLLOWS.match(message):
             self._read_following(line, match[1], cluster)
         elif decision := find_decision(message):
             self._read_decision(line, add_reason(decision, line.node, cluster))
-        elif message and line.level != "DEBUG" and not is_detail(message):
-            self._report_noise(line, _UNKNOWN, _NUMBER.sub("", message))
+        elif message and line.level != "DEBUG" and not is_detail(message, is_error=line.is_error):
+            self._report_noise(line, _ERROR if line.is_error else _UNKNOWN, _NUMBER.sub("", message))
 
     def confirm_promotion(self, at: float) -> None:
         """Note that the node was a primary at this time, which completes a promotion that had begun."""
@@ -99,10 +107,13 @@ class Narrator:
             self._decided_at.clear()
             self._report(replace(line, at=at), _PROMOTED)
 
-    def _read_leading(self, line: LogLine) -> None:
+    def _read_leading(self, line: LogLine, cluster: ClusterState) -> None:
         if self.has_lost_etcd:
             self._report(line, Decision("etcd-back", "reached etcd again, and renewed the leader key."))
-        self.confirm_promotion(line.at)
+        row = cluster.get_node(line.node)
+        # Patroni also logs this while a promoted server is still replaying its WAL.
+        if row is None or row.writes is not False:
+            self.confirm_promotion(line.at)
         self._decided_at.clear()
         self._followed = line.node
 
@@ -118,7 +129,7 @@ class Narrator:
         self._followed = leader
 
     def _read_decision(self, line: LogLine, decision: Decision) -> None:
-        if decision.id == "etcd-retry":
+        if decision.id in _NOISY:
             self._report_noise(line, decision, decision.id)
             return
         if decision.id in ("promoting", "key-retaken") and self.has_lost_etcd:
@@ -131,8 +142,8 @@ class Narrator:
             self.confirm_promotion(self._promotion.at)
         elif decision.id in _OF_A_REPLICA or decision.id == "promotion-cancelled":
             self._promotion = None
-        if decision.id == "outrun":
-            # Its message already reports that the node follows the winner.
+        if decision.id == "outrun" and decision.inferred:
+            # It already names the winner, which the node follows.
             self._followed = ""
         if not any(earlier.id in _EXPLAINED_BY.get(decision.id, ()) for earlier in self._decided_at):
             self._report_once(line, decision)
@@ -143,11 +154,13 @@ class Narrator:
         if last is None or line.at - last > MAX_REPEAT_SECONDS:
             self._report(line, decision)
 
-    def _report_noise(self, line: LogLine, decision: Decision, key: str) -> None:
+    def _report_noise(self, line: LogLine, decision: Decision, message: str) -> None:
         self._noise_at = {key: at for key, at in self._noise_at.items() if line.at - at <= MAX_REPEAT_SECONDS}
+        key = (line.level, message)
+        quoted = sum(level == line.level for level, _ in self._noise_at)
         if key in self._noise_at:
             self._noise_at[key] = line.at
-        elif len(self._noise_at) < MAX_UNKNOWN_MESSAGES:
+        elif decision != _UNKNOWN or quoted < MAX_UNKNOWN_MESSAGES:
             self._noise_at[key] = line.at
             self._report(line, decision)
 

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from pghalab.cluster.health.verdict import get_current_view
-from pghalab.cluster.models import NOT_SYNCHRONOUS, ClusterState
+from pghalab.cluster.models import NOT_SYNCHRONOUS, ClusterEvent, ClusterState, PatroniView
+from pghalab.cluster.primaries import find_writers
 from pghalab.cluster.story.decisions import Decision
 
 
@@ -15,10 +18,27 @@ def is_patroni_down(name: str, cluster: ClusterState) -> bool:
     return row.patroni in ("stopped", "no answer") or row.container in ("paused", "exited")
 
 
+def list_decisions(cluster: ClusterState, name: str) -> list[ClusterEvent]:
+    """Return a node's decisions, the newest first."""
+    events = reversed(cluster.events)
+    return [event for event in events if event.node == name and event.decision not in ("unknown", "etcd-retry")]
+
+
+def _has_made_failsafe_call(name: str, cluster: ClusterState) -> bool:
+    """Return whether a node has called the other members since it lost etcd."""
+    decisions = (event.decision for event in list_decisions(cluster, name))
+    last = next((decision for decision in decisions if decision not in ("demoted-no-etcd", "no-etcd")), "")
+    return last in ("failsafe", "failsafe-failed")
+
+
 def explain_waiting(leader: str, cluster: ClusterState) -> Decision | None:
     """Return why a replica takes no action although its leader has failed; None if it has not."""
     view = get_current_view(cluster)
-    if view is None or view.leader != leader or view.paused or not is_patroni_down(leader, cluster):
+    if view is None or view.paused:
+        return None
+    if view.leader is None and _has_made_failsafe_call(leader, cluster):
+        return Decision("failsafe-wait", f"left the key free: {leader}'s failsafe call lasts one ttl.", inferred=True)
+    if view.leader != leader or not is_patroni_down(leader, cluster):
         return None
     return Decision("waiting", f"waited, as {leader}'s key was still valid.", inferred=True)
 
@@ -26,8 +46,30 @@ def explain_waiting(leader: str, cluster: ClusterState) -> Decision | None:
 def add_reason(decision: Decision, node: str, cluster: ClusterState) -> Decision:
     """Return the decision with its reason, if the cluster's state shows one."""
     view = get_current_view(cluster)
-    if view is None or decision.id != "declined":
+    if view is None:
         return decision
-    if any(member.name == node and member.failover_obstacle == NOT_SYNCHRONOUS for member in view.members):
+    if decision.id == "outrun" and (winner := _find_winner(node, view, cluster)):
+        return replace(decision, text=f"tried to take the key, but {winner} got it.", inferred=True)
+    if decision.id == "behind" and (source := _find_writing_source(node, cluster)):
+        # Patroni reads its own position first, and asks the others afterwards.
+        reason = f"{source} was still sending WAL, so each replica could see the other ahead."
+        return replace(decision, text=f"{decision.text} {reason}", inferred=True)
+    is_excluded = any(member.name == node and member.failover_obstacle == NOT_SYNCHRONOUS for member in view.members)
+    if decision.id == "declined" and is_excluded:
         return Decision("not-synchronous", "could not take over: only a synchronous standby may.", inferred=True)
     return decision
+
+
+def _find_winner(loser: str, view: PatroniView, cluster: ClusterState) -> str:
+    """Return the holder of the key; empty if there is none, or if the view may still show the failed leader."""
+    if view.leader is None or view.leader == loser or view.lease_left is not None:
+        return ""
+    return "" if is_patroni_down(view.leader, cluster) else view.leader
+
+
+def _find_writing_source(node: str, cluster: ClusterState) -> str:
+    """Return the primary from which a replica is receiving WAL; empty if there is none."""
+    row = cluster.get_node(node)
+    if row is None or row.stalled or not row.source:
+        return ""
+    return row.source if row.source in find_writers(cluster.nodes.value or ()) else ""

@@ -6,9 +6,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from pghalab.cluster.health.verdict import get_current_view
-from pghalab.cluster.models import NOT_SYNCHRONOUS, ClusterEvent, ClusterState, NodeHealth, PatroniMember, PatroniView
+from pghalab.cluster.models import NOT_SYNCHRONOUS, ClusterState, NodeHealth, PatroniMember, PatroniView
 from pghalab.cluster.primaries import find_writers
-from pghalab.cluster.story.reasons import is_patroni_down
+from pghalab.cluster.story.reasons import is_patroni_down, list_decisions
 from pghalab.cluster.write_status import judge_writes
 from pghalab.text import join_words
 
@@ -50,6 +50,14 @@ def is_failing(cluster: ClusterState) -> bool:
     return situation is not None and situation.is_failure
 
 
+def list_candidates(cluster: ClusterState) -> list[str]:
+    """Return the members that may yet take the free leader key."""
+    view = get_current_view(cluster)
+    if view is None or view.leader is not None or view.paused:
+        return []
+    return [member.name for member in view.members if member.answers and not _find_obstacle(cluster, view, member)]
+
+
 def _explain_writers(cluster: ClusterState, writers: Sequence[str]) -> Situation:
     text = f"{join_words(writers)} {'both' if len(writers) == 2 else 'all'} accept writes"
     if unmanaged := [name for name in writers if is_patroni_down(name, cluster)]:
@@ -86,12 +94,16 @@ def _find_obstacle(cluster: ClusterState, view: PatroniView, member: PatroniMemb
     """Return why a member stays out of the election; empty if no lasting reason is known."""
     if member.nofailover:
         return "has the tag nofailover"
-    decisions = _list_decisions(cluster, member.name)
+    decisions = list_decisions(cluster, member.name)
     last = next((event for event in decisions if event.decision != "no-answer"), None)
     if last is None:
         return ""
     if last.decision in ("no-etcd", "demoted-no-etcd"):
         return "cannot reach etcd"
+    if last.decision == "no-watchdog":
+        return "has no usable watchdog"
+    if last.decision == "old-timeline":
+        return "has an old timeline"
     if last.decision == "behind":
         registered = {other.name for other in view.members}
         for row in cluster.nodes.value or ():
@@ -159,14 +171,8 @@ def _explain_replication(cluster: ClusterState, view: PatroniView, leader: NodeH
 
 def _is_in_failsafe(cluster: ClusterState, name: str) -> bool:
     """Return whether a node's last decision was to stay the leader without etcd."""
-    decisions = _list_decisions(cluster, name)
+    decisions = list_decisions(cluster, name)
     return bool(decisions) and decisions[0].decision == "failsafe" and not is_patroni_down(name, cluster)
-
-
-def _list_decisions(cluster: ClusterState, name: str) -> list[ClusterEvent]:
-    """Return a node's decisions, the newest first."""
-    events = reversed(cluster.events)
-    return [event for event in events if event.node == name and event.decision not in ("unknown", "etcd-retry")]
 
 
 def _pluralize(obstacle: str) -> str:
