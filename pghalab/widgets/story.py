@@ -43,7 +43,8 @@ class StoryView(Widget, can_focus=False):
         now = None if cluster.hides_story else explain_situation(cluster)
         if (entries, now, since) == (self._entries, self._now, self._since):
             return
-        if since != self._since or len(entries) < len(self._entries):
+        has_new_action = any(entry.event.kind == "action" and entry not in self._entries for entry in entries)
+        if has_new_action or since != self._since or len(entries) < len(self._entries):
             self._end = None
         self._entries = entries
         self._now = now
@@ -65,6 +66,12 @@ class StoryView(Widget, can_focus=False):
             left -= len(blocks[end])
         self._end = end if end < len(blocks) else None
         self.refresh()
+
+    def on_resize(self) -> None:
+        """Fill the rows that a story which is scrolled to its top has gained."""
+        blocks = self._draw(self.content_size.width)
+        while self._end is not None and sum(map(len, blocks[: self._end + 1])) <= self._count_rows(is_scrolled=True):
+            self.scroll_lines(1)
 
     def on_mouse_scroll_up(self, event: events.MouseScrollUp) -> None:
         """Show an earlier entry."""
