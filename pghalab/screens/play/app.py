@@ -14,6 +14,7 @@ from textual.theme import Theme
 from pghalab.advice import PLAY_LAB
 from pghalab.play.session import OpenLab, PlaySession
 from pghalab.screens.own_lab_app import OwnLabApp
+from pghalab.screens.play.dialogs import PlayHelp
 from pghalab.screens.play.playground import PlaygroundScreen
 from pghalab.widgets.keys import KeyLine, bindings
 from pghalab.widgets.preparation import PreparationView
@@ -88,6 +89,11 @@ class PlayApp(OwnLabApp):
             self.switch_screen(PlaygroundScreen(session.playground, session.jobs, is_presenting=self._is_presenting))
         elif isinstance(screen, StartScreen):
             screen.show(session)
+
+    def action_help(self) -> None:
+        """Show the meaning of the settings, and the keys."""
+        if not isinstance(self.screen, PlayHelp):
+            self.push_screen(PlayHelp(self.screen))
 
     async def stop_nodes(self) -> None:
         """End the session, which stops the nodes."""

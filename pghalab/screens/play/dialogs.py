@@ -1,4 +1,4 @@
-"""A machine's menu, and the field for a guess."""
+"""A machine's menu, the field for a guess, and the help."""
 
 from __future__ import annotations
 
@@ -15,12 +15,17 @@ from textual.widgets.option_list import Option
 
 from pghalab.play.moves import MOVES, Move
 from pghalab.play.questions import GUESS_PROMPTS, Question
-from pghalab.screens.dialogs import BOX_CSS, FormDialog
+from pghalab.screens.dialogs import BOX_CSS, FormDialog, HelpScreen
 from pghalab.widgets.keys import bindings, format_keys
 from pghalab.widgets.outline import Choices
 from pghalab.widgets.text import plain
 
 _MOVES_BY_DIGIT = dict(zip("1234567890", MOVES, strict=True))
+_MEANINGS_BY_SETTING = {
+    "Synchronous mode": "A commit waits until one replica has it, and only that replica may take over.",
+    "Failsafe mode": "A leader that loses etcd keeps accepting writes, as long as it reaches every other Patroni.",
+    "ttl": "The leader key expires this long after its last renewal, and then a replica can take it.",
+}
 
 
 class MoveList(Choices):
@@ -106,3 +111,13 @@ class GuessDialog(FormDialog[int]):
         """Return the number, or None for an empty field."""
         text = self.query_one(Input).value
         self.dismiss(int(text) if text else None)
+
+
+class PlayHelp(HelpScreen):
+    """Defines the three settings above the keys."""
+
+    def compose_first(self) -> ComposeResult:
+        """Create a sentence for each setting."""
+        for name, meaning in _MEANINGS_BY_SETTING.items():
+            yield Static(plain(f"{name}: ", "bold") + plain(meaning))
+        yield Static(" ")
