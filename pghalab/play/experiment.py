@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
+from pghalab.cluster.models import ClusterEvent
 from pghalab.failures import FAILURES, Failure
 from pghalab.play.moves import BRING_BACK, MOVES, Move
 from pghalab.play.observation import Observation
@@ -12,14 +15,10 @@ from pghalab.play.questions import Question, Role
 from pghalab.play.results import KeyChange, Result, split_outage
 from pghalab.play.settings import Settings
 from pghalab.play.shop import Measurement
+from pghalab.play.timers import DECISION_SECONDS, STEADY_SECONDS, Timer, list_silent_timers, list_task_timers
 
-STEADY_SECONDS = 6.0
-"""Two polls of the monitor. A state that has lasted so long is not left over from before a move."""
-DECISION_SECONDS = 20.0
-"""Patroni reacts to a change within `loop_wait + retry_timeout`."""
-EXPIRY_MARGIN_SECONDS = 10.0
-"""A key can outlast its `ttl`, because a new leader of etcd starts all leases again."""
 SPLIT_BRAIN_LESSON = 19
+LOST_QUORUM_LESSON = 20
 
 Scenario = tuple[tuple[Move, Role], ...]
 """The moves, with the roles that their nodes had at the beginning."""
@@ -36,7 +35,7 @@ class Experiment:
     observation: Observation
     scenario: Scenario = ()
     failures_by_node: dict[str, list[Failure]] = field(default_factory=lambda: defaultdict(list))
-    """The failures that have not been undone."""
+    """The present failures of each node that has had a move."""
     result: Result | None = None
     """None until the cluster has settled, and again after each change."""
     is_over: bool = False
@@ -45,7 +44,14 @@ class Experiment:
     def __post_init__(self) -> None:
         """Begin to follow the leader key."""
         self.changed_at = self.began
-        self._moved_at = self.began
+        """When a result would last have become outdated."""
+        self.moved_at = self.began
+        self._outcome_at = self.began
+        self._demoted_at = self.began
+        self._failed_at = self.began
+        self._move_began_at = self.began
+        self._etcd_elected_at = -math.inf
+        self._etcd_term = self.observation.etcd_term
         self._leader_at_move = self.observation.leader
         self._key_changes = [KeyChange(self.began, self.observation.leader)]
         self._healthy_since: float | None = None
@@ -65,27 +71,53 @@ class Experiment:
 
     def begin_move(self, node: str, now: float) -> None:
         """Note whether the leader was still renewing its key before a further move on it."""
+        self._move_began_at = now
         if self.scenario and node == self.observation.leader and not self.observation.is_key_expiring:
             self._key_changes.append(KeyChange(now, node, is_move=True))
 
     def add_move(self, move: Move, node: str, now: float) -> None:
-        """Note a move whose command has succeeded."""
+        """Note a move that has worked, or may have."""
         self.scenario += ((move, self.roles.get(node, "replica")),)
         if move == BRING_BACK:
             self.failures_by_node[node].clear()
-        elif FAILURES[move].undo:
-            self.failures_by_node[node].append(move)
-        self._moved_at = now
+        else:
+            self._failed_at = self._move_began_at
+            if FAILURES[move].undo:
+                self.failures_by_node[node].append(move)
+        self._restart_timers(now)
+
+    def correct_failures(self, node: str, failures: Sequence[Failure], now: float) -> None:
+        """Replace the noted failures of a node with those that it has."""
+        if set(failures) == set(self.failures_by_node[node]):
+            return
+        if failures:
+            self.failures_by_node[node] = list(failures)
+            self._restart_timers(now)
+        else:
+            self.add_move(BRING_BACK, node, now)
+
+    def _restart_timers(self, now: float) -> None:
+        self.moved_at = now
+        self._outcome_at = now
         self._leader_at_move = self.observation.leader
         self._healthy_since = None
         self._note_change(now)
 
     def update(self, observation: Observation, now: float, *, is_healthy: bool) -> None:
         """Note the state of the cluster."""
-        if observation.leader != self.observation.leader:
+        before = self.observation
+        self.observation = observation
+        if observation.leader != before.leader:
             self._key_changes.append(KeyChange(now, observation.leader))
-        if observation != self.observation:
-            self.observation = observation
+        if set(before.primaries) - set(observation.primaries):
+            self._demoted_at = now
+        if observation.etcd_term > self._etcd_term > 0:
+            self._etcd_elected_at = now
+        self._etcd_term = max(self._etcd_term, observation.etcd_term)
+        if observation.outcome != before.outcome:
+            self._outcome_at = now
+            self._note_change(now)
+        elif observation.protection != before.protection:
             self._note_change(now)
         if not is_healthy:
             self._healthy_since = None
@@ -102,37 +134,62 @@ class Experiment:
             return False
         return now >= max(self._healthy_since, self.changed_at) + STEADY_SECONDS
 
-    def has_settled(self, now: float) -> bool:
-        """Return whether Patroni has made its decision, or has had the time for it."""
+    def find_timer(self, now: float) -> Timer | None:
+        """Return the most specific timer that is still running; None once the cluster has decided."""
         if self.has_recovered(now):
-            return True
-        if self.observation.is_key_expiring:
-            return False
-        if self._has_successor():
-            return now >= self.changed_at + STEADY_SECONDS
-        # That nothing happens is certain only when a key that is not renewed would have expired.
-        expired_at = self._moved_at + self.settings.ttl + EXPIRY_MARGIN_SECONDS
-        return now >= max(expired_at, self.changed_at + DECISION_SECONDS)
+            return None
+        return next((timer for timer in self._list_timers() if now < timer.ends_at), None)
 
-    def _has_successor(self) -> bool:
+    def _list_timers(self) -> Iterator[Timer]:
         state = self.observation
-        return state.is_selling and state.leader in state.writable and state.leader != self._leader_at_move
+        if state.is_key_expiring:
+            yield Timer(f"{state.leader}'s key to expire", math.inf)
+        # Patroni uses another member of etcd instead of a stopped one.
+        broken = {node for node, failures in self.failures_by_node.items() if set(failures) - {"stop-etcd"}}
+        yield from list_task_timers(state, self.settings, broken, self._outcome_at)
+        if self._has_sound_successor(broken):
+            yield Timer(f"{state.leader} to stay the leader", self._outcome_at + STEADY_SECONDS)
+        else:
+            yield from list_silent_timers(state, self.settings, self.moved_at, self._demoted_at)
+            yield Timer("Patroni's next cycle", self.changed_at + DECISION_SECONDS)
+
+    def _has_sound_successor(self, broken: set[str]) -> bool:
+        """Return whether a new leader is taking orders, and depends on no server that has a failure."""
+        state = self.observation
+        if not state.is_selling or state.leader not in state.writable or state.leader == self._leader_at_move:
+            return False
+        return broken.isdisjoint({state.leader, *state.replicas}) and not state.lacks_protection(self.settings)
 
     def answers(self, question: Question) -> bool:
         """Return whether these are the moves and settings of a question, however the user has made them."""
         steps = tuple((step.move, step.role) for step in question.steps)
         return steps == self.scenario and question.adapt(self.settings) == self.settings
 
-    def build_result(self, measurement: Measurement) -> Result:
-        """Return the result of a measurement in the present state."""
-        first_move, _ = self.scenario[0]
-        is_split = len(self.observation.writable) > 1
+    def build_result(self, measurement: Measurement, events: Sequence[ClusterEvent] = ()) -> Result:
+        """Return the result in the present state. An outage that ended before the last failure is kept apart."""
+        gaps = [gap for gap in measurement.gaps if gap.end > self._failed_at]
+        since = min([self._failed_at, *(gap.begin for gap in gaps)])
+        earlier_leaders = [change.holder for change in self._key_changes if change.holder and change.at <= since]
+        later_leaders = self.leaders[len(earlier_leaders) :]
+        held_back = {event.node for event in events if event.decision == "failsafe-wait" and event.at >= self.began}
         return Result(
             settings=self.settings,
-            has_failed_over=len(set(self.leaders)) > 1,
+            has_failed_over=len({*earlier_leaders[-1:], *later_leaders}) > 1,
+            had_failed_over=len(set(earlier_leaders)) > 1,
             survivor=self.survivor,
             observation=self.observation,
             measurement=measurement,
-            phases=split_outage(measurement.gaps, self._key_changes),
-            lesson=SPLIT_BRAIN_LESSON if is_split else MOVES[first_move].lesson,
+            phases=split_outage(gaps, self._key_changes),
+            earlier_outage=sum(gap.end - gap.begin for gap in measurement.gaps if gap not in gaps),
+            was_held_back=self.survivor in held_back,
+            has_etcd_elected=self._etcd_elected_at >= since,
+            lesson=self._choose_lesson(),
         )
+
+    def _choose_lesson(self) -> int:
+        if len(self.observation.writable) > 1:
+            return SPLIT_BRAIN_LESSON
+        if self.observation.leader is None:
+            return LOST_QUORUM_LESSON
+        first_move, _ = self.scenario[0]
+        return MOVES[first_move].lesson

@@ -39,11 +39,20 @@ MOVES: Final[dict[Move, MoveTexts]] = {
     "freeze": MoveTexts("Freeze it", "froze {node}.", 33, "frozen"),
     "cut-etcd": MoveTexts("Cut it off from etcd", "cut {node} off from etcd.", 20, "no etcd link"),
     "cut-replicas": MoveTexts("Cut it off from the replicas", "cut {node} off from the replicas.", 18, "WAL blocked"),
-    "stop-etcd": MoveTexts("Stop its etcd member", "stopped the etcd member on {node}.", 15, "etcd stopped"),
+    "stop-etcd": MoveTexts("Stop its etcd member", "stopped the etcd member on {node}.", 20, "etcd stopped"),
     "switchover": MoveTexts("Switch over", "asked for a switchover to {node}.", 14),
     BRING_BACK: MoveTexts("Bring it back", "brought {node} back.", 15),
 }
 """In the order of the menu."""
+LESSON_TITLES: Final = {
+    14: "Switchover",
+    15: "Failover: the leader dies",
+    18: "Lost rows and synchronous mode",
+    19: "Split brain and the watchdog",
+    20: "Three ways to lose etcd",
+    33: "Find the cause of a failover",
+}
+"""The lessons that a result can name. A test compares them with the course."""
 
 
 def find_obstacle(move: Move, node: str, cluster: ClusterState, failures: Sequence[Failure]) -> str:

@@ -2,17 +2,25 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import Literal
 
 from pghalab.cluster.health import judge_health, replicas
 from pghalab.cluster.health.verdict import get_current_view
-from pghalab.cluster.models import ClusterState, PatroniMember, WriterStatus
+from pghalab.cluster.models import ClusterState, NodeHealth, PatroniMember, WriterStatus
+from pghalab.cluster.primaries import find_writers
+from pghalab.cluster.story.situation import list_candidates
 from pghalab.cluster.write_status import DEFAULT_WRITER, is_down
+from pghalab.play.settings import Settings
+
+Protection = Literal["synchronous", "asynchronous", "none", "unknown"]
+"""The best copy that a replica gets of a new order."""
 
 
 @dataclass(frozen=True, slots=True)
 class Observation:
-    """The cluster has settled when these no longer change."""
+    """The outcome so far, and the signs that it can still change."""
 
     leader: str | None
     """The holder of the leader key; empty if it is free, None while etcd has no quorum."""
@@ -21,6 +29,34 @@ class Observation:
     is_selling: bool
     """The shop's orders are being confirmed."""
     is_key_expiring: bool = False
+    protection: Protection | None = None
+    """None unless exactly one server is taking orders."""
+    replicas: tuple[str, ...] = ()
+    """The servers that are receiving the WAL of a writable one."""
+    primaries: tuple[str, ...] = ()
+    """The writable servers, and those whose commits are waiting."""
+    managed: tuple[str, ...] = ()
+    """The servers whose Patroni is running."""
+    restarting: tuple[str, ...] = ()
+    """The managed servers whose PostgreSQL is not running."""
+    candidates: tuple[str, ...] = ()
+    """The servers that have no known reason to leave the free key alone for good."""
+    etcd_term: int = 0
+    """Grows with each election in etcd; 0 if unknown."""
+
+    @property
+    def outcome(self) -> tuple[object, ...]:
+        """The facts whose change starts the timers again."""
+        return self.leader, self.writable, self.is_selling, self.is_key_expiring
+
+    @property
+    def deposed(self) -> list[str]:
+        """The managed primaries that do not hold the key."""
+        return [name for name in self.primaries if name in self.managed and name != self.leader]
+
+    def lacks_protection(self, settings: Settings) -> bool:
+        """Return whether new orders are not known to be as safe as on a healthy cluster with these settings."""
+        return self.protection in ("none", "unknown") or (settings.synchronous and self.protection == "asynchronous")
 
 
 def observe(cluster: ClusterState) -> Observation:
@@ -29,12 +65,38 @@ def observe(cluster: ClusterState) -> Observation:
     # While the monitor changes to another member of etcd, its last view still has the holder.
     view = cluster.patroni.value if etcd is not None and etcd.has_quorum else None
     shop = find_shop(cluster)
+    is_selling = shop is not None and not is_down(shop)
+    rows = cluster.nodes.value or ()
+    writable = {row.name: row for row in rows if row.accepts_writes and not row.sync_wait}
+    streaming = tuple(row.name for row in rows if row.source in writable and not row.stalled)
+    managed = [row for row in rows if row.patroni in ("running", "starting")]
+    protection = None
+    if is_selling and len(writable) == 1:
+        (primary,) = writable.values()
+        protection = _judge_protection(primary, streaming, rows)
     return Observation(
         leader=None if view is None else view.leader or "",
-        writable=tuple(row.name for row in cluster.nodes.value or () if row.accepts_writes and not row.sync_wait),
-        is_selling=shop is not None and not is_down(shop),
+        writable=tuple(writable),
+        is_selling=is_selling,
         is_key_expiring=view is not None and view.lease_left is not None,
+        protection=protection,
+        replicas=streaming,
+        primaries=tuple(find_writers(rows)),
+        managed=tuple(row.name for row in managed),
+        restarting=tuple(row.name for row in managed if row.postgres != "running"),
+        candidates=tuple(list_candidates(cluster)),
+        etcd_term=0 if etcd is None else max((row.raft_term or 0 for row in etcd.endpoints), default=0),
     )
+
+
+def _judge_protection(primary: NodeHealth, streaming: Sequence[str], rows: Sequence[NodeHealth]) -> Protection:
+    """Return the protection on a primary that is confirming orders."""
+    if any(receiver.is_sync for receiver in primary.receivers):
+        return "synchronous"
+    if streaming:
+        return "asynchronous"
+    silent = {row.name for row in rows if row.source is None and row.postgres != "stopped"}
+    return "unknown" if any(receiver.node in silent for receiver in primary.receivers) else "none"
 
 
 def find_shop(cluster: ClusterState) -> WriterStatus | None:

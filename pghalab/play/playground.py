@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import math
 import time
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
@@ -15,12 +16,13 @@ from pghalab.lab.speed import Deadline
 from pghalab.lab.types import Lab, LabError
 from pghalab.play import moves, repair, shop
 from pghalab.play.experiment import Experiment
+from pghalab.play.inspection import fetch_failures
 from pghalab.play.moves import MOVES, Move
-from pghalab.play.nodes import get_client, run_command
+from pghalab.play.nodes import CommandFailed, get_client, run_command
 from pghalab.play.notebook import Notebook
 from pghalab.play.observation import find_shop, is_healthy, observe
 from pghalab.play.questions import list_nodes_by_role
-from pghalab.play.results import describe_cost
+from pghalab.play.results import describe_cost, describe_earlier_outage
 from pghalab.play.settings import SettingName, Settings, fetch_settings, format_change
 from pghalab.redact import Secrets
 from pghalab.text import one_line
@@ -32,6 +34,8 @@ CHECK_SECONDS = 1.0
 """The pause between two checks for a result, and for the effect of a setting."""
 REMEASURE_SECONDS = 5.0
 """The pause between two measurements of an outage or a loss that is still growing."""
+INSPECT_SECONDS = 2.0
+"""The pause between two inspections of the broken nodes. The signals of a move get the same time to arrive."""
 MAX_WAIT_SECONDS = 60.0
 MAX_SHOP_AGE_SECONDS = 900.0
 """A writer ends after an hour, so an older shop is replaced before an experiment."""
@@ -59,6 +63,7 @@ class Playground:
         self._secrets = Secrets([lab.password])
         self._monitor = Monitor(lab, self._note_cluster)
         self._config_changed = asyncio.Event()
+        self._changing_nodes = asyncio.Lock()
         self._shop_opened_at = 0.0
         self._clock_offset = 0.0
 
@@ -69,7 +74,16 @@ class Playground:
 
     def list_failures(self, node: str) -> list[Failure]:
         """Return the failures of a node that have not been undone."""
-        return [] if self.experiment is None else list(self.experiment.failures_by_node[node])
+        return [] if self.experiment is None else list(self.experiment.failures_by_node.get(node, ()))
+
+    def describe_wait(self) -> str:
+        """Return why the experiment has no result yet."""
+        now = time.time()
+        timer = None if self.experiment is None else self.experiment.find_timer(now)
+        if timer is None:
+            return "Measuring the result…"
+        limit = f" (up to {math.ceil(timer.ends_at - now)} s)" if math.isfinite(timer.ends_at) else ""
+        return f"Waiting for {timer.subject}{limit}."
 
     def find_obstacle(self, move: Move, node: str) -> str:
         """Return why a move is not possible now; empty if it is."""
@@ -81,6 +95,7 @@ class Playground:
             group.create_task(self._monitor.run())
             group.create_task(self._follow_settings())
             group.create_task(self._follow_experiment())
+            group.create_task(self._follow_failures())
 
     async def open_shop(self) -> None:
         """Start the shop, and wait until the map shows it."""
@@ -106,13 +121,17 @@ class Playground:
         command = moves.format_command(self.lab, move, node, failures)
         self._add_to_story("you", MOVES[move].story.format(node=node), command)
         experiment.begin_move(node, time.time())
-        try:
-            await moves.run_move(self.lab, move, node, failures)
-        except LabError:
-            if not experiment.scenario:
-                self.experiment = None
-            raise
-        experiment.add_move(move, node, time.time())
+        async with self._changing_nodes:
+            try:
+                await moves.run_move(self.lab, move, node, failures)
+            except LabError as error:
+                # A command without an answer may have worked. If it has not, the next inspection corrects the note.
+                if not isinstance(error, CommandFailed) or await self._has_new_failure(node, failures):
+                    experiment.add_move(move, node, time.time())
+                elif not experiment.scenario:
+                    self.experiment = None
+                raise
+            experiment.add_move(move, node, time.time())
         self._monitor.refresh()
 
     async def change_settings(self, settings: Settings) -> None:
@@ -135,9 +154,10 @@ class Playground:
         experiment = self._get_open_experiment()
         self._add_to_story("you", "began the repair: reconnect, wake and start everything.")
         try:
-            await repair.undo_failures(self.lab)
-            if experiment is not None:
-                experiment.failures_by_node.clear()
+            async with self._changing_nodes:
+                await repair.undo_failures(self.lab)
+                if experiment is not None:
+                    experiment.failures_by_node.clear()
             self._monitor.refresh()
             await repair.wait_until_healthy(self.lab, lambda: self.cluster)
         except LabError as error:
@@ -171,7 +191,8 @@ class Playground:
             measurement = await self._measure_shop(experiment)
         except LabError as error:
             return f"The outage could not be measured. {self._describe_error(error)}"
-        return describe_cost(experiment.build_result(measurement))
+        result = experiment.build_result(measurement)
+        return f"{describe_cost(result)} {describe_earlier_outage(result)}"
 
     def _get_open_experiment(self) -> Experiment | None:
         return None if self.experiment is None or self.experiment.is_over else self.experiment
@@ -209,6 +230,35 @@ class Playground:
                 self._config_changed.set()
             await asyncio.sleep(CHECK_SECONDS)
 
+    async def _follow_failures(self) -> None:
+        while True:
+            await asyncio.sleep(INSPECT_SECONDS)
+            experiment = self._get_open_experiment()
+            if experiment is not None and time.time() >= experiment.moved_at + INSPECT_SECONDS:
+                await asyncio.gather(
+                    *(self._correct_failures(experiment, node) for node in experiment.failures_by_node)
+                )
+
+    async def _correct_failures(self, experiment: Experiment, node: str) -> None:
+        moved_at = experiment.moved_at
+        failures = await self._inspect(node)
+        async with self._changing_nodes:
+            # A move or a repair in the meantime makes the answer outdated.
+            is_current = experiment.moved_at == moved_at and node in experiment.failures_by_node
+            if failures is not None and is_current and not experiment.is_over:
+                experiment.correct_failures(node, failures, time.time())
+
+    async def _has_new_failure(self, node: str, earlier: list[Failure]) -> bool:
+        return any(failure not in earlier for failure in await self._inspect(node) or ())
+
+    async def _inspect(self, node: str) -> list[Failure] | None:
+        """Return the failures of a node; None if they are unknown."""
+        try:
+            return await fetch_failures(self.lab, node)
+        except LabError as error:
+            log.info("the failures of %s are unknown, so its last ones still count: %s", node, error)
+            return None
+
     async def _follow_experiment(self) -> None:
         while True:
             await asyncio.sleep(CHECK_SECONDS)
@@ -223,7 +273,7 @@ class Playground:
 
     def _needs_measurement(self, experiment: Experiment) -> bool:
         now = time.time()
-        if self.is_busy or not experiment.scenario or not experiment.has_settled(now):
+        if self.is_busy or not experiment.scenario or experiment.find_timer(now) is not None:
             return False
         result = experiment.result
         if result is None or experiment.has_recovered(now):
@@ -236,7 +286,7 @@ class Playground:
         self.measuring_error = ""
         if self.is_busy or experiment.is_over or experiment.changed_at != changed_at:
             return
-        experiment.result = experiment.build_result(measurement)
+        experiment.result = experiment.build_result(measurement, self.cluster.events)
         experiment.is_over = experiment.has_recovered(time.time())
         self.notebook.add(experiment, experiment.result)
 

@@ -12,9 +12,9 @@ from pghalab.cluster.models import ClusterState
 from pghalab.failures import FAILURES, build_undo_script
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import Lab, LabError, Node
-from pghalab.play.experiment import STEADY_SECONDS
 from pghalab.play.nodes import get_client, list_servers, run_command
 from pghalab.play.observation import is_healthy
+from pghalab.play.timers import STEADY_SECONDS
 
 MAX_REPAIR_SECONDS = 120.0
 """Enough for a key to expire, an election, and a rewind."""

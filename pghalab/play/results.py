@@ -7,12 +7,22 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
+from typing import Final
 
-from pghalab.play.observation import Observation
+from pghalab.play.observation import Observation, Protection
 from pghalab.play.questions import Figure
 from pghalab.play.settings import Settings
 from pghalab.play.shop import Gap, Measurement
 from pghalab.text import format_count, join_words
+
+NO_LEADER: Final = "no leader"
+KEY_WAIT: Final = "waiting for the key"
+_WARNINGS: Final[dict[Protection | None, tuple[str, str]]] = {
+    "none": ("one copy", "No replica is streaming, so new orders have only one copy."),
+    "asynchronous": ("no standby", "No replica is synchronous, so orders are confirmed with only one copy."),
+    "unknown": ("copies unknown", "No replica is known to be streaming, so new orders may have only one copy."),
+}
+"""The label and the sentence for a protection that is too weak."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,12 +41,19 @@ class Result:
 
     settings: Settings
     has_failed_over: bool
+    had_failed_over: bool
+    """A failover was complete before the last failure."""
     survivor: str
     """The server on which the orders were counted; empty if there is none."""
     observation: Observation
     measurement: Measurement
     phases: Mapping[str, float]
     """The seconds of the outage, by the state of the leader key."""
+    earlier_outage: float
+    """The seconds of the outages that had ended before the last failure."""
+    was_held_back: bool
+    """The survivor left the free key alone after a failsafe call."""
+    has_etcd_elected: bool
     lesson: int
 
     @property
@@ -70,9 +87,9 @@ def _name_phase(gap: Gap, change: KeyChange, following: KeyChange) -> str:
     if change.holder is None:
         return "no quorum"
     if not change.holder:
-        return "no leader"
+        return NO_LEADER
     if following.at < gap.end and not following.is_move:
-        return "waiting for the key"
+        return KEY_WAIT
     if change.at > gap.begin and not change.is_move:
         return "takeover"
     return f"waiting for {change.holder}"
@@ -90,7 +107,9 @@ def describe_leader(result: Result) -> str:
         return f"Split brain: {join_words(observation.writable)} accept writes."
     # Only failsafe mode keeps the replicas from taking a free key at any moment.
     if result.survivor and (observation.leader or result.settings.failsafe):
-        return f"{result.survivor} took over." if result.has_failed_over else "No failover."
+        if result.has_failed_over:
+            return f"{result.survivor} took over."
+        return "No further failover." if result.had_failed_over else "No failover."
     if observation.writable:
         return f"{observation.writable[0]} accepts writes without the leader key."
     if not result.is_down:
@@ -106,6 +125,8 @@ def describe_cost(result: Result) -> str:
         outage = f"The shop is still down after {format_seconds(result.outage)}"
     elif result.phases:
         outage = f"The shop was down for {format_seconds(result.outage)}"
+    elif result.earlier_outage:
+        outage = "The shop had no further outage"
     else:
         outage = "The shop had no outage"
     lost = result.measurement.lost
@@ -117,6 +138,35 @@ def describe_cost(result: Result) -> str:
     if result.is_down:
         return f"{outage}, and has lost {orders} so far."
     return f"{outage}, and lost {orders}."
+
+
+def describe_protection(result: Result) -> str:
+    """Return a warning if new orders are less safe than before; empty otherwise."""
+    if not result.observation.lacks_protection(result.settings):
+        return ""
+    _, sentence = _WARNINGS[result.observation.protection]
+    return sentence
+
+
+def describe_earlier_outage(result: Result) -> str:
+    """Return a sentence about the outages that `describe_cost` leaves out; empty if there was none."""
+    if not result.earlier_outage:
+        return ""
+    text = f"Before the last failure, it was down for {format_seconds(result.earlier_outage)}."
+    return f"{text} The loss is the total." if result.measurement.lost else text
+
+
+def explain_delays(result: Result) -> list[str]:
+    """Return a sentence for each part of the outage that is longer than the settings suggest."""
+    sentences = []
+    if round(result.phases.get(KEY_WAIT, 0)) > result.settings.ttl:
+        if result.has_etcd_elected:
+            sentences.append("etcd elected a leader of its own, which started the key's ttl again.")
+        else:
+            sentences.append("The ttl counts from the key's last renewal, not from the last order.")
+    if result.was_held_back and result.has_failed_over and NO_LEADER in result.phases:
+        sentences.append(f"{result.survivor} had to wait for one ttl after the old leader's last failsafe call.")
+    return sentences
 
 
 def summarize(result: Result) -> str:
@@ -131,6 +181,9 @@ def summarize(result: Result) -> str:
         parts.append("split brain")
     elif result.measurement.lost is not None:
         parts.append(f"{result.measurement.lost} lost")
+    if result.observation.lacks_protection(result.settings):
+        label, _ = _WARNINGS[result.observation.protection]
+        parts.append(label)
     return ", ".join(parts)
 
 

@@ -34,6 +34,7 @@ class FakeWorld:
         monkeypatch.setattr(playground, "Monitor", self._create_monitor)
         monkeypatch.setattr(playground, "fetch_settings", self._fetch_settings)
         monkeypatch.setattr(playground, "CHECK_SECONDS", 0.01)
+        monkeypatch.setattr(playground, "INSPECT_SECONDS", 0.01)
         monkeypatch.setattr(playground, "REMEASURE_SECONDS", 0.01)
         monkeypatch.setattr(repair, "STEADY_SECONDS", 0.05)
         monkeypatch.setattr(repair, "POLL_SECONDS", 0.01)
@@ -60,7 +61,11 @@ class FakeWorld:
         gaps = [{"begin": 990.0 - outage, "end": 990.0, "new_server": self.leader}] if outage else []
         self.client.answers["writer measure"] = json.dumps({"gaps": gaps, "lost": lost, "last_row": 9, "now": 1000.0})
 
+    def set_processes(self, node, *lines):
+        """Set the answer of an inspection, which is unknown until then."""
+        self.lab.nodes[node].answers["-S OUTPUT"] = "\n".join(["-P OUTPUT ACCEPT", *lines])
+
     def list_commands(self):
-        """Return the commands on all nodes, except those of the shop."""
+        """Return the commands on all nodes, except those of the shop and of inspections."""
         commands = [command for node in self.lab.nodes.values() for command in node.ran]
-        return [command for command in commands if not command.startswith(("writer", "echo"))]
+        return [command for command in commands if not command.startswith(("writer", "echo", "iptables -w -S"))]

@@ -38,10 +38,14 @@ async def open_playground(lab):
             watching.cancel()
 
 
-async def print_evidence(playground):
+def print_story(playground):
     for event in sorted([*playground.actions, *playground.cluster.events], key=lambda event: event.at):
         if event.at >= playground.story_since:
             print(f"{event.at - playground.story_since:5.0f} s {event.node} {event.text} {event.evidence}")
+
+
+async def print_evidence(playground):
+    print_story(playground)
     print(playground.experiment, playground.measuring_error, playground.pending_settings)
     for server in list_servers(playground.lab):
         command = (

@@ -3,18 +3,20 @@
 import asyncio
 import random
 import time
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 
 import pytest
 
+from pghalab.cluster.tables import format_cell
 from pghalab.lab.types import LabError
 from pghalab.play import repair
+from pghalab.play.inspection import fetch_failures
 from pghalab.play.moves import BRING_BACK, MOVES
 from pghalab.play.nodes import list_servers, run_command
-from pghalab.play.observation import find_leader, observe
-from pghalab.play.results import describe_cost, describe_leader
+from pghalab.play.observation import find_leader, list_replicas, observe
 from pghalab.play.session import PlaySession
 from pghalab.play.settings import NORMAL_TTL, SHORT_TTL, Settings
+from pghalab.screens.play.result import draw_result
 from pghalab.text import format_count
 from tests.live.playground import (
     MAX_SETTLING_SECONDS,
@@ -22,12 +24,14 @@ from tests.live.playground import (
     list_promotions,
     list_writable,
     open_playground,
+    print_story,
     run_status,
 )
 from tests.waiting import until
 
 CLUSTERS = 5
 PAIRS_PER_CLUSTER = 5
+STILL_TRUE_SECONDS = 90
 PAUSE_SECONDS = (0, 3, 15, 35)
 """Between two failures: together, before Patroni notices the first, while the key expires, and after a failover."""
 LEADER_WEIGHT = 5
@@ -41,23 +45,50 @@ async def check_status(lab):
     assert status != 0 or 1 in (len(before), len(after)), f"{before} and {after} accept writes:\n{output}"
 
 
+async def wait_for_result(experiment):
+    await until(lambda: experiment.result, MAX_SETTLING_SECONDS)
+    return experiment.result
+
+
+def read_result(playground, result):
+    lines = draw_result(playground.experiment, result, playground.notebook, 200)
+    return " ".join("".join(map(format_cell, line)) for line in lines)
+
+
 async def check_result(playground):
     """Wait for the result, compare it with the servers, and return it."""
     lab = playground.lab
     experiment = playground.experiment
-    await check_status(lab)
-    await until(lambda: experiment.result, MAX_SETTLING_SECONDS)
-    result = experiment.result
-    print(f"  {describe_leader(result)} {describe_cost(result)} {result.phases}", flush=True)
+    # The first result counts, also if it is withdrawn while `status` is running.
+    _, result = await asyncio.gather(check_status(lab), wait_for_result(experiment))
+    print(f"  After {result.measurement.now - experiment.began:.0f} s: {read_result(playground, result)}", flush=True)
     if result.measurement.lost is not None:
         missing = await list_missing(lab, result.survivor)
         assert result.measurement.lost == sum(number <= result.measurement.last_row for number in missing)
     writable = await list_writable(lab)
     await check_status(lab)
-    # A result is withdrawn if the cluster changes after all.
-    if experiment.changed_at < result.measurement.now:
-        assert writable == ([] if result.is_down else list(result.observation.writable))
+    for node in lab.nodes:
+        assert set(await fetch_failures(lab, node)) == set(playground.list_failures(node))
+    assert writable == ([] if result.is_down else list(result.observation.writable))
     return result
+
+
+async def check_still_true(playground, result):
+    """Leave the cluster alone, and compare the result with the servers again."""
+    lab = playground.lab
+    promotions = await list_promotions(lab)
+    assert BRING_BACK not in dict(playground.experiment.scenario), "an inspection has overlooked a failure"
+    with suppress(TimeoutError):
+        seconds = result.measurement.now + STILL_TRUE_SECONDS - time.time()
+        await until(lambda: playground.experiment.result is None, seconds)
+        pytest.fail(f"The result was withdrawn: {result.observation} became {playground.experiment.observation}")
+    assert await list_writable(lab) == ([] if result.is_down else list(result.observation.writable))
+    assert await list_promotions(lab) == promotions
+    assert observe(playground.cluster).is_selling != result.is_down
+    assert observe(playground.cluster).protection == result.observation.protection
+    if result.measurement.lost is not None and not result.is_split:
+        assert len(await list_missing(lab, result.survivor)) == result.measurement.lost
+    print(f"  Still true after {time.time() - result.measurement.now:.0f} s.", flush=True)
 
 
 async def check_repair(playground):
@@ -115,6 +146,45 @@ async def test_failed_repair_restores_the_snapshot(lab, monkeypatch):
         session.leave()
 
 
+@pytest.mark.soak
+async def test_replica_waits_after_a_failsafe_call(runner):
+    async with open_playground(runner.lab) as playground:
+        await playground.change_settings(Settings(failsafe=True))
+        frozen, healthy = list_replicas(playground.cluster)
+        await playground.make_move("freeze", frozen.name)
+        await playground.make_move("cut-etcd", find_leader(playground.cluster))
+        text = read_result(playground, await check_result(playground))
+        print_story(playground)
+        assert f"{healthy.name} took over." in text
+        assert "failsafe call" in text
+
+
+@pytest.mark.soak
+async def test_synchronous_leader_continues_without_its_replicas(runner):
+    async with open_playground(runner.lab) as playground:
+        await playground.change_settings(Settings(synchronous=True))
+        await playground.make_move("cut-replicas", find_leader(playground.cluster))
+        text = read_result(playground, await check_result(playground))
+        assert "No failover. The shop was down for" in text
+        assert "only one copy" in text
+
+
+@pytest.mark.soak
+async def test_second_outage_has_its_own_result(runner):
+    async with open_playground(runner.lab) as playground:
+        await playground.change_settings(Settings(synchronous=True))
+        await playground.make_move("power-cut", find_leader(playground.cluster))
+        first = await check_result(playground)
+        (replica,) = [member.name for member in list_replicas(playground.cluster) if member.answers]
+        began = time.time()
+        await playground.make_move("power-cut", replica)
+        second = await check_result(playground)
+        assert "only one copy" not in read_result(playground, first)
+        assert "only one copy" in read_result(playground, second)
+        assert "No further failover. The shop was down for" in read_result(playground, second)
+        assert second.outage < second.measurement.now - began
+
+
 async def cause_random_failure(playground, chance):
     leader = find_leader(playground.cluster)
     nodes = [*playground.lab.nodes, *[leader] * (LEADER_WEIGHT - 1)]
@@ -153,5 +223,5 @@ async def test_random_pairs_of_failures(runner, chance, part):
             await asyncio.sleep(pause)
             await cause_random_failure(playground, chance)
             playground.is_busy = False
-            await check_result(playground)
+            await check_still_true(playground, await check_result(playground))
             await check_repair(playground)

@@ -37,7 +37,7 @@ async def play(world, size=(80, 24), **options):
 
 
 async def let_settle(app, world):
-    await see(app, "Waiting until the cluster has settled")
+    await see(app, "Waiting for any key that is not renewed to expire (up to")
     await until(lambda: not app.session.playground.is_busy)
     world.now += 60
 
@@ -133,6 +133,57 @@ async def test_failed_command_begins_no_experiment(world):
         await pilot.press("enter", "9")
         await see(app, "That has failed. pgha4: Switchover failed, details: 412, [bold]no candidate", "t: try it")
         assert app.session.playground.experiment is None
+
+
+async def test_node_that_was_started_in_a_shell_is_no_longer_crashed(world):
+    async with play(world) as (app, pilot):
+        playground = app.session.playground
+        await pilot.press("enter", "1")
+        await until(lambda: playground.list_failures(world.leader) == ["crash"])
+        world.set_processes(world.leader, "S etcd", "S patroni", "S postgres")
+        world.now += 5
+        await until(lambda: not playground.list_failures(world.leader))
+        assert playground.find_obstacle("freeze", world.leader) == ""
+        world.show("healthy")
+        world.now += 10
+        await until(lambda: playground.experiment.is_over)
+
+
+@pytest.mark.parametrize("times_out", [True, False])
+async def test_move_that_works_despite_an_error_can_be_undone(world, times_out):
+    node = world.lab.nodes[world.leader]
+    node.slow = int(times_out)
+    node.answers["pkill"] = CommandOutput(1, "", "no", 0.0)
+    world.set_processes(world.leader, "S etcd")
+    async with play(world) as (app, pilot):
+        await pilot.press("enter", "1")
+        await see(app, "That has failed.")
+        assert app.session.playground.find_obstacle("bring-back", world.leader) == ""
+
+
+async def test_top_line_shows_a_split_brain(world):
+    async with play(world) as (app, _):
+        world.show("split-brain")
+        await until(lambda: "✗ split brain" in read_screen(app).splitlines()[0])
+
+
+async def test_help_defines_the_settings(world):
+    async with play(world) as (app, pilot):
+        await pilot.press("question_mark")
+        await see(app, "Synchronous mode: A commit waits", "Failsafe mode: A leader", "ttl: The leader key")
+
+
+async def test_new_failure_ends_the_scrolling(world):
+    async with play(world) as (app, pilot):
+        for digit in "67830":
+            await pilot.press("enter", digit)
+            await until(lambda: not app.session.playground.is_busy)
+        await pilot.press("enter", "6")
+        await see(app, "↑ more")
+        await pilot.press(*["up"] * 6)
+        await see(app, "↓ ")
+        await pilot.press("enter", "4")
+        await see(app, "cut the power of")
 
 
 async def test_result_without_the_shop_is_unknown(world):

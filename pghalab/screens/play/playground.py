@@ -14,6 +14,8 @@ from textual.content import Content
 from textual.screen import Screen
 
 from pghalab.cluster.map.overlay import Overlay
+from pghalab.cluster.primaries import find_writers
+from pghalab.cluster.tables import Cell
 from pghalab.cluster.write_status import describe_writes
 from pghalab.play.jobs import Jobs
 from pghalab.play.moves import MOVES, Move
@@ -106,6 +108,8 @@ class PlaygroundScreen(Screen[None]):
             question = find_answered_question(experiment)
         title = plain("What if?" if question is None else question.text, "bold")
         writes = describe_writes(self._playground.cluster)
+        if len(find_writers(self._playground.cluster.nodes.value or ())) > 1:
+            writes = Cell("split brain", "bad", "bad", bold=True)
         status = Content() if writes is None else cell_content(writes)
         gap = self.size.width - PADDING_COLUMNS - title.cell_length - status.cell_length
         # The first line of the map has the same news.
@@ -132,7 +136,7 @@ class PlaygroundScreen(Screen[None]):
         if self._awaits_result():
             if playground.measuring_error:
                 return plain(f"The result cannot be measured. {playground.measuring_error}", WARN)
-            return plain("Waiting until the cluster has settled. You can add another failure.", QUIET)
+            return self._build_wait()
         question = playground.notebook.question
         parts = [plain(question.text, f"bold {ACCENT}")]
         if question in playground.notebook.guesses:
@@ -140,6 +144,12 @@ class PlaygroundScreen(Screen[None]):
         else:
             parts.append(link_keys(self, "{play.guess}: guess"))
         return Content(" ").join([*parts, build_key_button(self, "{play.try}: try it")])
+
+    def _build_wait(self) -> Content:
+        wait = self._playground.describe_wait()
+        with_hint = f"{wait} You can add a failure."
+        fits = len(with_hint) <= self.query_one("#main").size.width - PADDING_COLUMNS
+        return plain(with_hint if fits else wait, QUIET)
 
     def _awaits_result(self) -> bool:
         experiment = self._playground.experiment

@@ -7,8 +7,18 @@ from itertools import chain, cycle
 
 from pghalab.cluster.tables import Cell, Line, measure_line
 from pghalab.play.experiment import Experiment
+from pghalab.play.moves import LESSON_TITLES
 from pghalab.play.notebook import Notebook, find_answered_question
-from pghalab.play.results import Result, describe_cost, describe_guess, describe_leader, summarize
+from pghalab.play.results import (
+    Result,
+    describe_cost,
+    describe_earlier_outage,
+    describe_guess,
+    describe_leader,
+    describe_protection,
+    explain_delays,
+    summarize,
+)
 
 MAX_BAR_COLUMNS = 60
 MIN_BAR_COLUMNS = 12
@@ -26,19 +36,27 @@ def draw_result(experiment: Experiment, result: Result, notebook: Notebook, widt
             guess = f"{describe_guess(question.figure, notebook.guesses[question])} "
     is_bad = result.is_down or result.is_split or result.measurement.lost
     verdict = Cell(f"{describe_leader(result)} {describe_cost(result)}", "bad" if is_bad else "", bold=True)
-    lines = _append_sentence((Cell(guess), verdict), Cell(f"Lesson {lesson} goes deeper.", "quiet"), width)
+    lines: list[Line] = [(Cell(guess), verdict)]
+    if earlier_outage := describe_earlier_outage(result):
+        _append_sentence(lines, Cell(earlier_outage), width)
+    if warning := describe_protection(result):
+        _append_sentence(lines, Cell(warning, "warn", bold=True), width)
+    for reason in explain_delays(result):
+        _append_sentence(lines, Cell(reason), width)
+    _append_sentence(lines, Cell(f"Lesson {lesson}, “{LESSON_TITLES[lesson]}”, goes deeper.", "quiet"), width)
     lines += draw_bar(result.phases, width)
     if (earlier := notebook.find_comparison(experiment)) is not None:
         lines.append((*_draw_summary(earlier, result), Cell("  │  ", "quiet"), *_draw_summary(result, earlier)))
     return lines
 
 
-def _append_sentence(line: Line, sentence: Cell, width: int) -> list[Line]:
-    """Return a line and a sentence, which gets its own line instead of being split."""
-    joined = (*line, Cell(" "), sentence)
-    if measure_line(line) <= width < measure_line(joined):
-        return [line, (sentence,)]
-    return [joined]
+def _append_sentence(lines: list[Line], sentence: Cell, width: int) -> None:
+    """Add a sentence to the last line. It gets its own line instead of being split."""
+    joined = (*lines[-1], Cell(" "), sentence)
+    if measure_line(lines[-1]) <= width < measure_line(joined):
+        lines.append((sentence,))
+    else:
+        lines[-1] = joined
 
 
 def _draw_summary(result: Result, other: Result) -> Line:

@@ -4,16 +4,18 @@ from dataclasses import replace
 
 import pytest
 
+from pghalab.cluster.models import Reading, WriterStatus
 from pghalab.cluster.tables import format_cell, measure_line
 from pghalab.course.reading.selection import LESSONS_FOLDER
 from pghalab.play.experiment import Experiment
-from pghalab.play.moves import MOVES, find_obstacle
-from pghalab.play.notebook import find_answered_question
-from pghalab.play.observation import Observation
+from pghalab.play.moves import LESSON_TITLES, MOVES, find_obstacle
+from pghalab.play.notebook import Notebook, find_answered_question
+from pghalab.play.observation import Observation, observe
+from pghalab.play.questions import QUESTIONS
 from pghalab.play.results import describe_cost, describe_leader
 from pghalab.play.settings import Settings
 from pghalab.play.shop import Gap, Measurement
-from pghalab.screens.play.result import draw_bar
+from pghalab.screens.play.result import draw_bar, draw_result
 from tests.map_states import load_state
 
 HEALTHY = Observation("a", ("a",), is_selling=True)
@@ -46,12 +48,12 @@ def describe(experiment, lost, *gaps):
     ],
 )
 def test_experiment_settles(experiment, seconds):
-    assert not experiment.has_settled(seconds - 0.1)
-    assert experiment.has_settled(seconds)
+    assert experiment.find_timer(seconds - 0.1)
+    assert experiment.find_timer(seconds) is None
 
 
 def test_experiment_waits_for_a_key_that_is_expiring():
-    assert not run("crash", (3, EXPIRING)).has_settled(500)
+    assert run("crash", (3, EXPIRING)).find_timer(500)
 
 
 def test_later_change_withdraws_the_result():
@@ -64,7 +66,7 @@ def test_later_change_withdraws_the_result():
 def test_second_failure_waits_for_its_own_successor():
     experiment = run("crash", (27, REPLACED))
     experiment.add_move("cut-etcd", "b", 40)
-    assert not experiment.has_settled(79)
+    assert experiment.find_timer(79)
 
 
 def test_bar_splits_the_outage_at_the_changes_of_the_key():
@@ -124,6 +126,76 @@ def test_settings_decide_which_question_is_answered():
     assert find_answered_question(run("kill-patroni", synchronous=True)) is None
 
 
-def test_deeper_lessons_exist():
-    for texts in MOVES.values():
-        assert list(LESSONS_FOLDER.glob(f"{texts.lesson}-*.md"))
+def test_deeper_lessons_have_the_titles_of_the_course():
+    assert {entry.lesson for entry in (*MOVES.values(), *QUESTIONS) if entry.lesson} == set(LESSON_TITLES)
+    for number, title in LESSON_TITLES.items():
+        (path,) = LESSONS_FOLDER.glob(f"{number}-*.md")
+        assert f"\ntitle: {title}\n" in path.read_text().replace('"', "")
+
+
+def draw(experiment, *gaps):
+    result = experiment.build_result(Measurement(gaps, 0, 1, 200))
+    return "".join(format_cell(cell) for line in draw_result(experiment, result, Notebook(), 500) for cell in line)
+
+
+@pytest.mark.parametrize("move", ["stop-etcd", "power-cut"])
+def test_lost_quorum_leads_to_the_lesson_about_etcd(move):
+    assert "Lesson 20, “Three ways to lose etcd”" in draw(run(move, (5, replace(VACANT, leader=None))))
+
+
+@pytest.mark.parametrize(("term", "reason"), [(2, "last renewal"), (3, "etcd elected")])
+def test_wait_that_exceeds_the_ttl_has_a_reason(term, reason):
+    changes = [(1, replace(HEALTHY, etcd_term=2)), (4, replace(EXPIRING, etcd_term=term))]
+    assert reason in draw(run("power-cut", *changes, (35, REPLACED)), Gap(0, 37, "b"))
+    assert reason not in draw(run("power-cut", *changes, (28, REPLACED)), Gap(0, 30, "b"))
+
+
+def test_finished_outage_is_kept_apart_and_lost_protection_is_stated():
+    experiment = run("power-cut", (43, REPLACED), synchronous=True)
+    experiment.begin_move("c", 100)
+    experiment.add_move("power-cut", "c", 102)
+    experiment.update(replace(REPLACED, protection="none"), 138, is_healthy=False)
+    assert draw(experiment, Gap(0, 45, "b"), Gap(101, 138, "b")).startswith(
+        "No further failover. The shop was down for 37 s, and lost no orders. "
+        "Before the last failure, it was down for 45 s. No replica is streaming, so new orders have only one copy."
+    )
+
+
+def test_successor_with_a_failure_of_its_own_gets_the_full_time():
+    experiment = run("crash", (27, VACANT))
+    experiment.add_move("cut-etcd", "b", 28)
+    experiment.update(REPLACED, 29, is_healthy=False)
+    assert experiment.find_timer(67)
+
+
+@pytest.mark.parametrize(
+    ("state", "settings", "subject"),
+    [
+        (VACANT, {"failsafe": True}, "failsafe call"),
+        (replace(HEALTHY, is_selling=False, primaries=("a",)), {"synchronous": True}, "drop a silent replica"),
+        (replace(HEALTHY, protection="unknown"), {}, "drop a silent replica"),
+        (replace(VACANT, candidates=("b", "c")), {}, "b or c to take the free key"),
+        (replace(VACANT, leader="b", managed=("b",)), {}, "b to accept writes"),
+        (replace(VACANT, restarting=("a",)), {}, "PostgreSQL to start on a"),
+        (replace(REPLACED, primaries=("a", "b"), managed=("a", "b")), {}, "a to step down"),
+        (replace(REPLACED, protection="none", managed=("b", "c")), {}, "c to follow b"),
+    ],
+)
+def test_undecided_cluster_names_its_timer(state, settings, subject):
+    experiment = run("cut-etcd", (1, replace(HEALTHY, primaries=("a",))), (20, state), **settings)
+    assert subject in experiment.find_timer(65).subject
+    assert experiment.find_timer(130) is None
+
+
+def test_replicas_that_see_each_other_ahead_have_not_decided():
+    racing = replace(HEALTHY, leader="", candidates=("b", "c"), replicas=("b", "c"))
+    assert run("kill-patroni", (29, racing)).find_timer(500)
+
+
+@pytest.mark.parametrize(
+    ("name", "protection"),
+    [("healthy", "asynchronous"), ("synchronous", "synchronous"), ("cut-off", "none"), ("split-brain", None)],
+)
+def test_protection_is_observed(name, protection):
+    shop = WriterStatus("writer", True, 0.0, 20)
+    assert observe(replace(load_state(name), writes=Reading((shop,), None, 0.0))).protection == protection

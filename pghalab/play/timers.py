@@ -1,0 +1,71 @@
+"""The timers of etcd, Patroni and PostgreSQL that can still change the result of an experiment.
+
+Source: ha.py of Patroni 4.1. Each is an upper limit, and is dropped as soon as the cluster shows its decision.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+
+from pghalab.play.observation import Observation
+from pghalab.play.settings import Settings
+from pghalab.text import join_words
+
+STEADY_SECONDS = 6.0
+"""Two polls of the monitor. A state that has lasted so long is not left over from before a move."""
+DECISION_SECONDS = 20.0
+"""Patroni reacts to a change within `loop_wait + retry_timeout`."""
+EXPIRY_MARGIN_SECONDS = 10.0
+"""A key can outlast its `ttl`, because a new leader of etcd starts all leases again."""
+WAL_SENDER_SECONDS = 60.0
+"""PostgreSQL's `wal_sender_timeout`. For so long, a silent replica holds up commits and a shutdown."""
+MAX_SILENT_REPLICA_SECONDS = 2 * WAL_SENDER_SECONDS + STEADY_SECONDS
+"""That timeout counts from the last message of a replica, which can keep sending until its own timeout."""
+MAX_TASK_SECONDS = WAL_SENDER_SECONDS + 2 * DECISION_SECONDS
+"""Enough for a slow shutdown, a start and a decision. A longer task is blocked, such as a start without etcd."""
+
+
+@dataclass(frozen=True, slots=True)
+class Timer:
+    """A reason to wait."""
+
+    subject: str
+    """Continues `Waiting for`."""
+    ends_at: float
+
+
+def list_task_timers(state: Observation, settings: Settings, broken: Collection[str], since: float) -> Iterator[Timer]:
+    """Yield a timer for each task that a running Patroni has yet to finish. The state has lasted `since` that time."""
+    ends_at = since + MAX_TASK_SECONDS
+    if state.deposed and (state.leader or not settings.failsafe):
+        yield Timer(f"{join_words(state.deposed)} to step down", ends_at)
+    if state.candidates and not state.deposed:
+        # While WAL is arriving, each replica can see the other ahead, for any number of cycles.
+        is_racing = len(set(state.candidates) & set(state.replicas)) > 1
+        yield Timer(f"{join_words(state.candidates, 'or')} to take the free key", math.inf if is_racing else ends_at)
+    if not state.is_selling:
+        if state.leader in state.managed and state.leader not in state.writable:
+            yield Timer(f"{state.leader} to accept writes", ends_at)
+        if state.restarting:
+            yield Timer(f"PostgreSQL to start on {join_words(state.restarting)}", ends_at)
+    elif state.leader and state.leader not in broken and state.lacks_protection(settings):
+        spare = [name for name in state.managed if name != state.leader and name not in broken]
+        if spare:
+            goal = "become synchronous" if state.replicas else f"follow {state.leader}"
+            yield Timer(f"{join_words(spare, 'or')} to {goal}", ends_at)
+
+
+def list_silent_timers(state: Observation, settings: Settings, moved_at: float, demoted_at: float) -> Iterator[Timer]:
+    """Yield the timers that give no sign while they run. `demoted_at` is when a server last ceased to be a primary."""
+    if settings.failsafe and state.leader == "":
+        # A replica that has accepted a call leaves the key alone for a `ttl`, even if the caller has stepped down.
+        called_at = max(moved_at, demoted_at)
+        yield Timer("the ttl of the last failsafe call", called_at + settings.ttl + DECISION_SECONDS)
+    if (settings.synchronous and state.writable and not state.is_selling) or state.protection == "unknown":
+        yield Timer("the primary to drop a silent replica", moved_at + MAX_SILENT_REPLICA_SECONDS)
+    yield Timer("any key that is not renewed to expire", moved_at + settings.ttl + EXPIRY_MARGIN_SECONDS)
+    if settings.synchronous and state.leader:
+        # It drops a standby in the cycle after that member's key has expired.
+        yield Timer("the leader to check its synchronous standby", moved_at + settings.ttl + DECISION_SECONDS)
