@@ -9,6 +9,7 @@ import math
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
+from pghalab.lab.settings import DATA_NODES
 from pghalab.play.observation import Observation
 from pghalab.play.settings import Settings
 from pghalab.text import join_words
@@ -39,7 +40,8 @@ class Timer:
 def list_task_timers(state: Observation, settings: Settings, broken: Collection[str], since: float) -> Iterator[Timer]:
     """Yield a timer for each task that a running Patroni has yet to finish. The state has lasted `since` that time."""
     ends_at = since + MAX_TASK_SECONDS
-    if state.deposed and (state.leader or not settings.failsafe):
+    is_kept_by_failsafe = settings.failsafe and not state.leader and len(state.managed) == DATA_NODES
+    if state.deposed and not is_kept_by_failsafe:
         yield Timer(f"{join_words(state.deposed)} to step down", ends_at)
     if state.candidates and not state.deposed:
         # While WAL is arriving, each replica can see the other ahead, for any number of cycles.

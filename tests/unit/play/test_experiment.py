@@ -171,6 +171,7 @@ def test_successor_with_a_failure_of_its_own_gets_the_full_time():
 @pytest.mark.parametrize(
     ("state", "settings", "subject"),
     [
+        (replace(HEALTHY, leader=None, primaries=("a",), managed=("a", "b")), {"failsafe": True}, "a to step down"),
         (VACANT, {"failsafe": True}, "failsafe call"),
         (replace(HEALTHY, is_selling=False, primaries=("a",)), {"synchronous": True}, "drop a silent replica"),
         (replace(HEALTHY, protection="unknown"), {}, "drop a silent replica"),
