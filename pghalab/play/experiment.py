@@ -179,7 +179,7 @@ class Experiment:
             survivor=self.survivor,
             observation=self.observation,
             measurement=measurement,
-            phases=split_outage(gaps, self._key_changes),
+            phases=split_outage(gaps, self._key_changes, has_stuck_primary=bool(self.observation.stuck)),
             earlier_outage=sum(gap.end - gap.begin for gap in measurement.gaps if gap not in gaps),
             was_held_back=self.survivor in held_back,
             has_etcd_elected=self._etcd_elected_at >= since,
@@ -187,7 +187,7 @@ class Experiment:
         )
 
     def _choose_lesson(self) -> int:
-        if len(self.observation.writable) > 1:
+        if len(self.observation.writable) > 1 or self.observation.stuck:
             return SPLIT_BRAIN_LESSON
         if self.observation.leader is None:
             return LOST_QUORUM_LESSON

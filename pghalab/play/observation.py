@@ -47,12 +47,19 @@ class Observation:
     @property
     def outcome(self) -> tuple[object, ...]:
         """The facts whose change starts the timers again."""
-        return self.leader, self.writable, self.is_selling, self.is_key_expiring
+        return self.leader, self.writable, self.stuck, self.is_selling, self.is_key_expiring
 
     @property
     def deposed(self) -> list[str]:
         """The managed primaries that do not hold the key."""
         return [name for name in self.primaries if name in self.managed and name != self.leader]
+
+    @property
+    def stuck(self) -> list[str]:
+        """The primaries beside a writable leader that still attract clients, but confirm no commit."""
+        if self.leader not in self.writable:
+            return []
+        return [name for name in self.primaries if name not in self.writable]
 
     def lacks_protection(self, settings: Settings) -> bool:
         """Return whether new orders are not known to be as safe as on a healthy cluster with these settings."""

@@ -72,13 +72,17 @@ class Result:
         return len(self.observation.writable) > 1
 
 
-def split_outage(gaps: Sequence[Gap], changes: Sequence[KeyChange]) -> dict[str, float]:
+def split_outage(gaps: Sequence[Gap], changes: Sequence[KeyChange], *, has_stuck_primary: bool) -> dict[str, float]:
     """Return the seconds of the gaps by the state of the leader key, in the order in which these first occurred."""
     phases: dict[str, float] = defaultdict(float)
     for gap in gaps:
         for change, following in pairwise([*changes, KeyChange(math.inf, None)]):
             seconds = min(gap.end, following.at) - max(gap.begin, change.at)
-            if seconds > 0:
+            if seconds <= 0:
+                continue
+            if has_stuck_primary and not gap.new_server and change is changes[-1]:
+                phases["two primaries"] += seconds
+            else:
                 phases[_name_phase(gap, change, following)] += seconds
     return dict(phases)
 
@@ -105,6 +109,8 @@ def describe_leader(result: Result) -> str:
     observation = result.observation
     if result.is_split:
         return f"Split brain: {join_words(observation.writable)} accept writes."
+    if observation.stuck:
+        return f"Split brain: {observation.leader} leads, but orders sent to {join_words(observation.stuck)} hang."
     # Only failsafe mode keeps the replicas from taking a free key at any moment.
     if result.survivor and (observation.leader or result.settings.failsafe):
         if result.has_failed_over:
@@ -177,7 +183,7 @@ def summarize(result: Result) -> str:
         parts = [f"down {format_seconds(result.outage)}"]
     else:
         parts = ["no outage"]
-    if result.is_split:
+    if result.is_split or result.observation.stuck:
         parts.append("split brain")
     elif result.measurement.lost is not None:
         parts.append(f"{result.measurement.lost} lost")

@@ -65,7 +65,9 @@ def list_silent_timers(state: Observation, settings: Settings, moved_at: float, 
         # A replica that has accepted a call leaves the key alone for a `ttl`, even if the caller has stepped down.
         called_at = max(moved_at, demoted_at)
         yield Timer("the ttl of the last failsafe call", called_at + settings.ttl + DECISION_SECONDS)
-    if (settings.synchronous and state.writable and not state.is_selling) or state.protection == "unknown":
+    is_shop_elsewhere = state.stuck and state.replicas
+    may_await_standby = settings.synchronous and state.writable and not state.is_selling and not is_shop_elsewhere
+    if may_await_standby or state.protection == "unknown":
         yield Timer("the primary to drop a silent replica", moved_at + MAX_SILENT_REPLICA_SECONDS)
     yield Timer("any key that is not renewed to expire", moved_at + settings.ttl + EXPIRY_MARGIN_SECONDS)
     if settings.synchronous and state.leader:

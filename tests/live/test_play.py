@@ -55,6 +55,13 @@ def read_result(playground, result):
     return " ".join("".join(map(format_cell, line)) for line in lines)
 
 
+def list_claimed_writable(result):
+    """A shop that is down means that no server confirms a write, unless the result names one on which orders hang."""
+    if result.is_down and not result.observation.stuck:
+        return []
+    return list(result.observation.writable)
+
+
 async def check_result(playground):
     """Wait for the result, compare it with the servers, and return it."""
     lab = playground.lab
@@ -69,7 +76,7 @@ async def check_result(playground):
     await check_status(lab)
     for node in lab.nodes:
         assert set(await fetch_failures(lab, node)) == set(playground.list_failures(node))
-    assert writable == ([] if result.is_down else list(result.observation.writable))
+    assert writable == list_claimed_writable(result)
     return result
 
 
@@ -82,7 +89,7 @@ async def check_still_true(playground, result):
         seconds = result.measurement.now + STILL_TRUE_SECONDS - time.time()
         await until(lambda: playground.experiment.result is None, seconds)
         pytest.fail(f"The result was withdrawn: {result.observation} became {playground.experiment.observation}")
-    assert await list_writable(lab) == ([] if result.is_down else list(result.observation.writable))
+    assert await list_writable(lab) == list_claimed_writable(result)
     assert await list_promotions(lab) == promotions
     assert observe(playground.cluster).is_selling != result.is_down
     assert observe(playground.cluster).protection == result.observation.protection
@@ -183,6 +190,18 @@ async def test_second_outage_has_its_own_result(runner):
         assert "only one copy" in read_result(playground, second)
         assert "No further failover. The shop was down for" in read_result(playground, second)
         assert second.outage < second.measurement.now - began
+
+
+@pytest.mark.soak
+async def test_old_synchronous_primary_blocks_the_shop(runner):
+    async with open_playground(runner.lab) as playground:
+        await playground.change_settings(Settings(synchronous=True, ttl=SHORT_TTL))
+        leader = find_leader(playground.cluster)
+        await playground.make_move("kill-patroni", leader)
+        await playground.make_move("stop-etcd", leader)
+        result = await check_result(playground)
+        assert f"orders sent to {leader} hang" in read_result(playground, result)
+        await check_still_true(playground, result)
 
 
 async def cause_random_failure(playground, chance):

@@ -34,7 +34,7 @@ def draw_result(experiment: Experiment, result: Result, notebook: Notebook, widt
         lesson = question.lesson or lesson
         if question in notebook.guesses:
             guess = f"{describe_guess(question.figure, notebook.guesses[question])} "
-    is_bad = result.is_down or result.is_split or result.measurement.lost
+    is_bad = result.is_down or result.is_split or result.observation.stuck or result.measurement.lost
     verdict = Cell(f"{describe_leader(result)} {describe_cost(result)}", "bad" if is_bad else "", bold=True)
     lines: list[Line] = [(Cell(guess), verdict)]
     if earlier_outage := describe_earlier_outage(result):

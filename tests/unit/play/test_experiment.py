@@ -200,3 +200,12 @@ def test_replicas_that_see_each_other_ahead_have_not_decided():
 def test_protection_is_observed(name, protection):
     shop = WriterStatus("writer", True, 0.0, 20)
     assert observe(replace(load_state(name), writes=Reading((shop,), None, 0.0))).protection == protection
+
+
+def test_old_primary_that_blocks_the_shop_is_a_split_brain():
+    state = replace(REPLACED, is_selling=False, primaries=("a", "b"), replicas=("c",))
+    experiment = run("kill-patroni", (21, state), synchronous=True)
+    assert experiment.find_timer(50) is None
+    text = draw(experiment, Gap(23, 50, ""))
+    assert text.startswith("Split brain: b leads, but orders sent to a hang. The shop is still down")
+    assert "two primaries 27 s" in text
