@@ -5,7 +5,6 @@ Source: ha.py of Patroni 4.1. Each is an upper limit, and is dropped as soon as 
 
 from __future__ import annotations
 
-import math
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
@@ -44,9 +43,7 @@ def list_task_timers(state: Observation, settings: Settings, broken: Collection[
     if state.deposed and not is_kept_by_failsafe:
         yield Timer(f"{join_words(state.deposed)} to step down", ends_at)
     if state.candidates and not state.deposed:
-        # While WAL is arriving, each replica can see the other ahead, for any number of cycles.
-        is_racing = len(set(state.candidates) & set(state.replicas)) > 1
-        yield Timer(f"{join_words(state.candidates, 'or')} to take the free key", math.inf if is_racing else ends_at)
+        yield Timer(f"{join_words(state.candidates, 'or')} to take the free key", ends_at)
     if not state.is_selling:
         if state.leader in state.managed and state.leader not in state.writable:
             yield Timer(f"{state.leader} to accept writes", ends_at)

@@ -190,7 +190,7 @@ def test_undecided_cluster_names_its_timer(state, settings, subject):
 
 def test_replicas_that_see_each_other_ahead_have_not_decided():
     racing = replace(HEALTHY, leader="", candidates=("b", "c"), replicas=("b", "c"))
-    assert run("kill-patroni", (29, racing)).find_timer(500)
+    assert run("kill-patroni", (29, racing)).find_timer(100)
 
 
 @pytest.mark.parametrize(
