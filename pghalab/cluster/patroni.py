@@ -138,7 +138,7 @@ class DcsState:
     @property
     def paused(self) -> bool:
         """Whether the cluster is in maintenance mode (`patronictl pause`)."""
-        return _is_true(self.config.get("pause"))
+        return is_true(self.config.get("pause"))
 
     @property
     def leader_and_states(self) -> tuple[object, ...]:
@@ -163,10 +163,19 @@ class DcsState:
         return str(self.config.get("synchronous_mode")).lower() == "quorum"
 
     @property
+    def has_synchronous_mode(self) -> bool:
+        """Whether `synchronous_mode` is set, in either of its kinds."""
+        return self.is_quorum_mode or is_true(self.config.get("synchronous_mode"))
+
+    @property
+    def has_failsafe_mode(self) -> bool:
+        """Whether `failsafe_mode` is set."""
+        return is_true(self.config.get("failsafe_mode"))
+
+    @property
     def is_synchronous(self) -> bool:
         """Whether synchronous mode is in effect, so that the key `sync` decides who may take over."""
-        is_on = self.is_quorum_mode or _is_true(self.config.get("synchronous_mode"))
-        return is_on and bool(self.sync.get("leader")) and not self.is_standby_cluster
+        return self.has_synchronous_mode and bool(self.sync.get("leader")) and not self.is_standby_cluster
 
     def role(self, member: str) -> str:
         """Return the member's role as printed by `patronictl list`."""
@@ -213,7 +222,7 @@ def _parse_member(name: str, data: Mapping[str, Any]) -> DcsMember:
         timeline=_parse_int(data.get("timeline")),
         receive_lsn=_parse_int(data.get("receive_lsn")),
         replay_lsn=_parse_int(data.get("replay_lsn")),
-        pending_restart=_is_true(data.get("pending_restart")),
+        pending_restart=is_true(data.get("pending_restart")),
         tags=tags if isinstance(tags, dict) else {},
         api_url=str(data.get("api_url", "")),
     )
@@ -240,8 +249,9 @@ def _parse_int(value: object) -> int | None:
         return None
 
 
-def _is_true(value: object) -> bool:
-    return value is True or (isinstance(value, str) and value.lower() in {"on", "true", "yes"})
+def is_true(value: object) -> bool:
+    """Return whether Patroni reads a value as true (`parse_bool` in its utils.py)."""
+    return str(value).lower() in ("on", "true", "yes", "1")
 
 
 async def fetch_status(node: Node) -> dict[str, Any]:
@@ -301,8 +311,7 @@ def build_view(
         system_id=dcs.initialize or "",
         leader=dcs.leader,
         members=tuple(
-            _build_row(dcs, member, statuses.get(member.name), leader_lsn, writable.get(member.name))
-            for member in dcs.members
+            _build_row(dcs, member, statuses, leader_lsn, writable.get(member.name)) for member in dcs.members
         ),
         paused=dcs.paused,
         lease_left=lease_left,
@@ -347,22 +356,23 @@ def _build_other(scope: str, statuses: Mapping[str, PatroniStatus], writes: Mapp
         scope=scope,
         system_id=ids.pop() if len(ids) == 1 else "",
         members=tuple(members),
-        paused=any(_is_true(status.get("pause")) for status in statuses.values()),
+        paused=any(is_true(status.get("pause")) for status in statuses.values()),
     )
 
 
 def _describe_own_role(status: PatroniStatus) -> str:
     """Return the role that a node reports, as printed by `patronictl list`."""
-    if _is_true(status.get("sync_standby")):
+    if is_true(status.get("sync_standby")):
         return "Sync Standby"
-    if _is_true(status.get("quorum_standby")):
+    if is_true(status.get("quorum_standby")):
         return "Quorum Standby"
     return {"leader": "Leader", "standby_leader": "Standby Leader"}.get(get_role(status), "Replica")
 
 
 def _build_row(
-    dcs: DcsState, member: DcsMember, status: Mapping[str, Any] | None, leader_lsn: int | None, writes: bool | None
+    dcs: DcsState, member: DcsMember, statuses: Mapping[str, PatroniStatus], leader_lsn: int | None, writes: bool | None
 ) -> PatroniMember:
+    status = statuses.get(member.name)
     is_leader = member.name == dcs.leader
     state = member.state
     if member.replication_state and not is_leader:
@@ -400,19 +410,22 @@ def _build_row(
         writes=writes,
         tags=", ".join(f"{tag}: {json.dumps(value)}" for tag, value in member.tags.items()),
         nofailover=member.nofailover,
-        failover_obstacle="" if is_leader or status is None else _find_obstacle(dcs, member.name, status, leader_lsn),
+        failover_obstacle="" if is_leader or status is None else _find_obstacle(dcs, member.name, statuses, leader_lsn),
     )
 
 
-def _find_obstacle(dcs: DcsState, name: str, status: PatroniStatus, leader_lsn: int | None) -> str:
+def _find_obstacle(dcs: DcsState, name: str, statuses: Mapping[str, PatroniStatus], leader_lsn: int | None) -> str:
     """Return the rule, other than a tag, that keeps a replica out of an election; empty if there is none.
 
     Source: `is_healthiest_node` in Patroni's ha.py.
     """
+    status = statuses[name]
     if status.get("watchdog_failed"):
         return "cannot use its required watchdog"
     if dcs.is_synchronous and dcs.role(name) == "Replica":
         return NOT_SYNCHRONOUS
+    if dcs.role(name) == "Quorum Standby" and not _has_enough_votes(dcs, name, statuses):
+        return "would get too few votes for the quorum"
     limit = _parse_int(dcs.config.get("maximum_lag_on_failover"))
     if limit is None:
         limit = DEFAULT_MAX_LAG_BYTES
@@ -422,6 +435,14 @@ def _find_obstacle(dcs: DcsState, name: str, status: PatroniStatus, leader_lsn: 
     if position and max(0, reference - position) > limit:
         return "lags by more than maximum_lag_on_failover"
     return ""
+
+
+def _has_enough_votes(dcs: DcsState, candidate: str, statuses: Mapping[str, PatroniStatus]) -> bool:
+    """Return whether `quorum` other standbys can vote. One that may not lead has no vote (`failover_limitation`)."""
+    others = [member for member in dcs.members if member.name != candidate and not member.nofailover]
+    voters = [statuses.get(member.name, {}) for member in others if dcs.role(member.name) == "Quorum Standby"]
+    votes = sum(has_postgres_answer(status) and not status.get("watchdog_failed") for status in voters)
+    return votes >= (_parse_int(dcs.sync.get("quorum")) or 0)
 
 
 def _build_row_without_keys(name: str, status: Mapping[str, Any], writes: bool | None) -> PatroniMember:

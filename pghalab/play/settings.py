@@ -69,13 +69,10 @@ def format_change(old: Settings, new: Settings) -> str:
 
 def parse_settings(config: Mapping[str, Any]) -> Settings:
     """Return the settings in Patroni's dynamic configuration, which the user can also edit in a shell."""
-
-    def is_on(key: str) -> bool:
-        return str(config.get(key)).lower() in ("true", "on", "yes", "1", "quorum")
-
+    dcs = DcsState(config=config)
     ttl = str(config.get("ttl"))
     seconds = max(int(ttl), SHORT_TTL) if ttl.isdecimal() else NORMAL_TTL
-    return Settings(is_on("synchronous_mode"), is_on("failsafe_mode"), seconds)
+    return Settings(dcs.has_synchronous_mode, dcs.has_failsafe_mode, seconds)
 
 
 async def fetch_settings(lab: Lab) -> tuple[Settings, set[SettingName]]:

@@ -382,6 +382,7 @@ def test_members_of_another_scope_form_a_cluster_of_their_own():
         ({}, {}, ""),
         ({}, {"watchdog_failed": True}, "cannot use its required watchdog"),
         ({"synchronous_mode": True}, {}, "is not a synchronous standby"),
+        ({"synchronous_mode": 1}, {}, "is not a synchronous standby"),
         ({"synchronous_mode": "quorum"}, {}, "is not a synchronous standby"),
         ({"synchronous_mode": True, "standby_cluster": {"host": "x"}}, {}, ""),
         ({"maximum_lag_on_failover": 100}, {}, ""),
@@ -394,6 +395,24 @@ def test_rules_of_the_election(config, status, obstacle):
     replica = {"xlog": {"received_location": 900, "replayed_location": 1}, **status}
     view = build_view(parse_dcs({**keys, PREFIX + "leader": "a"}), {"a": {"xlog": {"location": 2000}}, "b": replica})
     assert view.members[0].failover_obstacle == obstacle
+
+
+@pytest.mark.parametrize(
+    ("quorum", "tags", "status", "is_elected"),
+    [
+        (1, {}, {"xlog": {}}, True),
+        (1, {}, {"xlog": {}, "watchdog_failed": True}, False),
+        (1, {"nofailover": True}, {"xlog": {}}, False),
+        (1, {}, {"state": "stopped"}, False),
+        (0, {}, {"xlog": {}, "watchdog_failed": True}, True),
+    ],
+)
+def test_candidate_needs_the_votes_of_the_quorum(quorum, tags, status, is_elected):
+    sync = {"leader": "a", "sync_standby": "b,c", "quorum": quorum}
+    values = {"config": {"synchronous_mode": "quorum"}, "sync": sync, "members/b": {}, "members/c": {"tags": tags}}
+    keys = {PREFIX + key: json.dumps(value) for key, value in values.items()}
+    view = build_view(parse_dcs({**keys, PREFIX + "leader": "a"}), {"b": {"xlog": {}}, "c": status})
+    assert view.members[0].failover_obstacle == ("" if is_elected else "would get too few votes for the quorum")
 
 
 @pytest.mark.parametrize(
