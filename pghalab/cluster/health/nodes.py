@@ -122,30 +122,30 @@ def _member_alerts(cluster: ClusterState, view: PatroniView, named: Collection[s
         explained.update(primaries)
     members = {member.name: member for member in view.members}
     other_scopes = {member.host: other.scope for other in view.others for member in other.members}
-    problems: dict[str, list[str]] = {}
+    problems: dict[tuple[str, str], list[str]] = {}
     for row in rows:
         member = members.get(row.name)
         if row.name in explained or row.name == view.leader or (member is not None and member.answers):
             continue
         if row.name in other_scopes:
             if row in rows[: cluster.data_nodes]:
-                problem = f"Patroni on {{}} belongs to another cluster, {other_scopes[row.name]}"
+                problem = "Patroni on ", f" belongs to another cluster, {other_scopes[row.name]}"
                 problems.setdefault(problem, []).append(row.name)
         elif member is not None or (row.managed and row.ssh == "up"):
             problems.setdefault(_describe_missing_patroni(row, member), []).append(row.name)
     return [
-        ClusterAlert("member", "warning", problem.format(join_words(names)), tuple(names))
-        for problem, names in problems.items()
+        ClusterAlert("member", "warning", f"{before}{join_words(names)}{after}", tuple(names))
+        for (before, after), names in problems.items()
     ]
 
 
-def _describe_missing_patroni(row: NodeHealth, member: PatroniMember | None) -> str:
-    """Return the problem with a place for the names of the nodes."""
+def _describe_missing_patroni(row: NodeHealth, member: PatroniMember | None) -> tuple[str, str]:
+    """Return the text before and after the names of the nodes."""
     if row.patroni == "stopped":
-        return "Patroni is not running on {}"
+        return "Patroni is not running on ", ""
     if row.patroni == "running" and member is None:
-        return "Patroni on {} is running but is not a member of the cluster"
-    return "Patroni on {} does not answer"
+        return "Patroni on ", " is running but is not a member of the cluster"
+    return "Patroni on ", " does not answer"
 
 
 def _stray_alerts(cluster: ClusterState, named: Collection[str]) -> list[ClusterAlert]:

@@ -7,7 +7,7 @@ import pytest
 from pghalab.cluster.health import assess_cluster, judge_health
 from pghalab.cluster.map.legend import draw_etcd
 from pghalab.cluster.map.machines import list_rows
-from pghalab.cluster.models import Access, Reading, Receiver, build_etcd_view
+from pghalab.cluster.models import Access, OtherCluster, Reading, Receiver, build_etcd_view
 from pghalab.cluster.tables import format_cell
 from tests.ui import views
 from tests.unit.moments import Moment, listed
@@ -141,3 +141,10 @@ def test_silent_nodes_are_neither_down_nor_empty():
 def test_map_has_the_servers_of_the_course():
     cluster = with_nodes("pgha3", replace(HEALTHY, data_nodes=2), patroni="none", postgres="none")
     assert [[machine.name for machine in row] for row in list_rows(cluster)] == [["pgha1", "pgha2"]]
+
+
+@pytest.mark.parametrize("scope", ["${SCOPE}", "{}", "{"])
+def test_scope_of_another_cluster_is_quoted_as_it_is(scope):
+    *members, stray = HEALTHY.patroni.value.members
+    cluster = with_view(members=tuple(members), others=(OtherCluster(scope, "7", (stray,)),))
+    assert cluster.troubles()[0].text == f"Patroni on pgha3 belongs to another cluster, {scope}"
