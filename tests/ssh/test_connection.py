@@ -386,3 +386,25 @@ async def test_importing_the_modules_does_not_load_asyncssh():
     )
     process = await asyncio.create_subprocess_exec(sys.executable, "-c", code)
     assert await process.wait() == 0
+
+
+@pytest.mark.parametrize(
+    "use",
+    [
+        lambda node: node.run("true"),
+        lambda node: anext(node.follow("true"), None),
+        lambda node: node.shell("root", (80, 24)),
+        lambda node: node.sample_slowdown(),
+    ],
+    ids=["run", "follow", "shell", "reserved"],
+)
+async def test_node_may_close_at_any_moment_while_a_session_opens(world, machine, use):
+    for turns in range(25):
+        node = world.node(machine)
+        await node.run("true")
+        using = asyncio.ensure_future(use(node))
+        for _ in range(turns):
+            await asyncio.sleep(0)
+        await node.close()
+        (result,) = await asyncio.gather(using, return_exceptions=True)
+        assert isinstance(result, LabError) or not isinstance(result, Exception), turns

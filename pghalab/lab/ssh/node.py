@@ -24,7 +24,7 @@ from pghalab.lab.ssh.remote_process import (
     runs_line,
     shell_line,
 )
-from pghalab.lab.ssh.tunnel import Connection, Tunnel, Tunnels, open_channel
+from pghalab.lab.ssh.tunnel import Connection, Tunnel, Tunnels, open_channel, wait_for_channel
 from pghalab.lab.types import (
     CommandOutput,
     CommandResult,
@@ -241,9 +241,7 @@ class SshNode:
         run = f"{self._run_prefix}.{uuid.uuid4().hex}"
         session = CommandSession()
         line = command_line(command, user, run)
-        opening = asyncio.ensure_future(
-            connection.create_session(lambda: cast(Any, session), line, encoding=None, window=WINDOW_BYTES)
-        )
+        opening = asyncio.ensure_future(_open_session(connection, lambda: session, line))
         how: HowEnded = "stopped"
         try:
             await deadline.wait_for(lambda: asyncio.shield(opening))
@@ -287,11 +285,7 @@ class SshNode:
 
         connection = await self._link.connection(self._timeouts.connect)
         session = CommandSession()
-        opening = asyncio.ensure_future(
-            connection.create_session(
-                lambda: cast(Any, session), follow_line(command), encoding=None, window=WINDOW_BYTES
-            )
-        )
+        opening = asyncio.ensure_future(_open_session(connection, lambda: session, follow_line(command)))
 
         def close(_: object) -> None:
             if not opening.cancelled() and opening.exception() is None:
@@ -323,14 +317,13 @@ class SshNode:
         await self._shells.acquire()
         try:
             async with asyncio.timeout(self._timeouts.connect):
-                _, session = await connection.create_session(
+                session = await _open_session(
+                    connection,
                     lambda: ShellSession(self._shells.release),
                     shell_line(user),
                     request_pty=True,
                     term_type=term,
                     term_size=size,
-                    encoding=None,
-                    window=WINDOW_BYTES,
                 )
         except TimeoutError as error:
             self._shells.release()
@@ -408,7 +401,7 @@ class SshNode:
             # More connections instead would cost a busy node so much that further commands miss their time limit.
             async with self._reserved:
                 connection = await self._link.connection(0)
-                return await connection.run(line, encoding=None)
+                return await wait_for_channel(connection, connection.run(line, encoding=None))
         except (LabError, asyncssh.Error, OSError) as error:
             _log.warning("%s: %s", self._name, error)
             return None
@@ -495,3 +488,12 @@ async def _closes_within(session: CommandSession, seconds: float) -> bool:
             await session.closed.wait()
             return True
     return False
+
+
+async def _open_session(
+    connection: asyncssh.SSHClientConnection, create: Callable[[], Any], line: str, **terminal: Any
+) -> object:
+    """Run a line in a new session, and return the session; raises asyncssh.Error or OSError."""
+    opening = connection.create_session(create, line, encoding=None, window=WINDOW_BYTES, **terminal)
+    _, session = await wait_for_channel(connection, opening)
+    return session

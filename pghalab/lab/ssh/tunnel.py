@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable
 from functools import cache
 from itertools import count
 from pathlib import Path
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from pghalab.lab.host.ipc import create_socket_folder
 from pghalab.lab.types import LabError
@@ -30,6 +30,7 @@ the latter always means refused. asyncssh returns the error number of Linux or m
 _create_folder = cache(create_socket_folder)
 """Creates the folder for all sockets of this process. A killed console leaves its folder, the next one has another."""
 _numbers = count(1)
+T = TypeVar("T")
 _log = logging.getLogger(__name__)
 
 
@@ -147,12 +148,23 @@ class Tunnels:
             self._tunnels.clear()
 
 
+async def wait_for_channel(connection: asyncssh.SSHClientConnection, opening: Awaitable[T]) -> T:
+    """Return the result of a call that opens a session or another channel; raises asyncssh.Error or OSError."""
+    try:
+        return await opening
+    except (AttributeError, AssertionError) as error:
+        # If the connection closes just then, asyncssh 2.24 cleans the channel up, and then continues to open it.
+        if not connection.is_closed():
+            raise
+        raise ConnectionAbortedError(0, "SSH connection closed") from error
+
+
 async def open_channel(connection: asyncssh.SSHClientConnection, host: str, port: int) -> Connection:
     """Connect a node to a host and port; raises ConnectionRefusedError or another OSError."""
     import asyncssh
 
     try:
-        return await connection.open_connection(host, port, encoding=None)
+        return await wait_for_channel(connection, connection.open_connection(host, port, encoding=None))
     except asyncssh.Error as error:
         reason = (error.reason or "").strip()
         refused = isinstance(error, asyncssh.ChannelOpenError) and error.code == asyncssh.OPEN_CONNECT_FAILED
