@@ -50,13 +50,17 @@ class ConsoleTester:
         self.pilot = pilot
         self.settings = settings
         self.engine = engine
-        self.events: list[CommandTyped | Noticed] = []
+        self.typed: list[tuple[str, str]] = []
+        """Pairs of node and command."""
+        self.errors: list[str] = []
         app.session.bus.listen(self._hear)
 
     def _hear(self, event):
-        # Not the others: snapshots of the cluster come every second, and the memory of the console is measured.
-        if isinstance(event, CommandTyped | Noticed):
-            self.events.append(event)
+        # The memory of the console is measured, and the event of a command has its whole output.
+        if isinstance(event, CommandTyped):
+            self.typed.append((event.run.node, event.run.command))
+        elif isinstance(event, Noticed) and event.severity == "error":
+            self.errors.append(event.text)
 
     @property
     def area(self):
@@ -72,22 +76,21 @@ class ConsoleTester:
         """Type a command and wait until its end is reported."""
         view = self.area._views[shell.number]
         await until(lambda: shell.state == "open" and shell._parser._marks.at_prompt and not view.backlog, limit)
-        before = len(self.events)
+        before = len(self.typed)
         # As in any terminal, what a binary asks the terminal is answered at the prompt: a search that such an answer
         # has begun is left (Ctrl+G), which would take the Enter, and what it has typed is taken away (Ctrl+U).
         shell.write(f"\x07\x15{line}\r".encode())
 
         def typed():
-            typed = [one.run for one in self.events[before:] if isinstance(one, CommandTyped)]
-            return [run for run in typed if run.node == shell.node]
+            return [command for node, command in self.typed[before:] if node == shell.node]
 
         try:
-            await until(lambda: any(run.command == line for run in typed()), limit)
+            await until(lambda: line in typed(), limit)
         except TimeoutError as error:
             terminal = view.terminal
             shown = "" if terminal is None else terminal.screen.text
             raise AssertionError(
-                f"the end of {line!r} on {shell.node} was not told but {[run.command for run in typed()]};"
+                f"the end of {line!r} on {shell.node} was not told but {typed()};"
                 f" {view.backlog} bytes wait, {shell.state}, {shell.untracked_reason or 'marked'}; it shows:\n{shown}"
             ) from error
 
@@ -187,5 +190,4 @@ async def test_shells_bear_everything_for_long(make_settings, engine, chance, ca
         for node in tester.lab.nodes.values():
             left = (await node.run("ps -eo tty,args | grep -c '^pts/' || true", user="root")).stdout.strip()
             assert left == "0", f"{node.name} still has {left} programs on terminals"
-        bad = [event.text for event in tester.events if isinstance(event, Noticed) and event.severity == "error"]
-        assert bad == [] and caplog.records == []
+        assert tester.errors == [] and caplog.records == []
