@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import regex
 
-from pghalab.course.templating import fill_placeholders
+from pghalab.course.templating import LabNames, fill_placeholders
 from pghalab.text import clean
 
 if TYPE_CHECKING:
@@ -53,6 +53,11 @@ def name_value(name: str) -> str:
 def name_unknown_values(course: Course, values: Mapping[str, str]) -> dict[str, str]:
     """Return the values for a text to be read, in which an unknown `old_leader` is “the old leader”."""
     return {name: name_value(name) for name in course.keeping_steps} | dict(values)
+
+
+def fill_without_lab(course: Course, text: str) -> str:
+    """Return a text to be read, with general words such as “the leader” for its placeholders."""
+    return LabNames().adapt_prose(text, name_unknown_values(course, {})) if "{{" in text else text
 
 
 def describe_unknown_value(course: Course, name: str) -> str:

@@ -12,7 +12,7 @@ from pghalab.cluster.tables import Line
 from pghalab.course.estimates import Prediction, find_repeated_estimate, list_predictions
 from pghalab.course.failures import MeasuredFailure, list_failures
 from pghalab.course.figures import Figures
-from pghalab.course.kept_values import describe_unknown_value, name_unknown_values
+from pghalab.course.kept_values import describe_unknown_value, fill_without_lab, name_unknown_values
 from pghalab.course.models import Course, Lesson, Step, StepState
 from pghalab.course.progress.course_progress import find_own_states, next_step
 from pghalab.course.progress.exercises import describe_effort, find_effort
@@ -362,7 +362,7 @@ class SessionState:
     def text(self, text: str) -> str:
         """Return lesson text with the lab's own names, the cluster's current members and the kept values."""
         if self.backend is None:
-            return text
+            return fill_without_lab(self.course, text)
         runner = self.backend.runner
         values = name_unknown_values(runner.course, runner.values) | self.members if "{{" in text else {}
         return runner.names.adapt_prose(text, values)

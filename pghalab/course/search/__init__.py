@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
+from pghalab.course.kept_values import fill_without_lab
 from pghalab.course.models import Answer, Course
 from pghalab.course.search.answers import AnswerIndex
 from pghalab.course.search.messages import KnownMessage, Recognition, recognize, to_words
@@ -52,11 +55,14 @@ class Results:
 class CourseSearch:
     """Searches the answers and the lessons of a course."""
 
-    def __init__(self, course: Course, *, with_lessons: bool = True) -> None:
-        """Without the lessons it is faster, but finds no steps, and words that only a lesson has count as unknown."""
+    def __init__(self, course: Course, *, with_lessons: bool = True, fill: Callable[[str], str] | None = None) -> None:
+        """Without the lessons it is faster, but finds no steps, and words that only a lesson has count as unknown.
+
+        `fill` returns the text for a placeholder, such as `{{leader}}`.
+        """
         self._course = course
         self._answers = AnswerIndex(course.answers)
-        self._steps = StepIndex(course if with_lessons else Course((), ()))
+        self._steps = StepIndex(course if with_lessons else Course((), ()), fill or partial(fill_without_lab, course))
 
     def close(self) -> None:
         """Free the indexes."""

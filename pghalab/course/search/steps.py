@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -12,6 +12,7 @@ from pghalab.course.places import find_index_entries, find_question_places, get_
 from pghalab.course.search.query import Term
 from pghalab.course.search.table import TextTable
 from pghalab.course.steps import QuestionStep
+from pghalab.course.templating import PLACEHOLDER
 
 MAX_HITS: Final = 30
 MAX_LESSONS: Final = 8
@@ -45,11 +46,16 @@ def list_questions(course: Course) -> Iterator[StepHit]:
 class StepIndex:
     """Finds the questions, lessons and steps of a course."""
 
-    def __init__(self, course: Course) -> None:
+    def __init__(self, course: Course, fill: Callable[[str], str]) -> None:
         self._course = course
         entries = list(_list_entries(course))
         self._hits = [hit for hit, _ in entries]
-        self._table = TextTable((texts for _, texts in entries), _WEIGHTS)
+        # An excerpt can end in the middle of a placeholder, which then cannot be filled any more.
+        rows = (
+            (title, PLACEHOLDER.sub(lambda match: fill(match[0]), shown), hidden)
+            for _, (title, shown, hidden) in entries
+        )
+        self._table = TextTable(rows, _WEIGHTS)
 
     def close(self) -> None:
         """Free the index."""

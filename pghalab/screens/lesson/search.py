@@ -43,7 +43,7 @@ class LessonSearch(Provider):
         """Begin to index the course. Textual cancels a running `startup` at the first key, and never repeats it."""
         state = self._console.session.state
         if state.is_course_loaded:
-            self._indexing = asyncio.create_task(asyncio.to_thread(CourseSearch, state.course))
+            self._indexing = asyncio.create_task(asyncio.to_thread(CourseSearch, state.course, fill=state.text))
 
     async def shutdown(self) -> None:
         """Free the index."""

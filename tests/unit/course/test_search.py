@@ -262,3 +262,9 @@ def test_question_with_an_unknown_answer_is_left_out():
     course = shipped_course()
     definition = replace(course.definition, questions={"Where?": "nowhere", "How?": "backup"})
     assert [hit.title for hit in list_questions(replace(course, definition=definition))] == ["How?"]
+
+
+@pytest.mark.parametrize("query", ["action", "change", "leader", "replica", "method"])
+def test_excerpt_has_no_part_of_a_placeholder(index, query):
+    texts = [f"{hit.title} {hit.description}" for hit in index.search(query).steps]
+    assert [text for text in texts if "{{" in text or "}}" in text] == []
