@@ -410,6 +410,9 @@ def compare_step(
         lines = printed.split("\n") if isinstance(printed, str) else printed
         printed = [line for line in lines if not _JOB_MESSAGE.fullmatch(line.rstrip())]
     comparison = compare(step.expect, printed, step.match, names, nodes)
+    # Each free line may be missing, but not all of them if the step depends on its output.
+    if all(row.printed is None for row in comparison.rows) and any(check.name == "output" for check in step.checks):
+        comparison = compare(step.expect, "", Rules(), names, nodes)
     return comparison if step.expect or comparison.rows else None
 
 

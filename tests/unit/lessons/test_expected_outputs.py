@@ -28,10 +28,11 @@ def reverse_loss(report):
     return re.sub("lost rows .*", f"lost rows       {opposite}", report, count=1)
 
 
-def test_no_expected_output_accepts_an_unrelated_error():
+def test_no_expected_output_accepts_an_unrelated_error_or_nothing():
     courses = [COURSE, NIGHT_COURSE, *map(load_course, EXAMPLES.values())]
     steps = {step.id: step for course in courses for step in course.steps if step.expect}
     assert [step.id for step in steps.values() if any(fits(step, error) for error in ERRORS)] == []
+    assert [step.id for step in steps.values() if fits(step, "")] == []
 
 
 def test_report_must_be_there_and_have_no_error():
