@@ -29,7 +29,7 @@ from contextvars import ContextVar
 from types import TracebackType
 from typing import IO, Any, Literal, get_args
 
-from pghalab.lab.docker.client import Engine
+from pghalab.lab.docker.client import Engine, to_lab_error
 from pghalab.lab.host import paths
 from pghalab.lab.host.engine_address import find_client_command
 from pghalab.lab.host.files import UnusableFile, require_regular, try_lock, unusable_file
@@ -56,6 +56,14 @@ RIGHT_LABEL = "pghalab.right"
 """`LAB/RIGHT`. The volumes do not have the lab's label, so that removing the lab's volumes does not release a lock."""
 HOLDER_LABEL = "pghalab.holder"
 """The process for which an object on the engine exists."""
+
+
+class LockUnknown(LabError):
+    """The engine has failed to answer, so another process may hold the lock."""
+
+    def __init__(self, cause: LabError) -> None:
+        super().__init__(f"Cannot check whether another console controls the lab. {cause.what}", kind=cause.kind)
+        self.todo = cause.todo
 
 
 class LabLock:
@@ -90,8 +98,12 @@ class LabLock:
         return other
 
     def acquire_on_engine(self) -> bool | None:
-        """Take control also on an engine that started later; None without an engine, False if another has control."""
-        if self.acquire() is not None:
+        """Take control also on an engine that started later; None without an engine, False if another may have it."""
+        try:
+            if self.acquire() is not None:
+                return False
+        except LockUnknown as error:
+            log.warning("%s", error)
             return False
         return True if self._volume.held else None
 
@@ -99,11 +111,22 @@ class LabLock:
         """Return the process that controls the lab, which may be this one, or None; raises LabError."""
         return self._file.holder() or _ask_engine(self._volume.holder)
 
+    def may_be_held(self) -> bool:
+        """Return whether a process controls the lab, or the engine fails to tell; raises LabError."""
+        try:
+            return self.holder() is not None
+        except LockUnknown as error:
+            log.info("%s", error)
+            return True
+
     def release(self) -> None:
         """Give up control of the lab."""
         if self._volume.held:
             self._volume.release()
-            _ask_engine(remove_released_locks)
+            try:
+                _ask_engine(remove_released_locks)
+            except LockUnknown as error:
+                log.warning("the volume of the lock counts for others until this process ends: %s", error)
         self._file.release()
 
     def __enter__(self) -> LabLock:
@@ -219,15 +242,19 @@ def _lab_busy_error(lab: str, other: ProcessIdentity) -> LabError:
 
 
 def _ask_engine(question: Callable[[Any], ProcessIdentity | None]) -> ProcessIdentity | None:
-    """Return the answer of the engine, or None if there is no engine."""
+    """Return the answer of the engine, or None if this process has no engine; raises LockUnknown."""
     try:
-        with contextlib.closing(Engine.connect()) as engine:
-            return question(engine.api)
+        engine = Engine.connect()
     except LabError as error:
-        log.info("cannot check which console controls the lab: %s", error)
-    except Exception:
-        log.warning("cannot check which console controls the lab", exc_info=True)
-    return None
+        if error.kind == "engine-timeout":
+            raise LockUnknown(error) from error
+        log.info("only the file locks the lab: %s", error)
+        return None
+    with contextlib.closing(engine):
+        try:
+            return question(engine.api)
+        except Exception as error:
+            raise LockUnknown(to_lab_error("Using the lab's lock", error, engine.address)) from error
 
 
 class _FileLock:

@@ -12,7 +12,7 @@ from pghalab.course.running.runner import Runner
 from pghalab.lab.host import environment
 from pghalab.lab.host.log_file import setup_logging
 from pghalab.lab.host.paths import state_dir
-from pghalab.lab.lab_lock import LabLock, may_be_stale
+from pghalab.lab.lab_lock import LabLock, LockUnknown, may_be_stale
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import load_settings
 from pghalab.lab.types import LabError
@@ -31,10 +31,8 @@ async def connect(lab_name: str, course: Course, *, read_only_reason: str = "") 
     await asyncio.to_thread(_import)
     lock = LabLock(lab_name)
     stays_read_only = bool(read_only_reason)
-    if not stays_read_only and (other := await asyncio.to_thread(lock.acquire)):
-        read_only_reason = f"Another console controls the lab: {other}."
-        if may_be_stale(lab_name, other):
-            read_only_reason = f"Press D if no other console is open. The lab is locked by {other}."
+    if not stays_read_only:
+        read_only_reason = await asyncio.to_thread(_take_control, lock, lab_name)
     try:
         settings = fit_settings(load_settings(lab_name, read_only=bool(read_only_reason)), course.definition)
         lab = LocalLab(settings, read_only=bool(read_only_reason))
@@ -48,10 +46,23 @@ async def connect(lab_name: str, course: Course, *, read_only_reason: str = "") 
         monitor=lambda publish, cluster: Monitor(lab, publish, cluster),
         folder=state_dir(lab_name),
         read_only_reason=read_only_reason,
-        is_controlled=lambda: stays_read_only or lock.holder() is not None,
+        is_controlled=lambda: stays_read_only or lock.may_be_held(),
         take_control=lock.acquire_on_engine,
         release_control=lock.release,
     )
+
+
+def _take_control(lock: LabLock, lab_name: str) -> str:
+    """Take the lock, or return why the console is read-only; raises LabError."""
+    try:
+        other = lock.acquire()
+    except LockUnknown as error:
+        return error.what
+    if other is None:
+        return ""
+    if may_be_stale(lab_name, other):
+        return f"Press D if no other console is open. The lab is locked by {other}."
+    return f"Another console controls the lab: {other}."
 
 
 def _import() -> None:

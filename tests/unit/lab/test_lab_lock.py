@@ -455,3 +455,33 @@ except OSError:
 def test_lock_that_cannot_be_written_stays_free():
     done = subprocess.run([sys.executable, "-c", ON_A_FULL_DISK], capture_output=True, text=True, cwd=ROOT)
     assert (done.stdout, done.stderr) == ("None\n", "")
+
+
+def fail_with(error):
+    def fail(*arguments, **options):
+        raise error
+
+    return fail
+
+
+@pytest.mark.parametrize("failing", ["connect", "list"])
+def test_error_of_the_engine_is_not_a_free_lock(docker, lock_as, failing):
+    lock_as(remote_process())
+    lock = LabLock("pgha")
+    with pytest.MonkeyPatch.context() as patch:
+        if failing == "connect":
+            patch.setattr(Engine, "connect", fail_with(LabError("Too late.", kind="engine-timeout")))
+        else:
+            patch.setattr(docker, "volumes", fail_with(TimeoutError()))
+        for ask in (lock.acquire, lock.holder):
+            with pytest.raises(LabError, match="Cannot check whether another console controls the lab"):
+                ask()
+        assert lock.may_be_held()
+        assert lock.acquire_on_engine() is False
+    assert lock.holder().pid == remote_process().pid
+
+
+def test_error_of_the_engine_does_not_prevent_a_release(docker):
+    with pytest.MonkeyPatch.context() as patch, LabLock("pgha"):
+        patch.setattr(docker, "remove_volume", fail_with(TimeoutError()))
+    assert LabLock("pgha").holder() is None
