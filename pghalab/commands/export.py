@@ -12,8 +12,7 @@ from pghalab.lab.deploy.export import plan_export, to_compose_file, to_shell_scr
 from pghalab.lab.deploy.own_machines.earlier import EarlierExport, read_earlier_export
 from pghalab.lab.deploy.own_machines.files import make_files
 from pghalab.lab.deploy.own_machines.folder import write_folder
-from pghalab.lab.deploy.own_machines.machines import find_remark, parse_machines, parse_networks
-from pghalab.lab.deploy.own_machines.options import ExportOptions
+from pghalab.lab.deploy.own_machines.machines import describe_widened_networks, find_remark, parse_networks
 from pghalab.lab.deploy.own_machines.passwords import read_passwords
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.types import LabError
@@ -25,9 +24,9 @@ def add_arguments(parser: CommandParser) -> None:
         "To print to standard output, use `-` as FILE. `--real` does not need a lab. It writes the course's "
         "configuration for your own Debian 13 machines, with TLS, backups and alerts. Its README.md lists the steps "
         "to install it. With --force, it updates such a folder and names the machines that change. It keeps the "
-        "passwords, the backup host and the networks. It also keeps files that you changed, and their new versions "
-        "are written beside them. The options are stored in the folder's pghalab-export.json. If they cannot be read, "
-        "the command changes nothing, and asks for --backup-host and --applications.",
+        "passwords, the etcd hosts, the backup host and the networks. It also keeps files that you changed, and their "
+        "new versions are written beside them. The options are stored in the folder's pghalab-export.json. If they "
+        "cannot be read, the command changes nothing, and prints the options to add.",
         example="pghalab export --real cluster --hosts db1=10.0.0.11,db2=10.0.0.12,db3=10.0.0.13",
     )
     parser.add_argument("--compose", metavar="FILE", help="write a Compose file")
@@ -86,15 +85,16 @@ def _export_own_machines(arguments: argparse.Namespace) -> int:
         )
     folder = Path(arguments.real)
     earlier = read_earlier_export(folder) if arguments.force else EarlierExport()
-    only_etcd = arguments.etcd_hosts or ""
-    hosts = parse_machines(arguments.hosts, only_etcd)
-    backup_host, networks = earlier.complete_options(hosts, arguments.backup_host or "", arguments.applications)
-    machines = parse_machines(arguments.hosts, only_etcd, backup_host)
-    applications = parse_networks(networks, machines) if networks else []
-    files = make_files(machines, applications, read_passwords(folder) if arguments.force else {})
+    options = earlier.complete_options(
+        arguments.hosts, arguments.etcd_hosts, arguments.backup_host or "", arguments.applications
+    )
+    machines = list(options.machines)
+    applications = parse_networks(options.applications, machines) if options.applications else []
+    servers = [machine.name for machine in machines if machine.database]
+    files = make_files(machines, applications, read_passwords(folder, servers) if arguments.force else {})
     for path in write_folder(folder, files, force=arguments.force):
         say_error(f"{path} has your changes and was kept. Its new version is {path.name}.new.")
-    for change in earlier.describe_changes(ExportOptions(tuple(machines), networks)):
+    for change in (*describe_widened_networks(options.applications), *earlier.describe_changes(options)):
         say_error(change)
     if remark := find_remark(machines):
         say_error(remark)

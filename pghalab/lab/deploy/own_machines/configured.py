@@ -1,4 +1,4 @@
-"""The backup machine and the networks in a folder's configuration files, to check or suggest its options."""
+"""The machines and the networks in a folder's configuration files, to check or suggest its options."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import re
 from collections import Counter
 from pathlib import Path
 
-from pghalab.lab.deploy.own_machines.folder import Digests, read_versions
+from pghalab.lab.deploy.own_machines.folder import Digests, list_current_files, read_versions
 from pghalab.lab.deploy.own_machines.machines import Machine
 
 _ADDRESS = r"\d+(?:\.\d+){3}"
@@ -41,12 +41,19 @@ def find_configured_networks(folder: Path, digests: Digests) -> set[str]:
     return set.intersection(*networks_of_servers) if networks_of_servers else set()
 
 
+def find_configured_etcd_hosts(folder: Path, digests: Digests) -> list[Machine]:
+    """Return the members in any etcd.yaml that are not database servers."""
+    servers = {path.parent.name for path in list_current_files(folder, "patroni.yaml", digests)}
+    addresses: dict[str, str] = {}
+    for text in _read_all(folder, "etcd.yaml", digests):
+        for line in re.findall(r"(?m)^initial-cluster:.*", text):
+            addresses.update(re.findall(rf"([\w-]+)=https?://({_ADDRESS})", line))
+    return [Machine(name, address, database=False) for name, address in addresses.items() if name not in servers]
+
+
 def _read_all(folder: Path, file_name: str, digests: Digests) -> list[str]:
     """Return the text of this file for each machine."""
-    names = [f"{path.parent.name}/{file_name}" for path in folder.glob(f"*/{file_name}")]
-    if digests.finished:
-        # The folder of a removed machine stays.
-        names = [name for name in names if digests.find(name)]
+    names = [f"{path.parent.name}/{file_name}" for path in list_current_files(folder, file_name, digests)]
     return [_read_newest(folder, name, digests) for name in names]
 
 

@@ -7,9 +7,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from pghalab.lab.deploy.own_machines.configured import find_configured_networks, find_configured_store
+from pghalab.lab.deploy.own_machines.configured import (
+    find_configured_etcd_hosts,
+    find_configured_networks,
+    find_configured_store,
+)
 from pghalab.lab.deploy.own_machines.folder import MAX_FILE_BYTES, Digests, read_digests, read_versions
-from pghalab.lab.deploy.own_machines.machines import Machine
+from pghalab.lab.deploy.own_machines.machines import Machine, parse_hosts, parse_machines
 from pghalab.lab.deploy.own_machines.options import OPTIONS_FILE, ExportOptions, decode_options, format_document
 from pghalab.lab.host.files import UnusableFile, read_json
 from pghalab.lab.types import LabError
@@ -29,23 +33,43 @@ class EarlierExport:
     interrupted: bool = False
     configured_store: Machine | None = None
     configured_networks: Sequence[str] = ()
+    configured_etcd_hosts: Sequence[Machine] = ()
 
-    def complete_options(self, hosts: Sequence[Machine], backup_host: str, applications: str | None) -> tuple[str, str]:
-        """Return `--backup-host` and `--applications`, with the earlier value for one that is not given.
+    def complete_options(
+        self, servers: str, etcd_hosts: str | None, backup_host: str, applications: str | None
+    ) -> ExportOptions:
+        """Return the options of the command line, with the earlier value for each that is not given.
 
         Raises LabError if that value is unknown.
         """
+        is_etcd_unsure = False
+        if etcd_hosts is None:
+            etcd_hosts, is_etcd_unsure = self._find_etcd_hosts(parse_hosts(servers))
+        hosts = parse_machines(servers, etcd_hosts)
         problem = self.problem or self._find_contradiction(backup_host, applications)
-        if problem and (not backup_host or applications is None):
-            raise LabError(problem, todo=self._ask_for_options(hosts, backup_host, applications))
-        if self.options is None:
-            return backup_host, applications or ""
-        if applications is None:
+        additions = self._list_additions(hosts, backup_host, applications) if problem else []
+        if is_etcd_unsure:
+            additions.append(f"- `--etcd-hosts {etcd_hosts}` keeps the members that etcd.yaml has.")
+        if additions:
+            raise LabError(
+                problem or "etcd.yaml has members that the earlier export does not have.",
+                todo="\n".join(["Nothing was changed. Run the command again with these additions:", *additions]),
+            )
+        if self.options and applications is None:
             applications = self.options.applications
-        store = self.options.store
-        if store and not backup_host:
-            backup_host = _find_backup_host(store, hosts)
-        return backup_host, applications
+        if self.options and self.options.store and not backup_host:
+            backup_host = _find_backup_host(self.options.store, hosts)
+        return ExportOptions(tuple(parse_machines(servers, etcd_hosts, backup_host)), applications or "")
+
+    def _find_etcd_hosts(self, servers: Sequence[Machine]) -> tuple[str, bool]:
+        """Return the earlier `--etcd-hosts` that have not become servers, and whether only etcd.yaml has one."""
+        names = {server.name for server in servers}
+        members = [machine for machine in self.options.machines if machine.etcd] if self.options else []
+        configured = [host.pair for host in self.configured_etcd_hosts if host.name not in names]
+        # After an interruption, the stored options are newer than the files.
+        if set(configured) - {member.pair for member in members} and not (self.options and self.interrupted):
+            return ",".join(configured), True
+        return ",".join(member.pair for member in members if not member.database and member.name not in names), False
 
     def _find_contradiction(self, backup_host: str, applications: str | None) -> str:
         """Return how the configuration files contradict an earlier option that is not given again, if they do.
@@ -64,9 +88,9 @@ class EarlierExport:
                     return f"The earlier export admits applications from {network}, but patroni.yaml has no such rule."
         return ""
 
-    def _ask_for_options(self, hosts: Sequence[Machine], backup_host: str, applications: str | None) -> str:
+    def _list_additions(self, hosts: Sequence[Machine], backup_host: str, applications: str | None) -> list[str]:
         """Return the advice to add the missing options, with the values that the configuration files have."""
-        lines = ["Nothing was changed. Run the command again with these additions:"]
+        lines = []
         if not backup_host:
             if self.configured_store:
                 pair = _find_backup_host(self.configured_store, hosts)
@@ -79,7 +103,7 @@ class EarlierExport:
                 lines.append(f"- `--applications {networks}` keeps the networks that patroni.yaml has.")
             else:
                 lines.append("- The networks of your applications. If you never named any, add `--applications ''`.")
-        return "\n".join(lines)
+        return lines
 
     def describe_changes(self, new: ExportOptions) -> Iterator[str]:
         """Yield each difference that the new files alone do not bring to a running cluster."""
@@ -160,6 +184,7 @@ def read_earlier_export(folder: Path) -> EarlierExport:
         interrupted=bool(digests.unfinished),
         configured_store=find_configured_store(folder, digests),
         configured_networks=sorted(find_configured_networks(folder, digests)),
+        configured_etcd_hosts=find_configured_etcd_hosts(folder, digests),
     )
 
 

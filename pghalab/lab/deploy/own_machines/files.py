@@ -18,6 +18,7 @@ _ALL = ("pgha.sh", "pgha.nft")
 _ETCD = ("etcd.yaml", "etcd.service")
 _DATABASE = ("patroni.yaml", "patroni.service", "haproxy.cfg", "pgbouncer.ini", "userlist.txt", "alerts")
 _BACKUPS = ("pgbackrest-backup.service", "pgbackrest-backup.timer")
+_YAML_WORDS = ("y", "n", "yes", "no", "on", "off", "true", "false", "null")
 _TLS = ("ca-file=/pgha/certs/ca.crt", "cert-file=/pgha/certs/node.crt", "key-file=/pgha/certs/node.key")
 
 
@@ -38,7 +39,12 @@ def make_files(
     options = ExportOptions(tuple(machines), ",".join(map(str, applications)))
     files = {"README.md": readme, OPTIONS_FILE: encode_options(options)}
     for machine in machines:
-        machine_values = {**values, "name": machine.name, "address": machine.address}
+        machine_values = {
+            **values,
+            "name": machine.name,
+            "name_yaml": _quote_name(machine.name),
+            "address": machine.address,
+        }
         names: list[str] = list(_ALL)
         if machine.etcd:
             names += _ETCD
@@ -58,6 +64,11 @@ def make_files(
     files |= {f"{first}/{name}": fill(name, values) for name in ("shop.sql", "takeover.sql")}
     files["application/pg_service.conf"] = fill("pg_service.conf", values)
     return files
+
+
+def _quote_name(name: str) -> str:
+    """Return a host name for YAML, in quotes if a parser could take it for a number, a date or a keyword."""
+    return f'"{name}"' if name[0].isdigit() or name.lower() in _YAML_WORDS else name
 
 
 def _read_requirements() -> dict[str, str]:

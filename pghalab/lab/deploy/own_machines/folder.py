@@ -96,6 +96,12 @@ def read_digests(folder: Path) -> Digests:
     return Digests(finished, _read_sums(folder / _UNFINISHED_SUMS))
 
 
+def list_current_files(folder: Path, file_name: str, digests: Digests) -> list[Path]:
+    """Return this file of each machine in the last export. The folder of a removed machine stays, and is left out."""
+    paths = sorted(folder.glob(f"*/{file_name}"))
+    return [path for path in paths if not digests.finished or digests.find(f"{path.parent.name}/{file_name}")]
+
+
 def read_versions(folder: Path, name: str, digests: Digests) -> list[str]:
     """Return the readable texts of a file's `.new` version and of the file. An unchanged text comes first."""
     texts = []

@@ -37,14 +37,19 @@ class Machine:
         return f"{self.name}={self.address}"
 
 
+def parse_hosts(hosts: str) -> list[Machine]:
+    """Return the machines in a list of `name=address`; raises LabError."""
+    return [_parse(entry) for entry in hosts.split(",")]
+
+
 def parse_machines(servers: str, only_etcd: str = "", backups: str = "") -> list[Machine]:
     """Return the machines of two lists of `name=address` and the one that stores the backups; raises LabError.
 
     Without `backups`, the last machine stores them.
     """
-    machines = [_parse(entry) for entry in servers.split(",")]
+    machines = parse_hosts(servers)
     if only_etcd:
-        machines += [replace(_parse(entry), database=False) for entry in only_etcd.split(",")]
+        machines += [replace(host, database=False) for host in parse_hosts(only_etcd)]
     _require_enough(machines)
     if not backups:
         return [*machines[:-1], replace(machines[-1], backups=True)]
@@ -74,6 +79,16 @@ def parse_networks(applications: str, machines: Sequence[Machine]) -> list[IPv4N
                 "Name the networks of your applications: `--applications 198.51.100.16/28`",
             )
     return list(collapse_addresses(IPv4Network(f"{server.address}/24", strict=False) for server in servers))
+
+
+def describe_widened_networks(applications: str) -> list[str]:
+    """Return a remark for each entry that has the address of a host, but the mask of a network; raises LabError."""
+    networks = {entry: _parse_network(entry) for entry in map(str.strip, applications.split(",")) if entry}
+    return [
+        f"--applications {entry} admits the whole network {network}."
+        for entry, network in networks.items()
+        if entry.partition("/")[0] != str(network.network_address)
+    ]
 
 
 def _parse_network(entry: str) -> IPv4Network:

@@ -5,11 +5,12 @@ from __future__ import annotations
 import json
 import re
 import secrets
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from pathlib import Path
 
 import yaml
 
+from pghalab.lab.deploy.own_machines.folder import list_current_files, read_digests
 from pghalab.lab.types import LabError
 
 NAMES = ("superuser", "replication", "restapi", "shop")
@@ -20,14 +21,15 @@ def make_passwords() -> dict[str, str]:
     return {name: secrets.token_hex(24) for name in NAMES}
 
 
-def read_passwords(folder: Path) -> dict[str, str]:
+def read_passwords(folder: Path, servers: Collection[str] = ()) -> dict[str, str]:
     """Return the passwords of an earlier export by name, which are none for a new folder.
 
+    If it has any of these `servers`, only their files count.
     Raises LabError if a file cannot be read, or if two files have different passwords.
     """
     passwords: dict[str, str] = {}
     places: dict[str, Path] = {}
-    for path, name, password in _find_passwords(folder):
+    for path, name, password in _find_passwords(folder, servers):
         if passwords.setdefault(name, password) != password:
             raise LabError(
                 f"{places[name]} and {path} have different passwords ({name}).",
@@ -37,10 +39,14 @@ def read_passwords(folder: Path) -> dict[str, str]:
     return passwords
 
 
-def _find_passwords(folder: Path) -> Iterator[tuple[Path, str, str]]:
+def _find_passwords(folder: Path, servers: Collection[str]) -> Iterator[tuple[Path, str, str]]:
     """Yield each file with the names and values of its passwords."""
-    for pattern, read in (("*/patroni.yaml", _read_patroni), ("*/userlist.txt", _read_userlist)):
-        for path in sorted(folder.glob(pattern)):
+    digests = read_digests(folder)
+    for file_name, read in (("patroni.yaml", _read_patroni), ("userlist.txt", _read_userlist)):
+        # If the folders were renamed, their passwords are still those of the cluster.
+        paths = list_current_files(folder, file_name, digests) or sorted(folder.glob(f"*/{file_name}"))
+        staying = [path for path in paths if path.parent.name in servers]
+        for path in staying or paths:
             try:
                 passwords = read(path.read_text(encoding="utf-8"))
             except (OSError, ValueError, LookupError, TypeError, yaml.YAMLError) as error:

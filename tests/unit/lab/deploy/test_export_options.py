@@ -1,5 +1,6 @@
 """A second `pghalab export --real` never changes the backups or `pg_hba` silently."""
 
+import itertools
 import json
 import re
 import shlex
@@ -7,7 +8,9 @@ import shutil
 import textwrap
 
 import pytest
+import yaml
 
+from pghalab import cli
 from pghalab.lab.deploy.own_machines.passwords import read_passwords
 from pghalab.lab.host import files
 from tests.unit.lab.deploy.test_own_machines import HOSTS, export, read_all
@@ -243,3 +246,83 @@ def test_indirect_changes_are_reported(first, second, change, tmp_path, capsys):
 def test_folder_with_only_an_own_readme_is_new(tmp_path):
     (tmp_path / "README.md").write_text("mine")
     assert export(tmp_path, *PLAIN) == 0
+
+
+OPTIONAL = {
+    "--etcd-hosts": "e1=10.0.0.31,e2=10.0.0.32",
+    "--backup-host": "db2=10.0.0.12",
+    "--applications": "10.9.0.0/28",
+}
+WITH_ETCD = (*PLAIN, "--etcd-hosts", OPTIONAL["--etcd-hosts"])
+
+
+def test_every_option_of_the_cluster_is_tested():
+    others = {*vars(cli.parse_arguments(["keys"])), "real", "force", "compose", "script"}
+    options = vars(cli.parse_arguments(["export"])).keys() - others
+    assert {f"--{option.replace('_', '-')}" for option in options} == {"--hosts", *OPTIONAL}
+
+
+@pytest.mark.parametrize("first_export", [export, export_as_earlier_release])
+@pytest.mark.parametrize("given", [*([option] for option in OPTIONAL), list(OPTIONAL)], ids=" ".join)
+def test_option_that_is_left_out_changes_nothing(given, first_export, tmp_path):
+    options = {"--hosts": HOSTS} | {option: OPTIONAL[option] for option in given}
+    first_export(tmp_path, *itertools.chain(*options.items()))
+    before = read_servers(tmp_path)
+    for missing in options:
+        status = export(tmp_path, *itertools.chain(*(pair for pair in options.items() if pair[0] != missing)))
+        assert (status, read_servers(tmp_path)) == (int(missing == "--hosts"), before), missing
+
+
+def test_unknown_etcd_hosts_are_asked_for(tmp_path, capsys):
+    assert export(tmp_path, *WITH_ETCD) == 0
+    before = read_servers(tmp_path)
+    (tmp_path / STORED).write_text("")
+    assert export(tmp_path, *NAMED) != 0
+    follow_refusal(tmp_path, capsys)
+    assert read_servers(tmp_path) == before
+
+
+def test_etcd_member_added_in_the_files_asks(tmp_path, capsys):
+    assert export(tmp_path, *PLAIN) == 0
+    for path in tmp_path.glob("*/etcd.yaml"):
+        replace('initial-cluster: "', 'initial-cluster: "e1=https://10.0.0.31:2380,')(path)
+    assert "`--etcd-hosts e1=10.0.0.31`" in follow_refusal(tmp_path, capsys)
+
+
+@pytest.mark.parametrize(
+    ("second", "change"),
+    [
+        ([HOSTS, "--etcd-hosts", ""], "e1 is no longer an etcd member"),
+        ([f"{HOSTS},e1=10.0.0.31"], "e1 is a new database"),
+    ],
+)
+def test_command_line_changes_the_etcd_hosts(second, change, tmp_path, capsys):
+    assert export(tmp_path, *WITH_ETCD) == 0
+    assert export(tmp_path, "--hosts", *second) == 0
+    assert change in capsys.readouterr().err
+
+
+def test_widened_network_is_printed(tmp_path, capsys):
+    assert export(tmp_path, *PLAIN, "--applications", "10.1.2.3/1,192.168.0.0/24,192.168.1.7") == 0
+    assert capsys.readouterr().err.splitlines() == ["--applications 10.1.2.3/1 admits the whole network 0.0.0.0/1."]
+
+
+@pytest.mark.parametrize("is_removed_first", [True, False])
+def test_password_of_a_removed_server_does_not_count(is_removed_first, tmp_path):
+    assert export(tmp_path, "--hosts", f"old=10.0.0.10,{HOSTS}") == 0
+    if is_removed_first:
+        assert export(tmp_path, *PLAIN) == 0
+    password = read_passwords(tmp_path)["replication"]
+    for path in tmp_path.glob("db*/patroni.yaml"):
+        replace(password, "rotated")(path)
+    assert export(tmp_path, "--hosts", f"{HOSTS},new=10.0.0.14") == 0
+    assert "rotated" in (tmp_path / "new/patroni.yaml").read_text()
+
+
+@pytest.mark.parametrize("name", ["no", "010", "NULL", "y", "1e3", "2026-01-01"])
+def test_name_stays_a_text_in_yaml(name, tmp_path):
+    assert export(tmp_path, "--hosts", f"{HOSTS},{name}=10.0.0.14") == 0
+    for file in ("etcd.yaml", "patroni.yaml"):
+        text = (tmp_path / name / file).read_text()
+        assert yaml.safe_load(text)["name"] == name
+        assert f'name: "{name}"' in text, "the parser of etcd knows more numbers and booleans"

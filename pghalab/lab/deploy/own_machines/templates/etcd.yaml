@@ -1,5 +1,5 @@
 # /pgha/config/etcd.yaml on {{name}}. etcd stores which server is the leader.
-name: {{name}}
+name: {{name_yaml}}
 initial-cluster: "{{initial_cluster}}"
 initial-cluster-token: pgha-token
 data-dir: /pgha/data/etcd

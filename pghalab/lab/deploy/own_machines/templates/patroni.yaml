@@ -1,7 +1,7 @@
 # /pgha/config/patroni.yaml on {{name}}. Patroni starts PostgreSQL, and makes one server the leader.
 namespace: pgha
 scope: pgha_patroni_cluster
-name: {{name}}
+name: {{name_yaml}}
 
 restapi:
   listen: 0.0.0.0:8008
