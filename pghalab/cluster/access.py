@@ -9,7 +9,7 @@ import asyncio
 import time
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, Generic, TypeVar
 from urllib.parse import urlsplit
 
 from pghalab.cluster import http, login, patroni, postgres
@@ -21,13 +21,14 @@ from pghalab.lab.types import Lab, LabError, Node
 
 API_TIMEOUT_SECONDS: Final = 4.0
 VALID_SECONDS: Final = 30.0
-"""A reload, a restart, a promotion and a change of the application's role cause a new attempt before that."""
+"""A reload, a restart, a promotion and a changed role cause a new attempt before that."""
 RETRY_SECONDS: Final = 3.0
 LOGGED_RETRY_SECONDS: Final = 60.0
 """The pause after a rejected login, which writes a line into the server's log."""
-_OPEN: Final = Access("open")
-_UNKNOWN: Final = Access("unknown")
+OPEN: Final = Access("open")
+UNKNOWN: Final = Access("unknown")
 
+Key = TypeVar("Key")
 Attempt = tuple[Access, float]
 """A result, and the seconds until the next attempt."""
 
@@ -40,8 +41,16 @@ def _judge_rejection(message: str, role: ServerRole | None, lab: Lab, server: No
     if postgres.BY_RULES in message and (role is None or role.rejects_clients(lab, server)):
         return Access("closed", "pg_hba.conf rejects the clients")
     if role is not None and not role.has_application_role:
-        return _OPEN
+        return OPEN
     return Access("limited", message)
+
+
+async def log_in(client: Node, server: str, target: login.Target, roles: WriteRoleTracker) -> login.Login:
+    """Log in from a node. A server that does not answer on its own node either is stopping or slow."""
+    answer = await login.attempt(client, target)
+    if answer.result == "unreachable" and not await roles.answers_locally(server):
+        return login.Login("unknown")
+    return answer
 
 
 async def try_api(peer: Node, member: str, url: str) -> Access:
@@ -54,10 +63,10 @@ async def try_api(peer: Node, member: str, url: str) -> Access:
         )
         name = reply.json()["patroni"]["name"]
     except (http.TimedOut, http.NodeUnreachable):
-        return _UNKNOWN
+        return UNKNOWN
     except (LabError, ValueError, LookupError, TypeError):
         return Access("closed", f"it is not at {url}")
-    return _OPEN if name == member else Access("closed", f"{url} leads to another member")
+    return OPEN if name == member else Access("closed", f"{url} leads to another member")
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,32 +77,32 @@ class _Result:
     expires: float
 
 
-class AccessCheck:
-    """Stores the results of one kind of connection, by node."""
+class AccessCheck(Generic[Key]):
+    """Stores the results of one kind of connection, by node or route."""
 
-    def __init__(self, get_basis: Callable[[str], object], attempt: Callable[[str], Awaitable[Attempt]]) -> None:
+    def __init__(self, get_basis: Callable[[Key], object], attempt: Callable[[Key], Awaitable[Attempt]]) -> None:
         """`get_basis` returns the facts on which a result depends, or None if there is nothing to try."""
         self._get_basis = get_basis
         self._attempt = attempt
-        self._results: dict[str, _Result] = {}
+        self._results: dict[Key, _Result] = {}
 
-    def get(self, name: str) -> Access | None:
-        """Return the result of a node; None if it was not tried in its present state."""
-        result = self._results.get(name)
-        return result.access if result is not None and result.basis == self._get_basis(name) else None
+    def get(self, key: Key) -> Access | None:
+        """Return the result of a connection; None if it was not tried in its present state."""
+        result = self._results.get(key)
+        return result.access if result is not None and result.basis == self._get_basis(key) else None
 
-    def is_due(self, name: str) -> bool:
-        """Return whether a node can be tried, and its result is missing, unknown or outdated."""
-        if self._get_basis(name) is None:
+    def is_due(self, key: Key) -> bool:
+        """Return whether a connection can be tried, and its result is missing, unknown or outdated."""
+        if self._get_basis(key) is None:
             return False
-        return self.get(name) is None or time.monotonic() >= self._results[name].expires
+        return self.get(key) is None or time.monotonic() >= self._results[key].expires
 
-    async def poll(self, name: str) -> None:
-        """Try a node if it is due."""
-        if self.is_due(name):
-            basis = self._get_basis(name)
-            access, seconds = await self._attempt(name)
-            self._results[name] = _Result(access, basis, time.monotonic() + seconds)
+    async def poll(self, key: Key) -> None:
+        """Try a connection if it is due."""
+        if self.is_due(key):
+            basis = self._get_basis(key)
+            access, seconds = await self._attempt(key)
+            self._results[key] = _Result(access, basis, time.monotonic() + seconds)
 
 
 class AccessProbe:
@@ -114,24 +123,18 @@ class AccessProbe:
 
     def has_failed(self, name: str) -> bool:
         """Return whether the last attempt to reach a service of this node did not succeed."""
-        return any(check.get(name) not in (None, _OPEN) for check in self._checks)
+        return any(check.get(name) not in (None, OPEN) for check in self._checks)
 
     def is_due(self, name: str) -> bool:
         """Return whether `poll` would try a node."""
         return any(check.is_due(name) for check in self._checks)
 
-    async def poll(self, name: str) -> bool:
-        """Try the services of a node that are due. Return True, because `is_due` decides about the next attempt."""
+    async def poll(self, name: str) -> None:
+        """Try the services of a node that are due."""
         await asyncio.gather(*(check.poll(name) for check in self._checks))
-        return True
 
     def _get_server_state(self, name: str) -> object:
-        """Return the facts on which a login depends; None unless a server of the cluster has a free connection."""
-        writes = self._roles.answers.writes(name)
-        if writes is None or self._members.get_member(name) is None or self._roles.is_full(name):
-            return None
-        role = self._roles.get_role(name)
-        return (writes,) if role is None else (writes, role.access_version, role.read_only_default)
+        return None if self._members.get_member(name) is None else self._roles.get_login_state(name)
 
     def _get_replica_state(self, name: str) -> object:
         state = self._get_server_state(name)
@@ -167,18 +170,18 @@ class AccessProbe:
         clients = login.list_clients(self._lab.nodes, self._data_nodes, name)
         failures: list[str] = []
         for client in clients:
-            answer = await self._log_in(client, name, target)
+            answer = await log_in(client, name, target, self._roles)
             if answer.result == "rejected":
                 return _judge_rejection(answer.message, role, self._lab, self._lab.nodes[name]), LOGGED_RETRY_SECONDS
             if answer.result == "admitted" and failures:
                 return Access("limited", failures[0]), RETRY_SECONDS
             if answer.result == "admitted":
-                return _OPEN, VALID_SECONDS
+                return OPEN, VALID_SECONDS
             if answer.result == "unreachable":
                 failures.append(f"{answer.message} (from {client.name})")
         if failures and len(failures) == len(clients):
             return Access("closed", failures[0]), RETRY_SECONDS
-        return _UNKNOWN, 0.0
+        return UNKNOWN, 0.0
 
     async def _try_replication(self, name: str) -> Attempt:
         """Return whether any other member could stream from a replica, at the address that it announces."""
@@ -188,22 +191,15 @@ class AccessProbe:
             return Access("closed", f"it announces {target.host}"), VALID_SECONDS
         answers = []
         for peer in self._list_peers(name):
-            answer = await self._log_in(peer, name, target)
+            answer = await log_in(peer, name, target, self._roles)
             if answer.result == "admitted":
-                return _OPEN, VALID_SECONDS
+                return OPEN, VALID_SECONDS
             if answer.result == "rejected":
                 return Access("closed", answer.message), LOGGED_RETRY_SECONDS
             answers.append(answer)
         if all(answer.result == "unreachable" for answer in answers):
             return Access("closed", answers[0].message), RETRY_SECONDS
-        return _UNKNOWN, 0.0
-
-    async def _log_in(self, client: Node, name: str, target: login.Target) -> login.Login:
-        answer = await login.attempt(client, target)
-        # A server that does not answer on its own node either is stopping or slow.
-        if answer.result == "unreachable" and not await self._roles.answers_locally(name):
-            return login.Login("unknown")
-        return answer
+        return UNKNOWN, 0.0
 
     async def _try_peers(self, name: str) -> Attempt:
         """Return whether any other member reaches a Patroni. A peer that alone fails is cut off itself."""
@@ -212,10 +208,10 @@ class AccessProbe:
         results = []
         for peer in self._list_peers(name):
             access = await try_api(peer, name, url)
-            if access == _OPEN:
+            if access == OPEN:
                 return access, VALID_SECONDS
             results.append(access)
         # It may have stopped since its last answer.
-        if _UNKNOWN in results or not await self._members.poll(name):
-            return _UNKNOWN, 0.0
+        if UNKNOWN in results or not await self._members.poll(name):
+            return UNKNOWN, 0.0
         return results[0], RETRY_SECONDS

@@ -23,7 +23,7 @@ _CAUSES_BY_KIND: Final[dict[str, tuple[str, ...]]] = {
     "replica": (*_WITHOUT_KEYS, *OF_LEADER, "refusal"),
     "no-candidate": (*_WITHOUT_KEYS, *OF_LEADER),
     "no-replica": (*_WITHOUT_KEYS, *OF_LEADER, *_OF_MACHINE, "member", "replica", "writers"),
-    "rest-api": ("address", "firewall"),
+    **dict.fromkeys(("rest-api", "etcd-address", "rewind"), ("address", "firewall")),
     "login": ("address", "firewall", "refusal", "read-only"),
     "successor": ("address", "firewall", "refusal", "replica"),
 }

@@ -521,6 +521,11 @@ class EtcdMemberReader:
             return Reading(value, None, *self._reached_at)
         return Reading(value, "no node can be reached", *self._reached_at)
 
+    def get_working_member(self, name: str) -> EtcdMember | None:
+        """Return the entry of a node's member in the list; None unless it follows the cluster's leader."""
+        listed = self._members_by_cluster.get(self._own_cluster_id, ()) if self.serves_keys(name) else ()
+        return next((member for member in listed if member.member_id == self._rows[name].member_id), None)
+
     def is_in_own_cluster(self, name: str) -> bool:
         """Whether the member on this node is not known to belong to another cluster."""
         return self._own_cluster_id is None or self._rows[name].cluster_id in (None, self._own_cluster_id)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Final, Literal
 
 from pghalab.cluster import postgres
@@ -15,7 +15,7 @@ CONNECT_TIMEOUT_SECONDS: Final = 4
 COMMAND_TIMEOUT_SECONDS: Final = 10.0
 _NO_CONNECTION: Final = 2
 """An exit status of psql."""
-_PREAMBLE: Final = re.compile(r"^psql: error: (?:connection to server at .*? failed: )?")
+_PREAMBLE: Final = re.compile(r"^psql: error: (?:connection to server (?:at|on socket) .*? failed: )?")
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,11 +23,16 @@ class Target:
     """Where and as whom to log in; by default as the lab's application."""
 
     host: str
+    """Empty for the Unix socket."""
     port: int = postgres.PORT
     user: str = postgres.APPLICATION_ROLE
     replicates: bool = False
     sends_password: bool = True
     """Otherwise the client leaves once pg_hba.conf has admitted it, which the server does not log."""
+    password: str = field(default="", repr=False)
+    """By default, the one in the node's .pgpass."""
+    options: tuple[str, ...] = ()
+    """More parameters for libpq, such as `sslmode=require`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,13 +56,14 @@ def list_clients(nodes: Mapping[str, Node], data_nodes: int, server: str) -> lis
 
 
 def build_command(target: Target) -> str:
-    """Return the command for `parse_result`. It runs no statement."""
+    """Return the command for `parse_result`. It runs no statement, and reads a password from its input."""
     options = ["application_name=pghalab", "target_session_attrs=any", f"connect_timeout={CONNECT_TIMEOUT_SECONDS}"]
     options.append("replication=true" if target.replicates else "dbname=postgres")
+    options += target.options
     if not target.sends_password:
         options.append("passfile=/nonexistent")
     words = ["psql", "-Xw", "-h", target.host, "-p", str(target.port), "-U", target.user, "-d", " ".join(options)]
-    return f"runuser -u postgres -- {shlex.join(words)} -c '\\echo admitted' 2>&1"
+    return f"PGPASSWORD=$(cat) runuser -u postgres -- {shlex.join(words)} -c '\\echo admitted' 2>&1"
 
 
 def parse_result(target: Target, exit_status: int, output: str) -> Login:
@@ -81,8 +87,9 @@ def parse_result(target: Target, exit_status: int, output: str) -> Login:
 
 async def attempt(client: Node, target: Target) -> Login:
     """Log in from a node."""
+    password = target.password if target.sends_password else ""
     try:
-        output = await client.run(build_command(target), timeout=COMMAND_TIMEOUT_SECONDS)
+        output = await client.run(build_command(target), timeout=COMMAND_TIMEOUT_SECONDS, stdin=password)
     except LabError as error:
         return Login("unknown", error.what)
     return parse_result(target, output.exit_status, output.stdout)

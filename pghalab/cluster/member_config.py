@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import logging
+import re
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import Any, Final
 from urllib.parse import urlsplit
 
 import yaml
 
+from pghalab.cluster.curl import Identity
 from pghalab.cluster.data_dirs import PATRONI_CONFIG
+from pghalab.cluster.login import Target
 from pghalab.cluster.postgres import DEFAULT_LISTENER, LOOPBACK_HOSTS, Listener
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import LabError, Node
@@ -22,7 +25,45 @@ PID_FILE: Final = f"{PGDATA}/postmaster.pid"
 TIMEOUT_SECONDS: Final = 10.0
 MAX_CONFIG_BYTES: Final = 65536
 _SEPARATOR: Final = "--- patroni.yaml"
-COMMAND: Final = f"cat {PID_FILE}; echo '{_SEPARATOR}'; head -c {MAX_CONFIG_BYTES} {PATRONI_CONFIG}"
+_RELOADED: Final = "reloaded"
+_CLOCK_ERROR_SECONDS: Final = 0.05
+_SWITCHES: Final = ("use_pg_rewind", "use_unix_socket", "use_unix_socket_repl")
+_LIBPQ_OPTIONS: Final = ("sslmode", "sslcert", "sslkey", "sslrootcert", "sslcrl", "gssencmode", "channel_binding")
+
+
+def build_start_command(program: str, path: str) -> str:
+    """Return the command for `has_started_with_file`."""
+    # The ages that `ps` prints have only whole seconds. /proc has the start in hundredths of a second since boot.
+    return (
+        f"pid=$(pgrep -o -x {program}) && "
+        f"echo $(cut -d' ' -f22 /proc/$pid/stat) $(cut -d' ' -f1 /proc/uptime) $(date +%s.%N) $(stat -c %.3Y {path})"
+    )
+
+
+def has_started_with_file(output: str) -> bool:
+    """Return whether a program is running, and was started after the last change of its file."""
+    if not re.fullmatch(r"(?:[0-9]+(?:\.[0-9]+)?\s){4}", output):
+        return False
+    ticks, uptime, now, changed = map(float, output.split())
+    return changed <= now - uptime + ticks / 100 + _CLOCK_ERROR_SECONDS
+
+
+COMMAND: Final = f"""cat {PID_FILE}
+config=$(head -c {MAX_CONFIG_BYTES} {PATRONI_CONFIG})
+echo '--- loaded'
+if [ {PGDATA}/postgresql.conf -nt {PATRONI_CONFIG} ] && [ {PGDATA}/pg_hba.conf -nt {PATRONI_CONFIG} ]; then
+    echo {_RELOADED}
+else
+    {build_start_command("patroni", PATRONI_CONFIG)}
+fi
+echo '--- source'
+if [ -e {PGDATA}/standby.signal ] && source=$(grep -m1 ^primary_conninfo {PGDATA}/postgresql.conf); then
+    passfile=${{source#* passfile=}}
+    printf '%s\\n' "$source" "$(head -c {MAX_CONFIG_BYTES} "${{passfile%% *}}")"
+fi
+printf '%s\\n' '{_SEPARATOR}' "$config"
+"""
+"""Its output has passwords. Patroni does not report a reload, but writes both files of the server at each one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +74,14 @@ class MemberConfig:
     """Without their ports."""
     replication_user: str = ""
     has_pre_promote: bool = False
+    superuser: Target | None = None
+    replication: Target | None = None
+    rewind: Target | None = None
+    api_identity: Identity | None = None
+    """The four logins that Patroni is using, without an address; None if they are unknown."""
+    etcd_identity: Identity = field(default_factory=Identity)
+    switches: Mapping[str, bool] = field(default_factory=dict)
+    """Those keys under `postgresql` that decide which connections Patroni opens."""
 
 
 _UNREAD: Final = MemberConfig()
@@ -41,8 +90,42 @@ _UNREAD: Final = MemberConfig()
 async def fetch_config(node: Node) -> tuple[MemberConfig, Listener | None]:
     """Return the settings of a node's Patroni, and where its server listens if it is running; raises LabError."""
     output = await node.run(COMMAND, timeout=TIMEOUT_SECONDS)
-    pid_file, _, config = output.stdout.partition(f"{_SEPARATOR}\n")
-    return parse_config(config), parse_listener(pid_file)
+    rest, _, text = output.stdout.partition(f"{_SEPARATOR}\n")
+    rest, _, source = rest.partition("--- source\n")
+    pid_file, _, loaded = rest.partition("--- loaded\n")
+    config = parse_config(text)
+    if loaded.strip() != _RELOADED and not has_started_with_file(loaded):
+        config = replace(config, superuser=None, replication=None, rewind=None, api_identity=None)
+    if account := _parse_source(source):
+        config = replace(config, replication=account, replication_user=account.user)
+    return config, parse_listener(pid_file)
+
+
+def _parse_source(text: str) -> Target | None:
+    """Return a replica's login from its `primary_conninfo` and its password file, which Patroni keeps current."""
+    setting, _, passfile = text.partition("\n")
+    options = dict(re.findall(r"(\w+)=([^ ']+)", setting))
+    fields = [re.sub(r"\\(.)", r"\1", part) for part in re.findall(r"(?:\\.|[^:\n])+", passfile)]
+    # For pg_rewind, Patroni writes another user into the same file.
+    if len(fields) < 5 or fields[3] != options.get("user"):
+        return None
+    return _parse_account({**options, "username": fields[3], "password": fields[4]}, replicates=True)
+
+
+def _parse_account(section: Mapping[str, Any] | None, *, replicates: bool = False) -> Target | None:
+    if not section or not section.get("username"):
+        return None
+    options = tuple(f"{name}='{section[name]}'" for name in _LIBPQ_OPTIONS if name in section)
+    password = str(section.get("password") or "")
+    return Target("", user=str(section["username"]), replicates=replicates, password=password, options=options)
+
+
+def _parse_api_identity(config: Mapping[str, Any]) -> Identity:
+    """Return what Patroni presents to other members (`PatroniRequest` in its request.py)."""
+    client = config.get("ctl") or {}
+    account = client.get("authentication") or (config.get("restapi") or {}).get("authentication")
+    login = f"{account.get('username')}:{account.get('password')}" if account else ""
+    return Identity(str(client.get("certfile") or ""), str(client.get("keyfile") or ""), login)
 
 
 def parse_listener(pid_file: str) -> Listener | None:
@@ -64,10 +147,18 @@ def parse_config(text: str) -> MemberConfig:
     try:
         config = yaml.safe_load(text)
         server = config.get("postgresql", {})
+        accounts = server.get("authentication", {})
+        etcd = config["etcd3"]
         return MemberConfig(
-            etcd_hosts=_parse_hosts(config["etcd3"]),
-            replication_user=str(server.get("authentication", {}).get("replication", {}).get("username", "")),
+            etcd_hosts=_parse_hosts(etcd),
+            replication_user=str(accounts.get("replication", {}).get("username", "")),
             has_pre_promote=bool(server.get("pre_promote")),
+            superuser=_parse_account(accounts.get("superuser")),
+            replication=_parse_account(accounts.get("replication"), replicates=True),
+            rewind=_parse_account(accounts.get("rewind", accounts.get("superuser"))),
+            api_identity=_parse_api_identity(config),
+            etcd_identity=Identity(str(etcd.get("cert") or ""), str(etcd.get("key") or "")),
+            switches={name: bool(server[name]) for name in _SWITCHES if name in server},
         )
     except (yaml.YAMLError, LookupError, TypeError, AttributeError, ValueError, RecursionError):
         return _UNREAD

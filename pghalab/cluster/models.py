@@ -119,6 +119,12 @@ class NodeHealth:
     """A script can veto its promotion."""
     replay_hold: str = ""
     """Why this replica does not replay its WAL at once, such as `recovery_min_apply_delay = 8h`."""
+    patroni_logins: Access | None = None
+    """Whether its Patroni can log in to its own server and to the other members."""
+    rewind_logins: Access | None = None
+    """Whether its pg_rewind can log in to each replica that may take over."""
+    etcd_access: Access | None = None
+    """Whether its etcd is at the addresses that it advertises. These three are None if there is nothing to try."""
 
     @property
     def accepts_writes(self) -> bool:

@@ -18,6 +18,7 @@ from pghalab.cluster.etcd import CONFIRM_AFTER_SECONDS, EtcdMemberReader, Prefix
 from pghalab.cluster.firewall import FirewallProbe
 from pghalab.cluster.health import assess_cluster, judge_health
 from pghalab.cluster.health.etcd import describe_lost_quorum
+from pghalab.cluster.member_access import MemberAccessProbe
 from pghalab.cluster.member_config import MemberConfigReader
 from pghalab.cluster.models import (
     MAX_KEPT_EVENTS,
@@ -100,6 +101,7 @@ class Monitor:
         self._disks = DiskProbe(self._nodes)
         self._patroni = PatroniDcsReader(self._nodes, self._services, self._roles)
         self._access = AccessProbe(self._lab, self._data_nodes, self._roles, self._patroni, self._configs)
+        self._member_access = MemberAccessProbe(self._nodes, self._roles, self._patroni, self._configs, self._etcd)
         self._changes = events.ChangeDetector(self._publish_event)
         self._writes: dict[str, bool | None] = {}
         self._cut_off: frozenset[str] = frozenset()
@@ -110,7 +112,7 @@ class Monitor:
         self._postgres_poller = NodePoller(self._names, self._poll_postgres, self._postgres_polled, POSTGRES_EVERY)
         self._data_poller = NodePoller(self._names, self._poll_machine, self._nodes_changed, DATA_EVERY)
         self._config_poller = NodePoller(self._names, self._poll_config, self._config_polled, CONFIG_EVERY)
-        self._access_poller = NodePoller(self._names, self._access.poll, self._access_polled, VALID_SECONDS)
+        self._access_poller = NodePoller(self._names, self._poll_access, self._access_polled, VALID_SECONDS)
         self._key_watch = PrefixWatch(
             self._nodes, PREFIX, self._keys_received, self._keys_lost, self._etcd.is_in_own_cluster
         )
@@ -388,8 +390,11 @@ class Monitor:
             client_access=self._access.clients.get(name),
             api_access=self._access.api.get(name),
             replication_access=self._access.replication.get(name),
-            has_pre_promote=self._configs.get(name).has_pre_promote or self._patroni.has_pre_promote,
+            has_pre_promote=self._configs.get(name).has_pre_promote or self._patroni.has_server_setting("pre_promote"),
             replay_hold="" if role is None else role.replay_hold,
+            patroni_logins=self._member_access.get_logins(name),
+            rewind_logins=self._member_access.get_rewind(name),
+            etcd_access=self._member_access.get_etcd(name) if runs else None,
         )
 
     def _get_server_state(self, service: ServiceName, name: str) -> Service:
@@ -414,13 +419,15 @@ class Monitor:
 
     async def _poll_postgres(self, name: str) -> bool:
         asked_at = time.time()
+        before = self._roles.get_login_state(name)
         succeeded = await self._roles.poll(name)
         if succeeded and self._roles.answers.writes(name) and name in self._narrators:
             self._narrators[name].confirm_promotion(asked_at)
         # Patroni takes the leader key before PostgreSQL accepts writes.
         if self._patroni.leader == name and self._roles.answers.writes(name) is False:
             asyncio.get_running_loop().call_later(FIRST_RETRY_SECONDS, self._postgres_poller.refresh, name)
-        if self._may_listen_elsewhere(name):
+        # After a reload, Patroni may have other passwords.
+        if self._may_listen_elsewhere(name) or self._roles.get_login_state(name) != before:
             self._config_poller.refresh(name)
         return succeeded
 
@@ -431,8 +438,7 @@ class Monitor:
         self._nodes_changed()
         if self._roles.has_writer():
             self._writers.check_now()
-        if due := list(filter(self._access.is_due, self._names)):
-            self._access_poller.refresh(*due)
+        self._refresh_access()
         self._check_firewalls()
         writes = {name: self._roles.answers.writes(name) for name in self._names}
         if writes != self._writes:
@@ -451,9 +457,22 @@ class Monitor:
             return True
         if self._nodes[name].link != "up":
             return False
-        return await self._configs.poll(name)
+        has_answered = await self._configs.poll(name)
+        # A server that rejects pghalab, too, does not show the reload that repairs Patroni's login.
+        logins = self._member_access.get_logins(name)
+        return has_answered and (logins is None or logins.state != "closed")
+
+    async def _poll_access(self, name: str) -> bool:
+        """Try the connections of a node. Return True, because the probes know when the next attempt is due."""
+        await asyncio.gather(self._access.poll(name), self._member_access.poll(name))
+        return True
+
+    def _refresh_access(self) -> None:
+        if due := [name for name in self._names if self._access.is_due(name) or self._member_access.is_due(name)]:
+            self._access_poller.refresh(*due)
 
     def _config_polled(self) -> None:
+        self._refresh_access()
         view = self._cluster.etcd.value
         if view is not None and view.configured != self._list_configured_etcd():
             self._etcd_poller.refresh()

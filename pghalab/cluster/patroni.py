@@ -516,11 +516,10 @@ class PatroniDcsReader:
         """The holder of the leader key; None if there is none, or the keys cannot be read."""
         return self.dcs.leader if self.dcs is not None and self.error is None else None
 
-    @property
-    def has_pre_promote(self) -> bool:
-        """Whether the dynamic configuration has a script that can veto a promotion."""
+    def has_server_setting(self, name: str) -> bool:
+        """Return whether the dynamic configuration sets or enables a key under `postgresql`."""
         section = self.dcs.config.get("postgresql") if self.dcs is not None else None
-        return isinstance(section, Mapping) and bool(section.get("pre_promote"))
+        return isinstance(section, Mapping) and bool(section.get(name))
 
     def get_member(self, name: str) -> DcsMember | None:
         """Return the last key of a member, once its cluster has been created."""

@@ -90,13 +90,14 @@ select pg_is_in_recovery(),
        (select coalesce(json_agg(json_build_array(
                    host(client_addr), state = 'backup', sync_state in ('sync', 'quorum'))), '[]')
           from pg_stat_replication
-         where client_addr is not null and pid not in (select pid from pg_stat_activity where datid is not null)),
+         where client_addr is not null and application_name <> 'pghalab'
+           and pid not in (select pid from pg_stat_activity where datid is not null)),
        (case when pg_is_in_recovery() then greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
              else pg_current_wal_flush_lsn() end - '0/0')::int8,
        {ARCHIVING},
        case when not pg_is_in_recovery() then {hba.RULES} end,
-       pg_conf_load_time()::text,
-       (select xmin::text from pg_authid where rolname = '{APPLICATION_ROLE}'),
+       concat_ws(' ', pg_conf_load_time(), (select sum(xmin::text::int8) from pg_authid)),
+       (select rolname::text from pg_authid where rolname = '{APPLICATION_ROLE}'),
        case when not pg_is_in_recovery() then ''
             when pg_is_wal_replay_paused() then 'the replay is paused'
             else coalesce('recovery_min_apply_delay = ' || nullif(current_setting('recovery_min_apply_delay'), '0'), '')
@@ -164,7 +165,7 @@ class ServerRole:
     """The pg_hba.conf of a primary; empty if unknown."""
     has_application_role: bool = True
     access_version: str = ""
-    """Changes with each reload or restart, and with each change of the application's role."""
+    """Changes with each reload or restart, and with each change of a role."""
     replay_hold: str = ""
     """Why a replica does not replay its WAL at once."""
 
@@ -235,7 +236,7 @@ def parse_role(row: Sequence[Any]) -> ServerRole:
     """Return the role in the row of `ROLE_QUERY`."""
     in_recovery, system_id, names, waits, file, streaming, full, writer, read_only, *rest = row
     source, receivers, position, archives, has_command, archived, failed, *rest = rest
-    rules, loaded_at, role_version, replay_hold = rest
+    rules, access_version, application_role, replay_hold = rest
     return ServerRole(
         writes=not in_recovery,
         system_id=system_id,
@@ -248,8 +249,8 @@ def parse_role(row: Sequence[Any]) -> ServerRole:
         receivers=tuple(Receiver(*receiver) for receiver in receivers),
         position=position,
         rules=tuple(hba.HbaRule(*rule) for rule in rules or ()),
-        has_application_role=role_version is not None,
-        access_version=f"{loaded_at} {role_version}",
+        has_application_role=application_role is not None,
+        access_version=access_version,
         replay_hold=replay_hold,
     )
 
@@ -657,6 +658,14 @@ class WriteRoleTracker:
         """Return why this server cannot archive its WAL; empty if unknown or if it can."""
         answer = self._roles.get(name)
         return answer.archive_problem if answer is not None else ""
+
+    def get_login_state(self, name: str) -> object:
+        """Return the facts on which a login depends; None unless the server answers and has a free connection."""
+        writes = self.answers.writes(name)
+        if writes is None or self.is_full(name):
+            return None
+        role = self.get_role(name)
+        return (writes,) if role is None else (writes, role.access_version, role.read_only_default)
 
     def is_full(self, name: str) -> bool:
         """Whether all connections for clients are in use."""

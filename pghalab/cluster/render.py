@@ -67,6 +67,7 @@ _CELLS_BY_ALERT: Final = {
     "paused": Cell("maintenance mode", "warn", "paused"),
     "login": Cell("the application cannot use {nodes}", "warn", "warn"),
     "rest-api": Cell("REST API of {nodes} unreachable", "warn", "warn"),
+    "etcd-address": Cell("etcd on {nodes} unreachable", "warn", "warn"),
     "successor": Cell("a failover is at risk", "warn", "warn"),
     "other-cluster": Cell("{text}", "warn", "warn"),
     "archive": Cell("{nodes} cannot archive", "warn", "warn"),

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+from urllib.parse import urlsplit
 
-from pghalab.cluster import access, etcd, login, member_config, patroni, postgres
+from pghalab.cluster import access, curl, etcd, login, member_config, patroni, postgres
 from pghalab.cluster.http import NoAnswer, NodeUnreachable, ServiceNotRunning
 from pghalab.cluster.models import Access
 
@@ -31,6 +32,7 @@ class Wired:
         monkeypatch.setattr(postgres, "probe", self.probe)
         monkeypatch.setattr(login, "attempt", self.try_login)
         monkeypatch.setattr(access, "try_api", self.try_api)
+        monkeypatch.setattr(curl, "post", self.post)
         monkeypatch.setattr(member_config, "fetch_config", self.fetch_config)
 
     def put(self, key, value):
@@ -104,6 +106,10 @@ class Wired:
 
     async def try_api(self, peer, member, url):
         return Access("open")
+
+    async def post(self, client, url, identity):
+        host = urlsplit(url).hostname
+        return curl.Response(self._lab.nodes[host].address if host in self._lab.nodes else host, 200)
 
     async def fetch_config(self, node):
         return member_config.MemberConfig(tuple(self._lab.nodes), "replicator"), postgres.Listener()

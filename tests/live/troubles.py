@@ -52,6 +52,15 @@ def wait_for_sql(query):
     return f'until [ "$(psql -Atc {shlex.quote(query)})" = t ]; do sleep 0.5; done'
 
 
+def edit_etcd(script):
+    return f"sed -i {shlex.quote(script)} {ETCD_YAML}; {END_ETCD}; {START_ETCD}"
+
+
+def set_password(role):
+    return f"/username: {role}/{{n;s/: .*/: rotated/}}"
+
+
+REJECTED = "cannot log in again: password authentication failed for user"
 END_SENDERS = "select pg_terminate_backend(pid) from pg_stat_replication"
 TROUBLES = {
     "ring": Trouble(
@@ -110,6 +119,46 @@ TROUBLES = {
         on(REPLICAS, edit_yaml("s/^postgresql:/&\\n  pg_hba: [local all all peer, host all all all scram-sha-256]/")),
         DEGRADED,
         ("cannot stream from pgha2", "no pg_hba.conf entry for replication connection"),
+    ),
+    "password-only-in-database": Trouble(
+        sql("alter role replicator password 'rotated'"), DEGRADED, ("pgha1, pgha2 and pgha3", REJECTED, "replicator")
+    ),
+    "password-only-on-leader": Trouble(edit_yaml(set_password("replicator")), DEGRADED, ("on pgha1", REJECTED)),
+    "password-only-in-files": Trouble(
+        on("pgha1 pgha2 pgha3", f"sed -i '{set_password('replicator')}' {YAML}"), HEALTHY
+    ),
+    "password-not-reloaded": Trouble(
+        on("pgha1 pgha2 pgha3", f"sed -i '{set_password('replicator')}' {YAML}")
+        + " && "
+        + sql("alter role replicator password 'rotated'"),
+        DEGRADED,
+        ("on pgha2 and pgha3", REJECTED),
+    ),
+    "superuser-password-on-replica": Trouble(
+        on("pgha2", edit_yaml(set_password("postgres"))), DEGRADED, ("on pgha2", REJECTED, "postgres")
+    ),
+    "rewind-without-role": Trouble(
+        edit_yaml("s/^  authentication:/&\\n    rewind: {username: rewinder, password: rotated}/"),
+        HEALTHY,
+        ("pg_rewind on pgha1 cannot log in", "rewinder"),
+    ),
+    "failsafe-without-password": Trouble(
+        f"{edit_config('failsafe_mode=true')} && "
+        + on("pgha2", edit_yaml("s/^restapi:/&\\n  authentication: {username: admin, password: rotated}/")),
+        DEGRADED,
+        ("the REST API of pgha2 rejects it",),
+    ),
+    "etcd-advertises-loopback": Trouble(
+        on("pgha4", edit_etcd("/^advertise-client/s,//.*:,//127.0.0.1:,")), DEGRADED, ("pgha4", "advertised client URL")
+    ),
+    "etcd-advertises-peer-port": Trouble(
+        on("pgha4", edit_etcd("/^advertise-client/s/2379/2380/")), DEGRADED, ("pgha4", "advertised client URL")
+    ),
+    "etcd-clients-on-loopback": Trouble(
+        on("pgha4", edit_etcd("/^listen-client/s/http[^,]*,//")), DEGRADED, ("pgha4", "advertised client URL")
+    ),
+    "etcd-peers-on-other-port": Trouble(
+        on("pgha4", edit_etcd("/^listen-peer/s/2380/2381/")), DEGRADED, ("pgha4", "advertised peer URL")
     ),
     "rules-not-loaded": Trouble(f"sed -i '/bubba/d; /^host all postgres/d' {HBA}", HEALTHY),
     "no-role-for-the-probe": Trouble(sql("alter role bubba rename to app"), HEALTHY),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pghalab.cluster.health.nodes import find_machine_alerts
-from pghalab.cluster.health.verdict import Verdict
+from pghalab.cluster.health.verdict import Verdict, assess_connections, combine
 from pghalab.cluster.models import ClusterAlert, ClusterState, EtcdMember, EtcdView, NodeHealth
 from pghalab.text import join_words
 
@@ -19,7 +19,8 @@ def assess_etcd(cluster: ClusterState) -> Verdict:
         return Verdict([ClusterAlert("quorum", "critical", f"{services} not running")])
     if view is None or cluster.etcd.error is not None:
         return Verdict(unknown=["whether etcd has its quorum"])
-    return Verdict(_find_alerts(view, rows), _list_unknown(view))
+    addresses = assess_connections({row.name: row.etcd_access for row in rows}, "etcd-address", "etcd", "be reached")
+    return combine([Verdict(_find_alerts(view, rows), _list_unknown(view)), addresses])
 
 
 def _list_unknown(view: EtcdView) -> list[str]:

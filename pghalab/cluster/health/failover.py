@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from pghalab.cluster.health.replicas import assess_replica, list_replicas
-from pghalab.cluster.health.verdict import Verdict, combine, get_current_view, warn
+from pghalab.cluster.health.verdict import Verdict, assess_connections, combine, get_current_view, warn
 from pghalab.cluster.models import Access, ClusterState, NodeHealth, PatroniMember
 from pghalab.text import join_words
 
@@ -37,7 +37,20 @@ def assess_failover(cluster: ClusterState) -> Verdict:
             verdicts.append(_assess_api(row))
             if member in replicas and not member.nofailover:
                 verdicts.append(_assess_successor(row))
+    # A server that admits no member also fails each of their logins.
+    if all(alert.kind != "successor" for alert in combine(verdicts).alerts):
+        verdicts.append(_assess_logins(cluster.nodes.value or ()))
     return combine(verdicts)
+
+
+def _assess_logins(rows: Sequence[NodeHealth]) -> Verdict:
+    logins = assess_connections({row.name: row.patroni_logins for row in rows}, "successor", "Patroni", "log in again")
+    if logins.alerts:
+        return logins
+    # The failover itself succeeds without a rewind. One example is enough, because each names another address.
+    results = {row.name: row.rewind_logins for row in rows}
+    rewinds = assess_connections(results, "rewind", "pg_rewind", "log in after a failover", "notice")
+    return Verdict(rewinds.alerts[:1], logins.unknown)
 
 
 def _assess_candidates(cluster: ClusterState, replicas: Sequence[PatroniMember], leader: str) -> Verdict:

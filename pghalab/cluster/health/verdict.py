@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from pghalab.cluster.models import Answer, ClusterAlert, ClusterState, PatroniView
+from pghalab.cluster.models import Access, Answer, ClusterAlert, ClusterState, PatroniView, Severity
+from pghalab.text import join_words
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +38,24 @@ def combine(verdicts: Iterable[Verdict]) -> Verdict:
 def warn(kind: str, text: str, *nodes: str) -> Verdict:
     """Return a no that makes the cluster degraded."""
     return Verdict([ClusterAlert(kind, "warning", text, nodes)])
+
+
+def assess_connections(
+    results: Mapping[str, Access | None], kind: str, program: str, action: str, severity: Severity = "warning"
+) -> Verdict:
+    """Return whether a program can do something on all nodes. Those that fail for one reason share an alert."""
+    nodes_by_reason: dict[str, list[str]] = {}
+    unknown = []
+    for name, access in results.items():
+        if access is not None and access.state == "closed":
+            nodes_by_reason.setdefault(access.reason, []).append(name)
+        elif access is not None and access.state == "unknown":
+            unknown.append(f"whether {program} on {name} can {action}")
+    alerts = [
+        ClusterAlert(kind, severity, f"{program} on {join_words(names)} cannot {action}: {reason}", tuple(names))
+        for reason, names in nodes_by_reason.items()
+    ]
+    return Verdict(alerts, unknown)
 
 
 def get_current_view(cluster: ClusterState) -> PatroniView | None:

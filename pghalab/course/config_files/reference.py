@@ -13,6 +13,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
+from pghalab.cluster.member_config import build_start_command, has_started_with_file
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.program_logs import PROGRAMS, Program
 from pghalab.course.config_files.setup_scripts import render_etcd_yaml, render_patroni_yaml
@@ -29,7 +30,6 @@ SAVED_PATHS: Final[Mapping[Program, str]] = {
 }
 FILES: Final = (*PATHS.values(), *SAVED_PATHS.values(), PATRONI_VARS)
 """What `read_config_files` reads on each node."""
-_CLOCK_ERROR_SECONDS: Final = 0.05
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,14 +82,5 @@ async def _read_node(probe: ClusterProbe, node: Node) -> list[ConfigFile]:
 
 async def is_running_with(probe: ClusterProbe, file: ConfigFile) -> bool:
     """Return whether the program is running, and was started after the last change of its file; raises LabError."""
-    # The ages that `ps` prints have only whole seconds. /proc has the start in hundredths of a second since boot.
-    _, output = await probe.command(
-        file.node,
-        f"pid=$(pgrep -o -x {file.program}) && "
-        f"echo $(cut -d' ' -f22 /proc/$pid/stat) $(cut -d' ' -f1 /proc/uptime) "
-        f"$(date +%s.%N) $(stat -c %.3Y {file.path})",
-    )
-    if not re.fullmatch(r"(?:[0-9]+(?:\.[0-9]+)?\s){4}", output):
-        return False
-    ticks, uptime, now, changed = map(float, output.split())
-    return changed <= now - uptime + ticks / 100 + _CLOCK_ERROR_SECONDS
+    _, output = await probe.command(file.node, build_start_command(file.program, file.path))
+    return has_started_with_file(output)

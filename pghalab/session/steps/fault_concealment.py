@@ -23,6 +23,9 @@ def hide_causes(cluster: ClusterState) -> ClusterState:
                 client_access=_hide_reason(row.client_access),
                 api_access=_hide_reason(row.api_access),
                 replication_access=_hide_reason(row.replication_access),
+                patroni_logins=_hide_reason(row.patroni_logins),
+                rewind_logins=None,
+                etcd_access=_hide_reason(row.etcd_access),
                 archive_problem="",
                 replay_hold="",
             )

@@ -1,0 +1,62 @@
+"""Send the requests of Patroni and etcd with curl on a node, because only the node has their certificates."""
+
+from __future__ import annotations
+
+import json
+import re
+import shlex
+from dataclasses import dataclass, field
+from typing import Final
+
+from pghalab.cluster.login import COMMAND_TIMEOUT_SECONDS, CONNECT_TIMEOUT_SECONDS
+from pghalab.lab.types import LabError, Node
+
+# Exit statuses of curl.
+_TIMED_OUT: Final = 28
+_UNUSABLE_CERTIFICATE: Final = 58
+_CLOSED_BY_SERVER: Final = (55, 56)
+_RESULT: Final = re.compile(r"(\d+) (\d+) (\S*)")
+
+
+@dataclass(frozen=True, slots=True)
+class Identity:
+    """What a client presents to a service."""
+
+    certificate: str = ""
+    key: str = ""
+    """Paths on its node."""
+    login: str = field(default="", repr=False)
+    """`user:password`"""
+
+
+@dataclass(frozen=True, slots=True)
+class Response:
+    """The result of a request."""
+
+    address: str = ""
+    """Where a service has answered in the protocol of the URL; empty if none has."""
+    status: int = 0
+    """0 if the service wants another certificate."""
+
+
+async def post(client: Node, url: str, identity: Identity) -> Response | None:
+    """Send a request without a body. Return None if the result is unknown, as after a late answer."""
+    options = {"url": url, "cert": identity.certificate, "key": identity.key, "user": identity.login}
+    # Other processes could read a password among the arguments.
+    config = "".join(f"{name} = {json.dumps(value, ensure_ascii=False)}\n" for name, value in options.items() if value)
+    words = ["curl", "-q", "--silent", "--insecure", "--globoff", "--http1.1", "--noproxy", "*", "--config", "-"]
+    words += ["--proto", "=http,https", "--max-time", str(CONNECT_TIMEOUT_SECONDS), "--request", "POST"]
+    words += ["--output", "/dev/null", "--write-out", "%{num_connects} %{http_code} %{remote_ip}"]
+    try:
+        output = await client.run(shlex.join(words), timeout=COMMAND_TIMEOUT_SECONDS, stdin=config)
+    except LabError:
+        return None
+    result = _RESULT.fullmatch(output.stdout)
+    if result is None or output.exit_status == _UNUSABLE_CERTIFICATE:
+        return None
+    connections, status, address = result.groups()
+    if output.exit_status == _TIMED_OUT and int(connections):
+        return None
+    if int(status) or (url.startswith("https:") and output.exit_status in _CLOSED_BY_SERVER):
+        return Response(address, int(status))
+    return Response()

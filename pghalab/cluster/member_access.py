@@ -1,0 +1,236 @@
+"""Try the connections that Patroni and etcd open after a failure, with the values that they are using.
+
+A connection that is open already proves nothing, because it survives a changed password or address.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Final
+
+from pghalab.cluster import curl, login, postgres
+from pghalab.cluster.access import (
+    LOGGED_RETRY_SECONDS,
+    OPEN,
+    RETRY_SECONDS,
+    UNKNOWN,
+    VALID_SECONDS,
+    AccessCheck,
+    Attempt,
+    log_in,
+)
+from pghalab.cluster.etcd import EtcdMemberReader
+from pghalab.cluster.member_config import MemberConfigReader
+from pghalab.cluster.models import Access
+from pghalab.cluster.patroni import DcsMember, PatroniDcsReader
+from pghalab.cluster.postgres import WriteRoleTracker
+from pghalab.lab.types import Node
+from pghalab.text import join_words
+
+VALID_LOGIN_SECONDS: Final = 300.0
+"""Three members have up to 16 logins. A reload, a restart, a promotion and a changed role cause them before that."""
+_NO_FREE_SENDER: Final = "max_wal_senders"
+_CLIENT_PATH: Final = "/v3/cluster/member/list"
+_PEER_PATH: Final = "/raft/probing"
+"""Each exists on only one of etcd's two ports, and changes nothing."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Route:
+    """A login of the Patroni on `client` to the PostgreSQL on `server`."""
+
+    client: str
+    server: str
+    target: login.Target
+
+
+def _select_worst(results: Iterable[Access | None]) -> Access:
+    """Return the first failure. A connection that was not tried yet is unknown."""
+    tried = [result or UNKNOWN for result in results]
+    failure = next((result for result in tried if result.state == "closed"), None)
+    return failure or (UNKNOWN if UNKNOWN in tried else OPEN)
+
+
+class MemberAccessProbe:
+    """Checks the logins of each Patroni, and the addresses of each member of etcd."""
+
+    def __init__(
+        self,
+        nodes: Mapping[str, Node],
+        roles: WriteRoleTracker,
+        members: PatroniDcsReader,
+        configs: MemberConfigReader,
+        etcd: EtcdMemberReader,
+    ) -> None:
+        self._nodes = nodes
+        self._roles = roles
+        self._members = members
+        self._configs = configs
+        self._etcd = etcd
+        self._logins = AccessCheck(self._get_server_state, self._try_login)
+        self._failsafe = AccessCheck(self._get_failsafe_state, self._try_failsafe)
+        self._addresses = AccessCheck(self._get_etcd_state, self._try_etcd)
+
+    def get_logins(self, name: str) -> Access | None:
+        """Return whether a Patroni can log in to its server, and to each that may lead; None without a Patroni."""
+        if not self._is_working(name):
+            return None
+        if name not in self._configs.listeners:
+            return UNKNOWN
+        results = list(map(self._logins.get, self._list_logins(name)))
+        if self._get_failsafe_state(name) is not None:
+            results.append(self._failsafe.get(name))
+        return _select_worst(results)
+
+    def get_rewind(self, name: str) -> Access | None:
+        """Return whether pg_rewind on a node can log in to each successor; None if there is nothing to try."""
+        routes = self._list_rewinds(name)
+        return _select_worst(map(self._logins.get, routes)) if routes else None
+
+    def get_etcd(self, name: str) -> Access | None:
+        """Return whether a member of etcd is at its advertised addresses; None if there is nothing to try."""
+        return None if self._get_etcd_state(name) is None else self._addresses.get(name) or UNKNOWN
+
+    def is_due(self, name: str) -> bool:
+        """Return whether `poll` would try a connection."""
+        routes = (*self._list_logins(name), *self._list_rewinds(name))
+        return any(map(self._logins.is_due, routes)) or self._failsafe.is_due(name) or self._addresses.is_due(name)
+
+    async def poll(self, name: str) -> None:
+        """Try the connections of a node that are due."""
+        routes = (*self._list_logins(name), *self._list_rewinds(name))
+        by_server = [[route for route in routes if route.server == server] for server in self._nodes]
+        await asyncio.gather(*map(self._poll_in_turn, by_server), self._failsafe.poll(name), self._addresses.poll(name))
+
+    async def _poll_in_turn(self, routes: Sequence[_Route]) -> None:
+        # A node has few sessions for probes, and a server may have few free connections.
+        for route in routes:
+            await self._logins.poll(route)
+
+    def _is_working(self, name: str) -> bool:
+        return self._members.answers(name) and self._members.get_member(name) is not None
+
+    def _list_others(self, name: str) -> list[DcsMember]:
+        """Return the other members whose Patroni answers."""
+        names = [other for other in self._nodes if other != name and self._members.answers(other)]
+        return list(filter(None, map(self._members.get_member, names)))
+
+    def _is_enabled(self, name: str, setting: str) -> bool:
+        """Return a switch under `postgresql`. As in Patroni, the file overrides the dynamic configuration."""
+        return self._configs.get(name).switches.get(setting, self._members.has_server_setting(setting))
+
+    # Patroni to PostgreSQL
+
+    def _list_logins(self, name: str) -> list[_Route]:
+        if not self._is_working(name):
+            return []
+        config = self._configs.get(name)
+        routes = []
+        if config.superuser is not None:
+            routes.append(self._route_locally(name, config.superuser, "use_unix_socket"))
+        if config.replication is not None:
+            routes.append(self._route_locally(name, config.replication, "use_unix_socket_repl"))
+            for member in self._list_others(name):
+                if member.name == self._members.leader or not member.nofailover:
+                    routes.append(_route_to(name, member, config.replication))
+        return routes
+
+    def _list_rewinds(self, name: str) -> list[_Route]:
+        account = self._configs.get(name).rewind
+        if account is None or not self._is_working(name) or not self._is_enabled(name, "use_pg_rewind"):
+            return []
+        replicas = [member for member in self._list_others(name) if member.name != self._members.leader]
+        return [_route_to(name, member, account) for member in replicas if not member.nofailover]
+
+    def _route_locally(self, name: str, account: login.Target, socket_setting: str) -> _Route:
+        listener = self._configs.listeners[name]
+        # With `localhost`, the first error of psql would be about IPv6.
+        host = "" if self._is_enabled(name, socket_setting) else listener.local_host.replace("localhost", "127.0.0.1")
+        return _Route(name, name, replace(account, host=host, port=listener.port))
+
+    def _get_server_state(self, route: _Route) -> object:
+        return self._roles.get_login_state(route.server)
+
+    async def _try_login(self, route: _Route) -> Attempt:
+        target = route.target
+        role = self._roles.get_role(route.server)
+        # A delayed replica has the current password only after its promotion.
+        is_delayed = role is not None and role.replay_hold and route.server != route.client
+        # The login would appear as a replica in the leader's pg_stat_replication. The replicas have the same password.
+        if is_delayed or (target.replicates and route.server == self._members.leader):
+            target = replace(target, sends_password=False)
+        answer = await log_in(self._nodes[route.client], route.server, target, self._roles)
+        if answer.result == "admitted":
+            return OPEN, VALID_LOGIN_SECONDS
+        if answer.result == "unknown":
+            return UNKNOWN, 0.0
+        # The other members' probes may have taken the last one.
+        if _NO_FREE_SENDER in answer.message:
+            return UNKNOWN, RETRY_SECONDS
+        # Without the name of the server, the members that lack the same password share one alert.
+        reason = answer.message
+        if "password authentication" not in reason:
+            reason += f" (as {target.user} on {route.server})"
+        return Access("closed", reason), LOGGED_RETRY_SECONDS if answer.result == "rejected" else RETRY_SECONDS
+
+    # Patroni to Patroni
+
+    def _get_failsafe_state(self, name: str) -> object:
+        """Return the facts on which the leader's requests in failsafe mode depend; None for other nodes and modes."""
+        dcs = self._members.dcs
+        identity = self._configs.get(name).api_identity
+        if dcs is None or not dcs.has_failsafe_mode or name != self._members.leader or identity is None:
+            return None
+        others = self._list_others(name)
+        return identity, [(member.api_url, self._roles.get_login_state(member.name)) for member in others]
+
+    async def _try_failsafe(self, name: str) -> Attempt:
+        """Return whether all members admit the leader. They check its rights first, and then miss the body."""
+        identity = self._configs.get(name).api_identity
+        assert identity is not None
+        for member in self._list_others(name):
+            url = f"{member.api_url.removesuffix('/patroni')}/failsafe"
+            response = await curl.post(self._nodes[name], url, identity)
+            if response is None or not response.status:
+                return UNKNOWN, RETRY_SECONDS
+            if response.status in (401, 403):
+                reason = f"the REST API of {member.name} rejects it with HTTP {response.status}, so failsafe_mode fails"
+                return Access("closed", reason), VALID_SECONDS
+        return OPEN, VALID_SECONDS
+
+    # Patroni to etcd, and etcd to etcd
+
+    def _get_etcd_state(self, name: str) -> object:
+        return self._etcd.get_working_member(name) if self._list_others(name) else None
+
+    async def _try_etcd(self, name: str) -> Attempt:
+        """Return whether any other node finds a member at both addresses. One that alone fails is cut off itself."""
+        member = self._etcd.get_working_member(name)
+        assert member is not None
+        clients = [other.name for other in self._list_others(name)]
+        for kind, urls, path in (("client", member.client_urls, _CLIENT_PATH), ("peer", member.peer_urls, _PEER_PATH)):
+            is_there = await self._find_etcd(name, clients, [url + path for url in urls])
+            if is_there:
+                continue
+            # It may have stopped since its last answer.
+            if is_there is None or not await self._etcd.poll(name):
+                return UNKNOWN, 0.0
+            return Access("closed", f"it is not at its advertised {kind} URL {join_words(urls)}"), RETRY_SECONDS
+        return OPEN, VALID_SECONDS
+
+    async def _find_etcd(self, name: str, clients: Sequence[str], urls: Sequence[str]) -> bool | None:
+        """Return whether any of the URLs leads any client to this node's etcd; None if that is unknown."""
+        responses = []
+        for client in clients:
+            for url in urls:
+                response = await curl.post(self._nodes[client], url, self._configs.get(client).etcd_identity)
+                if response is not None and response.address == self._nodes[name].address and response.status != 404:
+                    return True
+                responses.append(response)
+        return None if None in responses or not responses else False
+
+
+def _route_to(client: str, member: DcsMember, account: login.Target) -> _Route:
+    return _Route(client, member.name, replace(account, host=member.host, port=member.port or postgres.PORT))
