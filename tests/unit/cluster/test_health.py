@@ -80,6 +80,8 @@ def test_working_cluster_has_five_yeses_and_no_alert(cluster):
         (with_members(REPLICAS, nofailover=True), "failover", "tag nofailover", "no replica may take over"),
         (with_members(REPLICAS, failover_obstacle="lags"), "failover", "pgha2 lags", "no replica can take over"),
         (with_nodes("pgha3", replication_access=Access("closed", "why")), "failover", "why", "failover is at risk"),
+        (with_nodes(REPLICAS, patroni_logins=Access("closed", "why")), "failover", "pgha2 and pgha3", "is at risk"),
+        (with_nodes("pgha4", etcd_access=Access("closed", "why")), "etcd", "why", "etcd on pgha4 unreachable"),
         (with_view(paused=True), "failover", "no automatic failover", "maintenance mode"),
         (ALONE, "failover", "has no replica", "0 streaming"),
         (FORCED, "etcd", "no member on pgha2, pgha3, pgha4 and pgha5", "4 removed"),
@@ -103,6 +105,8 @@ def test_each_no_degrades_the_cluster(cluster, questions, alert, top_line):
         with_nodes("pgha2", source=None),
         with_nodes(REPLICAS, has_pre_promote=True),
         with_nodes("pgha2", api_access=Access("unknown")),
+        with_nodes("pgha1", patroni_logins=Access("unknown")),
+        with_nodes("pgha4", etcd_access=Access("unknown")),
         with_nodes("pgha5", ssh="connecting"),
         with_view(STANDBY, standby_source=""),
         with_etcd(replace(HEALTHY.etcd.value, configured=())),
@@ -119,6 +123,12 @@ def test_delay_of_all_replicas_is_a_notice():
     (alert,) = cluster.troubles()
     assert (judge_health(cluster), alert.severity) == ("healthy", "notice")
     assert alert.text.endswith("recovery_min_apply_delay = 8h")
+
+
+def test_rejected_rewind_is_a_notice():
+    cluster = with_nodes("pgha1", rewind_logins=Access("closed", "why"))
+    (alert,) = cluster.troubles()
+    assert (judge_health(cluster), alert.text) == ("healthy", "pg_rewind on pgha1 cannot log in after a failover: why")
 
 
 def test_first_leader_without_replicas_has_a_calm_top_line():

@@ -59,6 +59,7 @@ def test_reasons_of_the_health_checks_are_not_shown():
     cluster = cluster_with()
     access = Access("limited", "the cause")
     changes = {"client_access": access, "api_access": access, "replay_hold": "the cause"}
+    changes |= dict.fromkeys(("patroni_logins", "rewind_logins", "etcd_access"), Access("closed", "the cause"))
     rows = tuple(replace(row, **changes) for row in cluster.nodes.value)
     cluster = replace(cluster, nodes=replace(cluster.nodes, value=rows))
     assert "the cause" in all_texts(cluster)
