@@ -65,6 +65,14 @@ def main(argv: list[str] | None = None) -> int:
 
 def parse_arguments(argv: Sequence[str]) -> argparse.Namespace:
     """Return the arguments, with the `Command` or None as `command`; raises SystemExit for help and wrong usage."""
+    arguments = _parse_both_stages(argv)
+    arguments.names_lab = arguments.lab is not None
+    if not arguments.names_lab:
+        arguments.lab = advice.DEFAULT_LAB
+    return arguments
+
+
+def _parse_both_stages(argv: Sequence[str]) -> argparse.Namespace:
     main_parser = create_main_parser()
     arguments = main_parser.parse_args(argv, argparse.Namespace(command=None))
     # `REMAINDER` includes the `--` that may end the options before the command.
@@ -90,7 +98,7 @@ def create_main_parser() -> CommandParser:
     parser.describe(example="pghalab --lab demo run --all", exit_statuses=EXIT_STATUSES)
     parser.commands = COMMAND_GROUPS
     parser.first_steps = FIRST_STEPS
-    parser.add_argument("--lab", default=advice.DEFAULT_LAB, metavar="NAME", help="lab to use (default: pgha)")
+    parser.add_argument("--lab", metavar="NAME", help="lab to use (default: pgha)")
     parser.add_argument("--course", metavar="COURSE", help="folder or name of a course (default: the built-in one)")
     parser.add_argument("--version", action="version", version=f"pghalab {__version__}", help="show the version")
     parser.add_argument("words", nargs=argparse.REMAINDER, help=argparse.SUPPRESS)

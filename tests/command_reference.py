@@ -31,8 +31,9 @@ def to_markdown():
             for group, commands in COMMAND_GROUPS.items()
         ),
         "",
-        "Every command accepts `--help` and, to use a lab other than `pgha`, `--lab NAME`. `pghalab --course COURSE "
-        "COMMAND` uses another course: a folder, or the name of an installed one.",
+        "Every command accepts `--help` and, to use a lab other than `pgha`, `--lab NAME`. A command that ignores "
+        "`--lab`, such as `play` or `night`, prints a warning. `pghalab --course COURSE COMMAND` "
+        "uses another course: a folder, or the name of an installed one.",
         "",
         f"With `--force`, these commands {FORCE}: {', '.join(forcing)}.",
         "",

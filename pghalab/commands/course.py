@@ -9,9 +9,9 @@ from functools import partial
 from pathlib import Path
 
 from pghalab import __version__
-from pghalab.advice import DEFAULT_LAB, use_lab
+from pghalab.advice import use_lab
 from pghalab.commands.lab_access import open_lab, open_lab_for_course, run_until_signal
-from pghalab.commands.parser import CommandParser
+from pghalab.commands.parser import CommandParser, choose_own_lab, report_ignored_lab
 from pghalab.commands.try_lesson import TRY_LAB, try_lesson
 from pghalab.course.authoring.new_course import write_course
 from pghalab.course.authoring.proof_printer import ProofPrinter
@@ -40,9 +40,11 @@ from pghalab.night.lab import return_to_evening
 from pghalab.night.night import list_nights
 from pghalab.night.proof import list_proven_steps, prove_night
 from pghalab.out import say, table
+from pghalab.session.lab_owner import LabOwner
 
 TEST_LAB = "pgct"
 """The lab for tests. Its name is as long as that in the lessons, so that tables stay aligned."""
+TEST_OWNER = LabOwner("test", "a test")
 
 
 def add_arguments(parser: CommandParser) -> None:
@@ -73,6 +75,8 @@ def add_arguments(parser: CommandParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """List the courses, create one, or test one."""
+    if arguments.action not in ("try", "test"):
+        report_ignored_lab(arguments, "Only `try` and `test` use a lab.")
     if arguments.action == "new":
         if not arguments.folder:
             raise LabError("The folder is missing.", todo="For example: pghalab course new ./acme", kind="bad-value")
@@ -109,7 +113,7 @@ def _try(arguments: argparse.Namespace) -> int:
         raise LabError(
             "The lesson is missing.", todo="For example: pghalab course try forgotten-transactions", kind="bad-value"
         )
-    name = TRY_LAB if arguments.lab == DEFAULT_LAB else arguments.lab
+    name = choose_own_lab(arguments, TRY_LAB)
     with use_course(find_authored_course()):
         tried = load_course()
         for problem in tried.problems:
@@ -134,7 +138,7 @@ def _test(arguments: argparse.Namespace) -> int:
         # A test of the built-in course takes hours. It must be requested.
         raise LabError("The folder is missing.", todo="For example: pghalab course test ./acme", kind="bad-value")
     # A test on the user's own lab would prove nothing, and change it.
-    lab = TEST_LAB if arguments.lab == DEFAULT_LAB else arguments.lab
+    lab = choose_own_lab(arguments, TEST_LAB)
     with use_course(folder):
         tested = parse_course()
         problems = lint(tested)
@@ -165,6 +169,7 @@ async def _test_on_lab(arguments: argparse.Namespace, tested: Course, name: str)
                     todo="Name a new lab, or leave out `--lab`.",
                     kind="bad-value",
                 )
+            await TEST_OWNER.claim(lab)
             try:
                 await lab.build()
                 await lab.up(auto=True)
@@ -188,6 +193,7 @@ async def _remove_last_lab() -> None:
     if folder.exists():
         with LabLock(TEST_LAB, doing="is being tested"):
             async with open_lab(TEST_LAB, notify=lambda _: None) as lab:
+                await TEST_OWNER.claim(lab)
                 await lab.down(volumes=True)
             shutil.rmtree(folder, ignore_errors=True)
 

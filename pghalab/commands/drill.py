@@ -6,9 +6,9 @@ import argparse
 from collections.abc import Callable
 from dataclasses import replace
 
-from pghalab.advice import DEFAULT_LAB, DRILL_LAB, find_program, use_lab
+from pghalab.advice import DRILL_LAB, find_program, use_lab
 from pghalab.commands.lab_access import open_lab_for_course, run_until_signal, stop_afterwards
-from pghalab.commands.parser import CommandParser
+from pghalab.commands.parser import CommandParser, choose_own_lab
 from pghalab.course.reading.selection import LESSONS_FOLDER, use_course
 from pghalab.course.running.junit import write_report
 from pghalab.drill.display import DrillDisplay
@@ -106,7 +106,7 @@ def _parse_limit(text: str) -> int:
 
 def run(arguments: argparse.Namespace) -> int:
     """Run a drill and print its report; raises LabError."""
-    name = DRILL_LAB if arguments.lab == DEFAULT_LAB else arguments.lab
+    name = choose_own_lab(arguments, DRILL_LAB)
     # However early this drill fails, the files of an earlier one must not pass for its own.
     if arguments.junit:
         write_report(arguments.junit, "")
@@ -147,23 +147,22 @@ async def _run(
     settings: UserSettings | None,
     on_result: Callable[[DrillResult], object],
 ) -> None:
-    async with open_lab_for_course(name, "runs a drill") as lab:
+    async with open_lab_for_course(name, "runs a drill", DRILL.owner.claim) as lab:
         await remove_leftovers(lab)
         if spec is not None:
             await check_program(spec, await lab.engine())
         display = DrillDisplay()
-        async with DRILL.claim(lab):
-            with display.lines:
-                async with stop_afterwards(lab):
-                    try:
-                        display.show_activity("Preparing the cluster")
-                        await DRILL.restore(lab, display.report)
-                        if spec is None:
-                            await run_drill(lab, plan, None, settings, display, on_result)
-                        else:
-                            await _run_with_program(lab, plan, spec, settings, display, on_result)
-                    finally:
-                        display.show_activity("Stopping the nodes")
+        with display.lines:
+            async with stop_afterwards(lab):
+                try:
+                    display.show_activity("Preparing the cluster")
+                    await DRILL.restore(lab, display.report)
+                    if spec is None:
+                        await run_drill(lab, plan, None, settings, display, on_result)
+                    else:
+                        await _run_with_program(lab, plan, spec, settings, display, on_result)
+                finally:
+                    display.show_activity("Stopping the nodes")
 
 
 async def _run_with_program(

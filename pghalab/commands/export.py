@@ -7,7 +7,7 @@ import asyncio
 from pathlib import Path
 
 from pghalab.commands.lab_access import open_lab
-from pghalab.commands.parser import CommandParser
+from pghalab.commands.parser import CommandParser, report_ignored_lab
 from pghalab.lab.deploy.export import plan_export, to_compose_file, to_shell_script, write_file
 from pghalab.lab.deploy.own_machines.earlier import EarlierExport, read_earlier_export
 from pghalab.lab.deploy.own_machines.files import make_files
@@ -42,6 +42,7 @@ def add_arguments(parser: CommandParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     """Write the lab as a Compose file, a shell script or both, or the configuration for other machines."""
     if arguments.real is not None:
+        report_ignored_lab(arguments, "`--real` uses no lab.")
         return _export_own_machines(arguments)
     for option in ("hosts", "etcd_hosts", "backup_host", "applications"):
         if getattr(arguments, option) is not None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 
 from pghalab.actions import PLACES
-from pghalab.commands.parser import CommandParser
+from pghalab.commands.parser import CommandParser, report_ignored_lab
 from pghalab.keymap import format_key, keys_of, load
 from pghalab.lab.host.paths import user_settings_file
 from pghalab.lab.ssh.shell import LEAVE_NAME
@@ -21,6 +21,7 @@ def add_arguments(parser: CommandParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """List the actions, those with a key of the user's marked, and the invalid entries of the keymap."""
+    report_ignored_lab(arguments)
     keymap, problems = load()
     for name, place in PLACES.items():
         say(place.title)

@@ -23,6 +23,7 @@ from pghalab.lab.settings import LabSettings, checked, load_settings
 from pghalab.lab.types import CauseText, LabError, ProgressText, Report
 from pghalab.out import OutputPrinter, confirm, is_terminal, say, say_error
 
+Claim = Callable[[LocalLab], Awaitable[None]]
 _SETTINGS = ("nodes", "prefix", "network", "subnet", "image", "password", "auth_method", "open_network")
 """The settings of a lab that options of `build` and `up` change."""
 
@@ -60,11 +61,12 @@ async def open_lab(
     link: bool = False,
     creates: bool = False,
     notify: Callable[[str], object] = say_error,
+    claim: Claim | None = None,
 ) -> AsyncGenerator[LocalLab, None]:
     """Open a lab until the context exits, and pass its notices to `notify`, also those that follow; raises LabError.
 
     With `link`, its running nodes are connected. With `creates`, the lab may be new, and then needs the settings of the
-    chosen course. `read_only` and `force` are as in `LocalLab`.
+    chosen course. `read_only` and `force` are as in `LocalLab`. `claim` can refuse the lab before anything changes it.
     """
     settings = load_settings(name, read_only=read_only)
     try:
@@ -76,6 +78,8 @@ async def open_lab(
         notify(str(error))
     lab = LocalLab(settings, read_only=read_only, force=force)
     try:
+        if claim is not None:
+            await claim(lab)
         await lab.open(link=link)
         if link:
             await lab.wait_for_connections()
@@ -92,15 +96,15 @@ async def open_lab(
 
 
 @asynccontextmanager
-async def open_lab_for_course(name: str, doing: str = "") -> AsyncGenerator[LocalLab, None]:
+async def open_lab_for_course(name: str, doing: str = "", claim: Claim | None = None) -> AsyncGenerator[LocalLab, None]:
     """Lock and open a lab until the context exits, and connect to its running nodes; raises LabError.
 
-    `doing` is the activity that others see, by default the activity of `pghalab run`.
+    `doing` is the activity that others see, by default the activity of `pghalab run`. `claim` is as in `open_lab`.
     """
     doing = doing or COURSE
     with LabLock(name, doing=doing):
         # Even with --force, other commands cannot remove or restart the nodes meanwhile.
-        async with open_lab(name, link=True, creates=True) as lab, lab.changing(doing):
+        async with open_lab(name, link=True, creates=True, claim=claim) as lab, lab.changing(doing):
             yield lab
 
 

@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 
 from pghalab.commands.expected_outputs import compare_outputs, record_outputs
-from pghalab.commands.parser import CommandParser
+from pghalab.commands.parser import CommandParser, report_ignored_lab
 from pghalab.course.reading.course_folder import parse_course
 from pghalab.course.reading.file_watch import INTERVAL, FileWatch
 from pghalab.course.reading.lint import lint
@@ -37,6 +37,8 @@ def run(arguments: argparse.Namespace) -> int:
     if arguments.record and folder is None:
         raise LabError("This folder has no course.", todo="Name its folder: pghalab lint FOLDER --record")
     folder = folder or LESSONS_FOLDER
+    if arguments.watch or not (arguments.record or arguments.against_lab):
+        report_ignored_lab(arguments, "Only `--record` and `--against-lab` use a lab.")
     if arguments.watch:
         return _watch(folder)
     course = parse_course(folder)

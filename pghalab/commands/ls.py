@@ -6,7 +6,7 @@ import argparse
 import asyncio
 from contextlib import closing
 
-from pghalab.commands.parser import CommandParser
+from pghalab.commands.parser import CommandParser, report_ignored_lab
 from pghalab.lab.deploy.planning import survey_engine
 from pghalab.lab.docker.client import Engine
 from pghalab.out import say, say_table
@@ -18,6 +18,8 @@ def add_arguments(parser: CommandParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """List containers, networks and volumes."""
+    if arguments.all:
+        report_ignored_lab(arguments, "`--all` lists every lab.")
 
     async def list_resources() -> list[tuple[str, ...]]:
         with closing(await asyncio.to_thread(Engine.connect)) as engine:

@@ -12,7 +12,7 @@ from pghalab.advice import NIGHT_LAB, use_lab
 from pghalab.commands.console import console, forget_exported_size, require_terminal
 from pghalab.commands.lab_access import print_output, run_until_signal
 from pghalab.commands.night_access import find_night, open_night_lab, run_night_screen, use_nights
-from pghalab.commands.parser import CommandParser
+from pghalab.commands.parser import CommandParser, report_ignored_lab
 from pghalab.course.authoring.proof_printer import ProofPrinter
 from pghalab.course.models import Course
 from pghalab.course.running.runner import Runner
@@ -53,6 +53,7 @@ def add_arguments(parser: CommandParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """List the nights, or play one."""
+    report_ignored_lab(arguments, f"The nights always use the lab {NIGHT_LAB}.")
     with use_nights() as course:
         if arguments.name is None:
             return _list(list_nights(course), as_json=arguments.json)

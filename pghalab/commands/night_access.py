@@ -17,7 +17,7 @@ from pghalab.lab.host.paths import state_dir
 from pghalab.lab.lab_lock import NIGHT
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import LabError
-from pghalab.night.lab import claim_lab
+from pghalab.night.lab import NIGHT_OWNER
 from pghalab.night.night import Night, draw_night, list_nights
 
 if TYPE_CHECKING:
@@ -45,10 +45,11 @@ def find_night(course: Course, name: str) -> Night:
 @asynccontextmanager
 async def open_night_lab(course: Course, *, keep_running: bool = False) -> AsyncGenerator[tuple[LocalLab, Runner]]:
     """Open the lab of the nights, and stop it at the exit, because its nodes need memory; raises LabError."""
-    async with open_lab_for_course(NIGHT_LAB, NIGHT) as lab:
-        await claim_lab(lab)
-        async with stop_afterwards(lab, only_on_error=keep_running):
-            yield lab, Runner.open(lab, state_dir(NIGHT_LAB), course=course)
+    async with (
+        open_lab_for_course(NIGHT_LAB, NIGHT, NIGHT_OWNER.claim) as lab,
+        stop_afterwards(lab, only_on_error=keep_running),
+    ):
+        yield lab, Runner.open(lab, state_dir(NIGHT_LAB), course=course)
 
 
 def run_night_screen(course: Course, night: Night) -> NightApp:

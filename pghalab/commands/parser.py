@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from pghalab import out
+from pghalab.advice import DEFAULT_LAB
 from pghalab.command_table import Command
 
 
@@ -137,3 +138,17 @@ def _width() -> int:
     except OSError:
         columns = 80
     return max(columns, 40) - 2
+
+
+def report_ignored_lab(arguments: argparse.Namespace, reason: str = "This command uses no lab.") -> None:
+    """Warn that `--lab` has no effect, if the command line has it."""
+    if arguments.names_lab:
+        out.say_error(f"`--lab {arguments.lab}` is ignored. {reason}")
+
+
+def choose_own_lab(arguments: argparse.Namespace, own_lab: str) -> str:
+    """Return the lab for a command that replaces its data: the named one, but never the user's default lab."""
+    if arguments.lab != DEFAULT_LAB:
+        return str(arguments.lab)
+    report_ignored_lab(arguments, f"This command would replace its data, so it uses the lab {own_lab}.")
+    return own_lab

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from pghalab.advice import PLAY_LAB
 from pghalab.commands.console import forget_exported_size, require_terminal
-from pghalab.commands.parser import CommandParser
+from pghalab.commands.parser import CommandParser, report_ignored_lab
 from pghalab.commands.play_access import open_play_lab, run_play_screen, use_play_lab
 from pghalab.lab.host.internal_error import INTERNAL_ERROR_STATUS
 from pghalab.lab.types import LabError
@@ -34,6 +34,7 @@ def add_arguments(parser: CommandParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Open "What if?", and return when its nodes have stopped; raises LabError."""
+    report_ignored_lab(arguments, f"“What if?” always uses the lab {PLAY_LAB}.")
     require_terminal()
     forget_exported_size()
     if arguments.presentation_socket is None:

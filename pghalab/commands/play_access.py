@@ -34,8 +34,7 @@ async def open_play_lab() -> AsyncGenerator[LocalLab]:
     with LabLock(PLAY_LAB, doing=WHAT_IF):
         # A printed notice would be drawn over the screen.
         async with (
-            open_lab(PLAY_LAB, creates=True, notify=log.warning) as lab,
-            PLAY.claim(lab),
+            open_lab(PLAY_LAB, creates=True, notify=log.warning, claim=PLAY.owner.claim) as lab,
             stop_afterwards(lab),
         ):
             # Opened with `link`, the lab would first finish an interrupted restore, which the next one replaces.

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from pghalab import advice, out
 from pghalab.commands.console import open_recording
-from pghalab.commands.parser import CommandParser
+from pghalab.commands.parser import CommandParser, report_ignored_lab
 
 
 def add_arguments(parser: CommandParser) -> None:
@@ -20,6 +20,7 @@ def add_arguments(parser: CommandParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Open the recording; raises LabError."""
+    report_ignored_lab(arguments)
     files = [arguments.file] if arguments.file else []
     status = open_recording(*map(Path, files))
     if status == 0:

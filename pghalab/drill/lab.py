@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
+from pghalab.session.lab_owner import LabOwner
 from pghalab.session.scratch_lab import ScratchLab
 
 DRILL = ScratchLab(
-    purpose="drill",
-    subnet="192.168.91",
-    owner="a drill",
+    LabOwner("drill", "a drill", subnet="192.168.91", earlier_marker="drill"),
     subject="the drill",
-    refusal_advice="Choose another lab with --lab, or remove this one: pghalab down -f",
     retry_advice="Your program was not tested. Start the drill again.",
 )

@@ -16,7 +16,7 @@ from pghalab.lab.deploy import create, lifecycle, planning, recorded_settings
 from pghalab.lab.deploy.node_access import NodeAccess
 from pghalab.lab.deploy.planning import plan_deployment
 from pghalab.lab.docker.client import Engine, finish_uncancelled
-from pghalab.lab.docker.resources import SNAPSHOT_LABEL, FoundContainer
+from pghalab.lab.docker.resources import PURPOSE_LABEL, SNAPSHOT_LABEL, FoundContainer, FoundVolume
 from pghalab.lab.host import disk_space, paths
 from pghalab.lab.image.build import build_image, image_versions
 from pghalab.lab.lab_lock import LabLock
@@ -24,7 +24,7 @@ from pghalab.lab.node_pool import NodePool
 from pghalab.lab.settings import LabSettings, save_settings
 from pghalab.lab.snapshots.clone import clone_snapshot
 from pghalab.lab.snapshots.manager import OnStart, SnapshotManager
-from pghalab.lab.snapshots.store import NOWHERE, CoursePosition, SnapshotInfo, find_pausable_containers
+from pghalab.lab.snapshots.store import NOWHERE, RESTORE_LABEL, CoursePosition, SnapshotInfo, find_pausable_containers
 from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.ssh.node import SshNode
 from pghalab.lab.types import Container, LabError, Report, report_nothing
@@ -209,14 +209,18 @@ class LocalLab:
 
     async def data_created(self) -> str:
         """Return when the engine created the lab's oldest volume; empty if there is none. Raises LabError."""
+        return min((volume.created for volume in await self._fetch_volumes()), default="")
+
+    async def data_purposes(self) -> set[str]:
+        """Return for whom the lab's data was created, with "" for a volume without that label; raises LabError."""
+        all_labels = [dict(volume.labels) for volume in await self._fetch_volumes()]
+        return {labels.get(PURPOSE_LABEL, "") for labels in all_labels if RESTORE_LABEL not in labels}
+
+    async def _fetch_volumes(self) -> list[FoundVolume]:
+        """Return the lab's volumes, without those of its snapshots."""
         engine = await self.engine()
         volumes = await engine.volumes()
-        dates = [
-            volume.created
-            for volume in volumes
-            if volume.lab == self.name and SNAPSHOT_LABEL not in dict(volume.labels)
-        ]
-        return min(dates, default="")
+        return [volume for volume in volumes if volume.lab == self.name and SNAPSHOT_LABEL not in dict(volume.labels)]
 
     async def image_versions(self) -> Mapping[str, str] | None:
         """Return the program versions in the image, or None if it does not exist; raises LabError."""

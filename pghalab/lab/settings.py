@@ -73,6 +73,8 @@ class LabSettings:
     limits: NodeLimits = NodeLimits()
     packages: tuple[str, ...] = ()
     """Debian packages that the image has besides the packages of every lab."""
+    purpose: str = field(default="user", compare=False)
+    """The label of new volumes, which decides who may wipe them; not stored. See `session/lab_owner.py`."""
     origin: Origin = field(default="defaults", compare=False)
     """The source of these settings."""
     notices: tuple[str, ...] = field(default=(), compare=False)
@@ -202,7 +204,7 @@ def load_settings(lab: str = DEFAULT_LAB, *, read_only: bool = False) -> LabSett
 def save_settings(settings: LabSettings) -> None:
     """Store the settings in a file that only the user can read; raises LabError."""
     checked(settings)
-    stored = {key: value for key, value in asdict(settings).items() if key not in ("origin", "notices")}
+    stored = {key: value for key, value in asdict(settings).items() if key not in ("purpose", "origin", "notices")}
     # Few labs have these, so other files look as in earlier releases and follow new defaults.
     if not settings.containers:
         del stored["containers"]

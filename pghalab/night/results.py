@@ -62,11 +62,6 @@ SavedResult = Result | str
 """Earlier releases saved only a sentence, and did not ask whether the cluster was whole."""
 
 
-def has_results_file() -> bool:
-    """Whether a night has been prepared in the lab; otherwise, its data is the user's."""
-    return _file().exists()
-
-
 def read_results() -> dict[str, SavedResult]:
     """Return the best results: of a built-in night by its name, of others by `course/name`."""
     try:

@@ -19,8 +19,6 @@ from pghalab.course.running.reporting import SilentReporter, run_step
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.waiting import STOPS_CLUSTER, STOPS_LEADER, select_obstacle
 from pghalab.lab.deploy import lifecycle
-from pghalab.lab.host.files import write_atomic
-from pghalab.lab.host.paths import state_dir
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.snapshots import scripts
 from pghalab.lab.snapshots.restore import wait_on_nodes
@@ -32,8 +30,6 @@ from pghalab.session.snapshots import read_position, restore_without_console
 
 REPLICA_SECONDS = 60.0
 """Longest wait for the replicas of a restored lab."""
-_STAMP = "prepared"
-"""The file in the state folder with the date of the data."""
 _MAX_STEM_CHARACTERS = 32
 """With the hash, this is the longest name of a snapshot."""
 
@@ -78,40 +74,25 @@ class LessonStart:
         return snapshot == self.stem or (has_hash and snapshot != self.snapshot)
 
 
-async def has_prepared_data(lab: LocalLab) -> bool:
-    """Return whether `return_to_start` has created the lab's data. The user's data has another date."""
-    stamp = state_dir(lab.name) / _STAMP
-    return stamp.is_file() and stamp.read_bytes() == (await lab.data_created()).encode()
-
-
-async def mark_data_as_prepared(lab: LocalLab) -> None:
-    """Save the date of the lab's data, which allows `return_to_start` to delete it; raises LabError."""
-    write_atomic(state_dir(lab.name) / _STAMP, await lab.data_created())
-
-
 async def return_to_start(
     lab: LocalLab, runner: Runner, start: LessonStart, report: Report = report_nothing, *, wipe: bool = False
 ) -> None:
     """Restore the snapshot of a start, or prepare the lab and save one; raises LabError.
 
-    The preparation begins with new nodes if `wipe` is set, or if this function created the lab's data. Other data
-    stays, and the preparation continues on it.
+    The preparation begins with new nodes if `wipe` is set, for which a `LabOwner` must have claimed the lab.
+    Otherwise the data stays, and the preparation continues on it.
     """
     snapshots = {snapshot.name: snapshot for snapshot in await lab.snapshots()}
     created = await lab.data_created()
-    is_ours = await has_prepared_data(lab)
     if start.snapshot in snapshots:
         # The fault of `then` is for the user to find. It has left the cluster a leader.
         async with _report_causes(runner, report, STOPS_LEADER if start.then else STOPS_CLUSTER) as watched:
             await _restore(lab, runner, snapshots[start.snapshot], watched)
-        if is_ours:
-            # With Docker, a restore changes the date.
-            await mark_data_as_prepared(lab)
         # The step of `then` may have broken the cluster on purpose.
         if start.then is None:
             await _prepare(runner, start.lesson, report)
         return
-    is_disposable = wipe or not created or is_ours
+    is_disposable = wipe or not created
     for name in filter(start.is_outdated, snapshots):
         if not is_disposable:
             raise LabError(
@@ -125,7 +106,6 @@ async def return_to_start(
     if start.then is None:
         if is_disposable:
             await _create_nodes(lab, runner, report, has_data=bool(created))
-            await mark_data_as_prepared(lab)
         await _prepare(runner, start.lesson, report)
     else:
         # The cluster takes longer than the step, so all starts with such a step build it only once.

@@ -1,12 +1,9 @@
 """The second start of `pghalab play`, compared with a restore of the same snapshot."""
 
-import asyncio
 import os
 import signal
 import statistics
 
-from pghalab.commands.lab_access import open_lab
-from pghalab.session.lesson_start import mark_data_as_prepared
 from pghalab.session.scratch_lab import PLAY
 from tests.bench.lab import bench_lab
 from tests.play_lab import SHOP_IS_RUNNING, build_command
@@ -44,11 +41,4 @@ def _restore(lab):
     """Return the seconds of `pghalab restore`. Like a start, it begins and ends with stopped nodes."""
     seconds = lab.pghalab("restore", PLAY.start.snapshot)
     lab.pghalab("stop")
-    asyncio.run(_return_to_play(lab.name))
     return seconds
-
-
-async def _return_to_play(name):
-    """A restore changes the date of the data, so play would take it for the user's."""
-    async with open_lab(name) as lab:
-        await mark_data_as_prepared(lab)

@@ -164,6 +164,10 @@ class FakeLab:
         """Return when the volumes were created."""
         return self.created
 
+    async def data_purposes(self) -> set[str]:
+        """Return for whom the volumes were created."""
+        return {self.settings.purpose} if self.created else set()
+
     async def image_versions(self) -> Mapping[str, str] | None:
         """Return the versions in the image."""
         return self.versions

@@ -13,9 +13,8 @@ import pytest
 import yaml
 
 from pghalab.failures import DEFAULT_DRILL_FAILURES
-from pghalab.lab.host.files import write_atomic
-from pghalab.lab.host.paths import state_dir
 from pghalab.lab.settings import save_settings
+from pghalab.lab.snapshots.store import restore_volume
 from tests.live.course_lab import PGHALAB, wait
 from tests.live.drill_cases import CLIENTS
 from tests.paths import ROOT
@@ -48,8 +47,6 @@ class Drills:
 async def drills(make_settings, engine):
     settings = await make_settings(5)
     save_settings(settings)
-    # Without the mark, the first drill would choose a subnet, which another test may have.
-    write_atomic(state_dir(settings.name) / "drill", "")
     return Drills(settings.name, engine)
 
 
@@ -142,6 +139,14 @@ def test_interrupted_drill_leaves_nothing_running(drills, tmp_path):
         else:
             assert drill.returncode == 128 + number and not runs(pid) and drills.list_running() == []
             assert len(list(ElementTree.parse(junit).iter("error"))) == len(DEFAULT_DRILL_FAILURES)
+
+    def is_restoring():
+        return drills.engine.api.volumes(filters={"name": restore_volume(drills.name)})["Volumes"]
+
+    with subprocess.Popen(drills.command(*program)) as drill:
+        wait(is_restoring, "the restore", 600, every=0.5)
+        drill.send_signal(signal.SIGINT)
+    assert drills.run("--only", "switchover").returncode == 0
 
     # The user removes the lab, and later has another one of that name.
     for words in (("down", "-f"), ("up",)):

@@ -14,7 +14,6 @@ from pghalab.course.reading.loader import load_course
 from pghalab.lab.types import CommandResult, Output, ProgressText
 from pghalab.night import session
 from pghalab.night.night import list_nights
-from pghalab.night.results import save_results
 from pghalab.screens.night.app import NightApp
 from tests import waiting
 from tests.fake_lab.lab import FakeLab
@@ -71,7 +70,6 @@ class Player:
         sources = FakeSources()
         monkeypatch.setattr(probe, "ProbeSources", lambda: sources)
         Wired(self.lab, sources, monkeypatch)
-        save_results({})
         self.node = self.lab.nodes["pgha4"]
         self.node.script = self._run
         self.node.opens = EchoTerminal

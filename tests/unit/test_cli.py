@@ -259,3 +259,15 @@ def test_full_disk_is_no_internal_error(monkeypatch, capsys):
     printed = capsys.readouterr().err
     assert printed.startswith("The disk is full: cannot write /state/labs/pgha/progress.json.\nFree some")
     assert "Traceback" not in printed and len(printed.splitlines()) == 2
+
+
+@pytest.mark.parametrize(
+    "line", ["play", "night", "keys", "replay", "course", "export --real -", "ls --all", "drill", "course try none"]
+)
+def test_ignored_lab_is_reported(line, own_state, no_engine, capsys):
+    status = cli.main(line.split())
+    plain = capsys.readouterr()
+    assert cli.main(["--lab", "pgha", *line.split()]) == status
+    named = capsys.readouterr()
+    assert "is ignored" not in plain.err + named.out
+    assert named.err.startswith("`--lab pgha` is ignored. ")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shlex
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -31,6 +32,8 @@ def plan_export(settings: LabSettings, *, read_only: bool = False) -> Deployment
 
     With `read_only` nothing is stored, and an export without an SSH key asks for one. Raises LabError.
     """
+    # Compose offers to recreate a volume whose labels differ from those in an earlier export.
+    settings = replace(settings, purpose="")
     if read_only:
         return plan_deployment(settings, public_key(lab_folder(settings.name)) or "")
     save_settings(settings)

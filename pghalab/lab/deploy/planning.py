@@ -19,7 +19,7 @@ from pghalab.lab.deploy.subnets import (
     read_host_routes,
 )
 from pghalab.lab.docker.client import Engine
-from pghalab.lab.docker.resources import LAB_LABEL, NODE_LABEL, FoundContainer, FoundNetwork, FoundVolume
+from pghalab.lab.docker.resources import LAB_LABEL, NODE_LABEL, PURPOSE_LABEL, FoundContainer, FoundNetwork, FoundVolume
 from pghalab.lab.host import disk_space
 from pghalab.lab.image.base_image import find_image, require_own
 from pghalab.lab.settings import DEFAULT_IMAGE, FIRST_HOST, LabSettings, NodeLimits
@@ -115,6 +115,9 @@ def plan_deployment(settings: LabSettings, authorized_key: str) -> Deployment:
         for number, ((name, address), container) in enumerate(names_and_addresses, start=1)
     )
     names = [keys, *(volume for node in nodes for volume, _ in node.mounts if volume != keys)]
+    volume_labels = [*label, *recorded_settings.to_labels(settings)]
+    if settings.purpose:
+        volume_labels.append((PURPOSE_LABEL, settings.purpose))
     return Deployment(
         lab=settings.name,
         network=NetworkSpec(
@@ -125,7 +128,7 @@ def plan_deployment(settings: LabSettings, authorized_key: str) -> Deployment:
             labels=label,
             outside=settings.limits.outside,
         ),
-        volumes=tuple(VolumeSpec(name, (*label, *recorded_settings.to_labels(settings))) for name in names),
+        volumes=tuple(VolumeSpec(name, tuple(volume_labels)) for name in names),
         nodes=nodes,
     )
 

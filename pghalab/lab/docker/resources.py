@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
 LAB_LABEL = "pghalab.lab"
 NODE_LABEL = "pghalab.node"
+PURPOSE_LABEL = "pghalab.purpose"
 SNAPSHOT_LABEL = "pghalab.snapshot"
 """The snapshot to which a volume or copy container belongs."""
 RELEASE_LABEL = "pghalab.release"

@@ -1,6 +1,7 @@
 """`pghalab course test` checks a course, and proves it on a lab of its own."""
 
 from contextlib import asynccontextmanager
+from dataclasses import replace
 from xml.etree import ElementTree
 
 import pytest
@@ -42,6 +43,7 @@ needs: [one]
 def course(tmp_path, own_state, monkeypatch):
     """A course whose commands run on a lab in memory."""
     lab = FakeLab(name="pgct")
+    lab.settings = replace(lab.settings, purpose="test")
 
     def start(node, command):
         node.processes["etcd"] = "postgres"

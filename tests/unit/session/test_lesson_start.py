@@ -130,7 +130,7 @@ async def test_changed_content_is_built_on_new_nodes(folder, lab):
     assert await go(lab, load_start(folder)) == (["up", "snapshot"], ["make one"])
     assert await go(lab, load_start(folder)) == (["restore", "wait"], [])
     edit(folder / "01-one.md", "make one", "make more")
-    acted, ran = await go(lab, load_start(folder))
+    acted, ran = await go(lab, load_start(folder), wipe=True)
     assert (acted[1:], ran) == (["down", "rmvolumes", "up", "snapshot"], ["make more"])
     assert [snapshot.name for snapshot in lab.kept] == [load_start(folder).snapshot]
 
