@@ -66,7 +66,8 @@ class LabOwner:
         if self.earlier_marker and not marker.is_file():
             return False
         stamp = folder / _EARLIER_STAMP
-        if stamp.is_file() and stamp.read_bytes() == (await lab.data_created()).encode():
+        created = await lab.data_created()
+        if created and stamp.is_file() and stamp.read_bytes() == created.encode():
             return True
         may_lack_date = marker.stat().st_size > 0 if self.earlier_marker else lab.name == self.earlier_lab
         # Snapshots are removed with their lab.

@@ -31,6 +31,7 @@ def docker(own_state, monkeypatch):
     made = FakeDocker(DEFAULT_IMAGE)
     monkeypatch.setattr(Engine, "connect", classmethod(lambda cls: made.engine()))
     monkeypatch.setattr(planning, "read_host_routes", tuple)
+    monkeypatch.setattr(LocalLab, "data_created", AsyncMock(return_value="Monday"))
     return made
 
 
@@ -103,7 +104,6 @@ def test_command_leaves_the_users_data_in_its_lab(docker, line, name, tmp_path, 
     ],
 )
 async def test_lab_of_an_earlier_release_needs_evidence(docker, monkeypatch, purpose, name, files, snapshot, is_own):
-    monkeypatch.setattr(LocalLab, "data_created", AsyncMock(return_value="Monday"))
     monkeypatch.setattr(LocalLab, "snapshots", AsyncMock(return_value=[SimpleNamespace(name=snapshot)]))
     create_data(docker, replace(default_settings(name), purpose=""))
     for file, text in files.items():
