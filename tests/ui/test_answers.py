@@ -83,7 +83,7 @@ async def test_whole_pasted_log_is_searched(folder):
 
 async def test_question_can_be_typed_before_the_index_is_ready(folder, monkeypatch):
     may_index = threading.Event()
-    monkeypatch.setattr(lesson_search, "CourseSearch", lambda course: may_index.wait() and CourseSearch(course))
+    monkeypatch.setattr(lesson_search, "CourseSearch", lambda course, fill: may_index.wait() and CourseSearch(course))
     console = Console(folder, lessons=LESSONS_FOLDER)
     async with console.app.run_test(size=(100, 30)) as pilot:
         try:
