@@ -164,7 +164,8 @@ class MemberAccessProbe:
         answer = await log_in(self._nodes[route.client], route.server, target, self._roles)
         if answer.result == "admitted":
             return OPEN, VALID_LOGIN_SECONDS
-        if answer.result == "unknown":
+        # On a busy machine, one of so many logins can be late.
+        if answer.result == "unknown" or "timeout expired" in answer.message:
             return UNKNOWN, 0.0
         # The other members' probes may have taken the last one.
         if _NO_FREE_SENDER in answer.message:

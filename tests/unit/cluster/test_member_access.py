@@ -109,6 +109,12 @@ async def test_rewind_is_tried_only_if_it_is_enabled(cluster):
     assert cluster.probe.get_rewind("pgha1") is None
 
 
+@pytest.mark.parametrize(("message", "state"), [("timeout expired", "unknown"), ("Connection refused", "closed")])
+async def test_late_login_is_not_a_failed_one(cluster, monkeypatch, message, state):
+    monkeypatch.setattr(login, "attempt", AsyncMock(return_value=login.Login("unreachable", message)))
+    assert await cluster.poll() == f"{state} {state} {state}"
+
+
 async def test_password_is_in_no_command_and_no_text(cluster):
     await cluster.poll()
     commands = " ".join(map(login.build_command, cluster.attempts))
