@@ -460,11 +460,15 @@ class EtcdMemberReader:
                     return await fetch_waiting_member(node)
             raise
 
+    def expire_list(self) -> None:
+        """Have the member list read again at the next poll."""
+        self._listed_at.clear()
+
     def _expire_list_if_changed(self, row: EtcdEndpoint) -> None:
         """Have the member list read again if a member came, went or was promoted, or has a leader again."""
         old = self._rows[row.node]
         if (old.member_id, old.is_learner, old.follows) != (row.member_id, row.is_learner, row.follows):
-            self._listed_at.clear()
+            self.expire_list()
 
     def _has_best_list(self, row: EtcdEndpoint) -> bool:
         """Whether no other member of the cluster is likely to have a newer member list than this one.

@@ -215,7 +215,8 @@ class MemberAccessProbe:
             is_there = await self._find_etcd(name, clients, [url + path for url in urls])
             if is_there:
                 continue
-            # It may have stopped since its last answer.
+            # Since its last answer, it may have stopped, or got another URL, which voids this result.
+            self._etcd.expire_list()
             if is_there is None or not await self._etcd.poll(name):
                 return UNKNOWN, 0.0
             return Access("closed", f"it is not at its advertised {kind} URL {join_words(urls)}"), RETRY_SECONDS

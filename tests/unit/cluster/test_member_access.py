@@ -150,3 +150,15 @@ async def test_advertised_url_must_lead_to_the_member(cluster, scheme, exit_stat
         node.answers["curl"] = CommandOutput(exit_status, printed, "", 0.0)
     await cluster.poll()
     assert cluster.probe.get_etcd("pgha1").state == state
+
+
+async def test_outdated_member_list_raises_no_alarm(cluster):
+    def list_member(url):
+        cluster.etcd.get_working_member.return_value = EtcdMember("a", "pgha1", (url,), (url,))
+
+    list_member("http://pgha1:2380")
+    cluster.etcd.expire_list.side_effect = lambda: list_member("https://pgha1:2380")
+    for node in cluster.lab.nodes.values():
+        node.answers["curl"] = CommandOutput(56, "1 000 192.168.50.10", "", 0.0)
+    await cluster.poll()
+    assert cluster.probe.get_etcd("pgha1").state == "unknown"
