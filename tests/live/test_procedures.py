@@ -26,7 +26,7 @@ from tests.live.answers.cluster import (
     SERVERS,
     wait_until,
 )
-from tests.live.answers.features import SLOT, Feature, Features
+from tests.live.answers.features import CARTS, SLOT, Feature, Features
 from tests.live.answers.instructions import read_instructions
 from tests.live.answers.reader import EDITOR, SAVED, Reader, Stopped, print_page
 from tests.live.readme import read_blocks
@@ -164,7 +164,9 @@ def test_switchover(cluster, reader, features):
         assert ["carts"] in reader.follow("switchover")
         assert cluster.query(reader.replica, IS_IN_RECOVERY) == "f"
         assert cluster.ask_shop("select count(*) from carts") == "0"
+        assert cluster.ask_shop("select last_value from carts_id_seq") == "1"
         reader.finish("switchover")
+        assert cluster.ask_shop("select last_value from carts_id_seq") == str(CARTS)
 
 
 def test_failover_slot_is_checked_copied_and_dropped(cluster, reader):
@@ -323,6 +325,11 @@ def test_allow_login(cluster, reader):
 
 
 def test_reinit(cluster, reader):
+    # On fuse-overlayfs, a deleted directory of the saved disks comes back with its files. A new one does not.
+    cluster.create_tablespace(reader.leader, "third_disk")
+    cluster.ask_shop("alter table customers set tablespace third_disk")
+    cluster.ask_shop("drop tablespace second_disk")
+
     # The old leader has rows of its own, and cannot follow without pg_rewind.
     cluster.configure(reader.leader, "-s postgresql.use_pg_rewind=false")
     old_leader = reader.leader
