@@ -45,6 +45,8 @@ value=$(head -c 1500 /dev/urandom | base64 -w 0)
 (echo; for number in $(seq 128); do echo "put /filler/$number $value"; done; echo; echo) > /tmp/transaction
 while etcdctl txn < /tmp/transaction > /dev/null; do :; done"""
 ETCD_QUOTA_BYTES = 64_000_000
+KILL_ETCD = "pkill -9 -x etcd; systemctl stop etcd"
+"""A member that stops normally can answer the leader's renewal with an error, after which Patroni demotes it."""
 RECORD_LOCKS = """\
 create table locks (mode text);
 create function record_locks() returns event_trigger language plpgsql as $$ begin
@@ -505,7 +507,7 @@ def test_etcd_member(cluster, reader, features):
 
     # etcd's sample file quotes the state. The machines are the same, so the list is too.
     cluster.run_as_root(reader.replica, f"sed -i \"s/state: new/state: 'new'/\" {ETCD_YAML}")
-    cluster.run_as_root(reader.replica, "systemctl stop etcd; rm -r /pgha/data/etcd/member; systemctl start etcd")
+    cluster.run_as_root(reader.replica, f"{KILL_ETCD}; rm -r /pgha/data/etcd/member; systemctl start etcd")
     reader.answers[EDITOR] = "/^initial-cluster-state\rCinitial-cluster-state: existing\x1b:wq\r"
     with losing_nothing(cluster, features):
         reader.follow("etcd-member")
@@ -517,7 +519,7 @@ def test_etcd_full(cluster, reader, features):
     assert_stops(reader, "etcd-full", at="alarm list")
     for name in SERVERS:
         cluster.run_as_root(
-            name, f"echo 'quota-backend-bytes: {ETCD_QUOTA_BYTES}' >> {ETCD_YAML}; systemctl restart etcd"
+            name, f"echo 'quota-backend-bytes: {ETCD_QUOTA_BYTES}' >> {ETCD_YAML}; {KILL_ETCD}; systemctl start etcd"
         )
         cluster.wait(name, "etcdctl endpoint health")
     assert "database space exceeded" in cluster.run(reader.leader, FILL_ETCD)
@@ -529,7 +531,7 @@ def test_etcd_full(cluster, reader, features):
 
 def test_patch(cluster, reader, features):
     # The reboot would cost etcd its majority.
-    cluster.run_as_root(reader.other_replica, "systemctl stop etcd")
+    cluster.run_as_root(reader.other_replica, KILL_ETCD)
     assert_stops(reader, "patch", at="endpoint health")
     cluster.run_as_root(reader.other_replica, "systemctl start etcd")
     cluster.wait(reader.leader, "etcdctl endpoint health")
