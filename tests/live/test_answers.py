@@ -10,7 +10,7 @@ from tests.live.answers.instructions import read_instructions
 from tests.live.answers.reader import Reader, Stopped, print_page
 from tests.live.subjects import COURSE
 
-MAY_BE_SILENT = ("etcd-unreachable", "rewind", "slow-copy", "start-failed", "watchdog")
+MAY_BE_SILENT = ("etcd-unreachable", "first-start", "rewind", "slow-copy", "start-failed", "watchdog")
 """These pages search a log for a sign that this cluster does not have."""
 STATE = "select pg_postmaster_start_time(), pg_conf_load_time(), pg_is_in_recovery()"
 
