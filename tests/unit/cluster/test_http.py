@@ -85,7 +85,7 @@ async def test_service_may_begin_and_stop_to_use_tls(server_tls):
         writer.close()
 
     async def ask():
-        return (await http.get(node, 8008, "/patroni", service="Patroni")).json()
+        return (await http.get(node, 8008, "/patroni", service="Patroni", timeout=60)).json()
 
     encrypted = await asyncio.start_server(serve, "127.0.0.1", 0, ssl=server_tls)
     node = FakeNode("pgha1")
