@@ -16,7 +16,8 @@ from pghalab.cluster import http, login, patroni, postgres
 from pghalab.cluster.member_config import MemberConfigReader
 from pghalab.cluster.models import Access
 from pghalab.cluster.patroni import PatroniDcsReader
-from pghalab.cluster.postgres import ServerRole, WriteRoleTracker
+from pghalab.cluster.server_role import ServerRole
+from pghalab.cluster.write_roles import WriteRoleTracker
 from pghalab.lab.types import Lab, LabError, Node
 
 API_TIMEOUT_SECONDS: Final = 4.0

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from typing import Final, Literal
 
 from pghalab.cluster import postgres
+from pghalab.cluster.server_role import APPLICATION_ROLE
 from pghalab.lab.types import LabError, Node
 
 CONNECT_TIMEOUT_SECONDS: Final = 4
@@ -25,7 +26,7 @@ class Target:
     host: str
     """Empty for the Unix socket."""
     port: int = postgres.PORT
-    user: str = postgres.APPLICATION_ROLE
+    user: str = APPLICATION_ROLE
     replicates: bool = False
     sends_password: bool = True
     """Otherwise the client leaves once pg_hba.conf has admitted it, which the server does not log."""

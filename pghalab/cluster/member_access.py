@@ -25,7 +25,7 @@ from pghalab.cluster.etcd import EtcdMemberReader
 from pghalab.cluster.member_config import MemberConfigReader
 from pghalab.cluster.models import Access
 from pghalab.cluster.patroni import DcsMember, PatroniDcsReader
-from pghalab.cluster.postgres import WriteRoleTracker
+from pghalab.cluster.write_roles import WriteRoleTracker
 from pghalab.lab.types import Node
 from pghalab.text import join_words
 

@@ -35,10 +35,10 @@ from pghalab.cluster.models import (
 )
 from pghalab.cluster.patroni import PREFIX, PatroniDcsReader
 from pghalab.cluster.polling import FIRST_RETRY_SECONDS, NodePoller, ServiceName, ServiceTracker
-from pghalab.cluster.postgres import WriteRoleTracker
 from pghalab.cluster.story.log_lines import LogLine
 from pghalab.cluster.story.log_watch import LogWatch
 from pghalab.cluster.story.narrator import Narrator
+from pghalab.cluster.write_roles import WriteRoleTracker
 from pghalab.cluster.writers import WriterWatch, fetch_writers, find_writer_node
 from pghalab.lab.types import Container, Lab, LabError, LinkChanged, Node
 from pghalab.redact import Secrets

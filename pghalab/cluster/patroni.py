@@ -16,7 +16,7 @@ from pghalab.cluster import etcd, http
 from pghalab.cluster.http import NoAnswer, ServiceNotRunning
 from pghalab.cluster.models import NOT_SYNCHRONOUS, OtherCluster, Patroni, PatroniMember, PatroniView, Reading
 from pghalab.cluster.polling import ServiceTracker
-from pghalab.cluster.postgres import WriteRoleTracker
+from pghalab.cluster.write_roles import WriteRoleTracker
 from pghalab.lab.types import LabError, Node
 
 log = logging.getLogger(__name__)

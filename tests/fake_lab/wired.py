@@ -8,6 +8,7 @@ from urllib.parse import urlsplit
 from pghalab.cluster import access, curl, etcd, login, member_config, patroni, postgres
 from pghalab.cluster.http import NoAnswer, NodeUnreachable, ServiceNotRunning
 from pghalab.cluster.models import Access
+from pghalab.cluster.server_role import ServerRole
 
 
 class Wired:
@@ -94,7 +95,7 @@ class Wired:
         is_streaming = truth.get("replication_state") == "streaming"
         primaries = (name for name, status in self._sources.patronis.items() if status["role"] == "primary")
         leader = self._sources.dcs.get("leader") or next(primaries, "")
-        return postgres.ServerRole(
+        return ServerRole(
             truth["role"] == "primary", str(truth["database_system_identifier"]), source=leader if is_streaming else ""
         )
 

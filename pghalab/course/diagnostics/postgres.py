@@ -9,7 +9,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from pghalab.cluster.postgres import ARCHIVING, find_archive_problem
+from pghalab.cluster.server_role import ARCHIVING, find_archive_problem
 from pghalab.cluster.writers import find_writer_node
 from pghalab.course.checks.hba_rules import normalise_rule
 from pghalab.course.checks.postgres import find_unused_slot

@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 
 from pghalab.cluster import login, postgres
 from pghalab.cluster.member_config import PID_FILE, parse_listener
+from pghalab.cluster.server_role import IS_CLIENT_ROLE, READ_ONLY_SETTINGS, ROLE_QUERY, ServerRole, parse_role
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics.base import (
     NO_WAL,
@@ -34,18 +35,18 @@ _READ_ONLY_SOURCES = f"""select 'ALTER '
     || case when setrole = 0 and setdatabase <> 0 then 'DATABASE postgres'
             else 'ROLE ' || case when setrole = 0 then 'ALL' else setrole::regrole::text end
                  || case when setdatabase = 0 then '' else ' IN DATABASE postgres' end end
-  from ({postgres.READ_ONLY_SETTINGS}) settings
- where is_on and (setrole = 0 or setrole in (select oid from pg_roles where {postgres.IS_CLIENT_ROLE}))
+  from ({READ_ONLY_SETTINGS}) settings
+ where is_on and (setrole = 0 or setrole in (select oid from pg_roles where {IS_CLIENT_ROLE}))
 union all
 select 'ALTER SYSTEM' from pg_file_settings
  where name = 'default_transaction_read_only' and sourcefile like '%/postgresql.auto.conf'"""
 
 
-async def _read_leader_role(probe: ClusterProbe) -> tuple[Node, postgres.ServerRole | None]:
+async def _read_leader_role(probe: ClusterProbe) -> tuple[Node, ServerRole | None]:
     """Return the leader, and its role if it is a primary; raises LabError."""
     leader = await probe.leader()
-    rows = await probe.query(leader, postgres.ROLE_QUERY)
-    role = postgres.parse_role(rows[0]) if rows else None
+    rows = await probe.query(leader, ROLE_QUERY)
+    role = parse_role(rows[0]) if rows else None
     return leader, role if role is not None and role.writes else None
 
 
@@ -111,8 +112,8 @@ async def listens_elsewhere(probe: ClusterProbe, node: Node) -> str | None:
 async def connections_used(probe: ClusterProbe, node: Node) -> str | None:
     """Detect that no connection is left; the detail is the client that has the most."""
     try:
-        rows = await probe.query(node, postgres.ROLE_QUERY)
-        is_full = bool(rows) and postgres.parse_role(rows[0]).full
+        rows = await probe.query(node, ROLE_QUERY)
+        is_full = bool(rows) and parse_role(rows[0]).full
     except LabError as error:
         is_full = postgres.is_out_of_connections(error.what)
     if not is_full:

@@ -13,6 +13,8 @@ from pghalab.cluster.hba import HbaRule
 from pghalab.cluster.member_config import MemberConfigReader
 from pghalab.cluster.patroni import PREFIX, PatroniDcsReader
 from pghalab.cluster.polling import ServiceTracker
+from pghalab.cluster.server_role import ServerRole
+from pghalab.cluster.write_roles import WriteRoleTracker
 from pghalab.lab.types import CommandOutput
 from tests.fake_lab.lab import FakeLab
 
@@ -25,7 +27,7 @@ def failure(message):
 ADMITTED = "admitted\n"
 REFUSED = failure("Connection refused")
 NO_RULE = failure('FATAL:  no pg_hba.conf entry for host "192.168.50.13", user "bubba", database "postgres"')
-LEADER = postgres.ServerRole(True, "7", rules=(HbaRule("host", ["all"], ["app"], "all", None, "md5"),))
+LEADER = ServerRole(True, "7", rules=(HbaRule("host", ["all"], ["app"], "all", None, "md5"),))
 ONLY_LOCAL = replace(LEADER, rules=(HbaRule("local", ["all"], ["all"], None, None, "peer"),))
 WITHOUT_ROLE = replace(LEADER, has_application_role=False)
 
@@ -41,7 +43,7 @@ class Logins:
         monkeypatch.setattr(postgres, "fetch_role", self._fetch_role)
         monkeypatch.setattr(patroni, "fetch_status", AsyncMock(return_value={}))
         services = ServiceTracker(self.lab.nodes)
-        self._roles = postgres.WriteRoleTracker(self.lab, services, {})
+        self._roles = WriteRoleTracker(self.lab, services, {})
         members = PatroniDcsReader(self.lab.nodes, services, self._roles)
         members.update_keys({PREFIX + "initialize": "7", PREFIX + "members/pgha1": "{}"})
         self._members = members

@@ -12,6 +12,8 @@ from pghalab.cluster.member_config import MemberConfigReader
 from pghalab.cluster.models import EtcdMember
 from pghalab.cluster.patroni import PREFIX, PatroniDcsReader
 from pghalab.cluster.polling import ServiceTracker
+from pghalab.cluster.server_role import ServerRole
+from pghalab.cluster.write_roles import WriteRoleTracker
 from pghalab.lab.types import CommandOutput
 from tests.fake_lab.lab import FakeLab
 
@@ -34,7 +36,7 @@ class Cluster:
         monkeypatch.setattr(postgres, "fetch_role", self._fetch_role)
         monkeypatch.setattr(patroni, "fetch_status", AsyncMock(return_value={}))
         services = ServiceTracker(self.lab.nodes)
-        self._roles = postgres.WriteRoleTracker(self.lab, services, {})
+        self._roles = WriteRoleTracker(self.lab, services, {})
         self._members = PatroniDcsReader(self.lab.nodes, services, self._roles)
         self.configs = MemberConfigReader(self.lab.nodes)
         self.etcd = Mock(EtcdMemberReader)
@@ -62,7 +64,7 @@ class Cluster:
         return " ".join(self.probe.get_logins(name).state for name in SERVERS)
 
     async def _fetch_role(self, lab, name, **options):
-        return postgres.ServerRole(name == "pgha1", "7", access_version=str(self.passwords))
+        return ServerRole(name == "pgha1", "7", access_version=str(self.passwords))
 
     async def _log_in(self, client, target):
         self.attempts.append(target)

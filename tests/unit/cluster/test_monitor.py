@@ -11,6 +11,7 @@ from pghalab.cluster.health import judge_health
 from pghalab.cluster.http import NoAnswer, ServiceNotRunning, require_link
 from pghalab.cluster.models import ClusterState, EtcdEndpoint
 from pghalab.cluster.patroni import PREFIX
+from pghalab.cluster.server_role import ServerRole
 from pghalab.lab.types import Container, LabError, LinkChanged
 from tests.fake_lab.node import FakeNode
 from tests.ui import views
@@ -69,7 +70,7 @@ async def test_container_that_was_never_listed_is_not_absent(monitored, monkeypa
         return await asked()
 
     monkeypatch.setattr(monitored.lab, "containers", slowly)
-    monitored.postgres["pgha1"] = postgres.ServerRole(True, "7")
+    monitored.postgres["pgha1"] = ServerRole(True, "7")
     early = []
 
     async def list_late():
@@ -124,10 +125,10 @@ async def test_new_leader_is_asked_until_it_accepts_writes(monitored, monkeypatc
     monkeypatch.setattr(monitor, "POSTGRES_EVERY", 60.0)
     monkeypatch.setattr(monitor, "PATRONI_EVERY", 60.0)
     monkeypatch.setattr(monitor, "FIRST_RETRY_SECONDS", 0.02)
-    monitored.postgres["pgha1"] = postgres.ServerRole(False, "7")
+    monitored.postgres["pgha1"] = ServerRole(False, "7")
     async with monitored.watched():
         await monitored.until(lambda: monitored.last("nodes").value[0].writes is False)
-        monitored.postgres["pgha1"] = postgres.ServerRole(True, "7")
+        monitored.postgres["pgha1"] = ServerRole(True, "7")
         await monitored.until(lambda: monitored.last("nodes").value[0].writes)
 
 
@@ -163,7 +164,7 @@ async def test_firewall_is_checked_only_while_something_is_wrong(monitored):
         return [row.firewall for row in cluster.nodes.value]
 
     monitored.patroni["pgha1"] = {"state": "running", "role": "primary", "timeline": 1, "xlog": {"location": 9}}
-    monitored.postgres["pgha1"] = postgres.ServerRole(True, "7")
+    monitored.postgres["pgha1"] = ServerRole(True, "7")
     assert await find_rules() == ["", "", ""]
     assert not [command for node in monitored.lab.nodes.values() for command in node.ran if "iptables" in command]
     monitored.etcd["pgha2"] = NoAnswer("no answer", node="pgha2")
@@ -247,7 +248,7 @@ TRUTH = {"state": "running", "role": "primary", "timeline": 1, "xlog": {"locatio
 
 async def test_silent_leader_shows_the_rest_of_its_lease(monitored):
     monitored.patroni["pgha1"] = TRUTH
-    monitored.postgres["pgha1"] = postgres.ServerRole(True, "7")
+    monitored.postgres["pgha1"] = ServerRole(True, "7")
     async with monitored.watched():
         await monitored.until(lambda: monitored.last("patroni").value.members[0].answers)
         assert monitored.last("patroni").value.lease_left is None
@@ -264,7 +265,7 @@ async def test_silent_leader_shows_the_rest_of_its_lease(monitored):
 
 async def test_last_answers_of_a_paused_leader_are_dropped(monitored):
     monitored.patroni["pgha1"] = TRUTH
-    monitored.postgres["pgha1"] = postgres.ServerRole(True, "7")
+    monitored.postgres["pgha1"] = ServerRole(True, "7")
     async with monitored.watched() as one:
         await monitored.until(lambda: monitored.last("nodes").value[0].writes)
         one.pause(True)
@@ -275,18 +276,18 @@ async def test_last_answers_of_a_paused_leader_are_dropped(monitored):
 
 
 async def test_two_writers_are_shown_in_a_split_but_not_in_a_switchover(monitored):
-    monitored.postgres = {"pgha1": postgres.ServerRole(True, "7"), "pgha2": postgres.ServerRole(False, "7")}
+    monitored.postgres = {"pgha1": ServerRole(True, "7"), "pgha2": ServerRole(False, "7")}
     async with monitored.watched():
         await monitored.until(lambda: monitored.last("nodes").value[0].writes)
         start = len(monitored.updates)
-        monitored.postgres = {"pgha1": postgres.ServerRole(False, "7"), "pgha2": postgres.ServerRole(True, "7")}
+        monitored.postgres = {"pgha1": ServerRole(False, "7"), "pgha2": ServerRole(True, "7")}
         await monitored.until(lambda: "pgha2 accepts writes" in monitored.events())
         await monitored.until(lambda: "pgha1 no longer accepts writes: it is read-only" in monitored.events())
         shown = [
             [row.name for row in s.value if row.writes] for kind, s in monitored.updates[start:] if kind == "nodes"
         ]
         assert max(map(len, shown)) == 1
-        monitored.postgres["pgha1"] = postgres.ServerRole(True, "7")
+        monitored.postgres["pgha1"] = ServerRole(True, "7")
         await monitored.until(lambda: "two servers accept writes: pgha1 and pgha2" in monitored.events())
 
 
@@ -386,7 +387,7 @@ async def test_slow_member_does_not_count_as_waiting(monitored, monkeypatch):
 
 
 async def test_stopped_server_is_reported_before_its_key_changes(monitored):
-    monitored.postgres["pgha1"] = postgres.ServerRole(True, "7")
+    monitored.postgres["pgha1"] = ServerRole(True, "7")
     async with monitored.watched():
         await monitored.until(lambda: monitored.last("nodes").value[0].writes)
         del monitored.postgres["pgha1"]
@@ -407,7 +408,7 @@ async def test_reachable_node_runs_even_without_an_engine(monitored):
 
 
 async def test_server_that_only_its_patroni_reported_is_asked_again(monitored, monkeypatch):
-    waits = postgres.ServerRole(True, "7", sync_wait="synchronous_standby_names = 'x'")
+    waits = ServerRole(True, "7", sync_wait="synchronous_standby_names = 'x'")
     monitored.patroni["pgha1"] = TRUTH
     monitored.postgres["pgha1"] = NoAnswer("PostgreSQL does not answer within 1.5 s")
     real = monitored.role
@@ -454,7 +455,7 @@ async def test_single_poll(monitored):
 
 
 async def test_full_disk_of_the_primary_is_read(monitored):
-    monitored.postgres = {name: postgres.ServerRole(name == "pgha1", "7") for name in monitored.lab.nodes}
+    monitored.postgres = {name: ServerRole(name == "pgha1", "7") for name in monitored.lab.nodes}
     for node in monitored.lab.nodes.values():
         node.answers["df -k"] = "Avail Mounted on\n70539000 /pgdata\n 8 /wal\n"
     cluster = await monitor.Monitor(monitored.lab).poll_once()

@@ -20,7 +20,7 @@ from pghalab.cluster.patroni import (
     parse_dcs,
 )
 from pghalab.cluster.polling import ServiceTracker
-from pghalab.cluster.postgres import WriteRoleTracker
+from pghalab.cluster.write_roles import WriteRoleTracker
 from pghalab.lab.types import LabError
 from tests.fake_lab.lab import FakeLab
 from tests.paths import RECORDINGS

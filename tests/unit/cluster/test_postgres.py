@@ -9,6 +9,7 @@ import pytest
 
 from pghalab.cluster import postgres
 from pghalab.cluster.http import NoAnswer, NodeUnreachable, ServiceNotRunning
+from pghalab.cluster.server_role import ServerRole, find_archive_problem, find_sync_wait
 from pghalab.lab.types import LabError
 from tests.fake_lab.lab import lab_of
 from tests.fake_lab.node import FakeNode
@@ -23,10 +24,10 @@ def _lab(port):
 async def test_role_queries_share_a_connection():
     async with pg_server() as server:
         lab = _lab(server.port)
-        assert await postgres.fetch_role(lab, "pgha1") == postgres.ServerRole(True, "7512", access_version=ANY)
+        assert await postgres.fetch_role(lab, "pgha1") == ServerRole(True, "7512", access_version=ANY)
         server.in_recovery = True
         for _ in range(3):
-            assert await postgres.fetch_role(lab, "pgha1") == postgres.ServerRole(False, "7512", access_version=ANY)
+            assert await postgres.fetch_role(lab, "pgha1") == ServerRole(False, "7512", access_version=ANY)
         assert len(server.startups) == 1
         server.hang_up()
         assert not (await postgres.fetch_role(lab, "pgha1")).writes
@@ -50,7 +51,7 @@ async def test_role_has_the_read_only_default():
     async with pg_server() as server:
         lab = _lab(server.port)
         server.read_only = True
-        assert await postgres.fetch_role(lab, "pgha1") == postgres.ServerRole(
+        assert await postgres.fetch_role(lab, "pgha1") == ServerRole(
             True, "7512", read_only_default=True, access_version=ANY
         )
         await postgres.close_connection(lab.nodes["pgha1"])
@@ -69,9 +70,9 @@ async def test_role_names_the_last_archived_file_while_archiving_fails():
 
 
 def test_archiving_that_never_worked():
-    assert postgres.find_archive_problem(True, None, None) == "", "no file was complete yet"
-    assert postgres.find_archive_problem(True, None, 5.0) == "every attempt has failed"
-    assert postgres.find_archive_problem(False, None, None) == "archive_command is empty"
+    assert find_archive_problem(True, None, None) == "", "no file was complete yet"
+    assert find_archive_problem(True, None, 5.0) == "every attempt has failed"
+    assert find_archive_problem(False, None, None) == "archive_command is empty"
 
 
 @pytest.mark.parametrize(
@@ -87,7 +88,7 @@ def test_archiving_that_never_worked():
     ],
 )
 def test_number_of_standbys_that_commits_wait_for(names, streaming, waits):
-    assert bool(postgres.find_sync_wait(names, "/pgdata/17/data/postgresql.conf", streaming)) is waits
+    assert bool(find_sync_wait(names, "/pgdata/17/data/postgresql.conf", streaming)) is waits
 
 
 async def test_refused_login_stopped_server_and_timeout_differ():

@@ -5,7 +5,8 @@ import time
 from pghalab.cluster import postgres
 from pghalab.cluster.http import NoAnswer, NodeUnreachable, ServiceNotRunning
 from pghalab.cluster.polling import ServiceTracker
-from pghalab.cluster.postgres import RoleAnswers, WriteRoleTracker
+from pghalab.cluster.server_role import ServerRole
+from pghalab.cluster.write_roles import MAX_PAUSE_SECONDS, RoleAnswers, WriteRoleTracker
 from tests.fake_lab.lab import FakeLab
 
 
@@ -50,7 +51,7 @@ class _Asked:
         self.lab = FakeLab(4)
         self.services = ServiceTracker(self.lab.nodes)
         self.roles = WriteRoleTracker(self.lab, self.services, {})
-        self.answer = postgres.ServerRole(True, "7")
+        self.answer = ServerRole(True, "7")
         self.logins = self.probes = 0
         self.now = 100.0
         monkeypatch.setattr(postgres, "fetch_role", self._role)
@@ -80,7 +81,7 @@ async def test_role_survives_one_timeout(monkeypatch):
     await asked.roles.poll("pgha1")
     assert (asked.roles.answers.writes("pgha1"), asked.services.state("postgres", "pgha1")) == (None, "no answer")
     for error, word in ((ServiceNotRunning("x"), "stopped"), (NodeUnreachable("x"), "unknown")):
-        asked.answer = postgres.ServerRole(False, "7")
+        asked.answer = ServerRole(False, "7")
         await asked.roles.poll("pgha1")
         assert asked.roles.answers.writes("pgha1") is False
         asked.answer = error
@@ -106,8 +107,8 @@ async def test_refused_logins_are_repeated_rarely(monkeypatch):
     assert asked.logins <= 12
     assert asked.probes >= 120 - asked.logins
     assert asked.services.state("postgres", "pgha2") == "running"
-    asked.answer = postgres.ServerRole(False, "7")
-    asked.now += postgres.MAX_PAUSE_SECONDS
+    asked.answer = ServerRole(False, "7")
+    asked.now += MAX_PAUSE_SECONDS
     await asked.roles.poll("pgha2")
     assert asked.roles.answers.writes("pgha2") is False
 
@@ -130,7 +131,7 @@ async def test_server_that_answers_only_its_patroni_refuses_clients(monkeypatch)
         refusals.append(asked.roles.describe_refusal("pgha1"))
         asked.now += 3
     assert refusals == ["", "", "new connections get no answer"]
-    asked.answer = postgres.ServerRole(True, "7")
+    asked.answer = ServerRole(True, "7")
     await asked.roles.poll("pgha1")
     assert asked.roles.describe_refusal("pgha1") == ""
 

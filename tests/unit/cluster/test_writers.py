@@ -10,10 +10,11 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab.cluster import postgres, writers
+from pghalab.cluster import writers
 from pghalab.cluster.models import NOT_READ, ClusterState, Reading, WriterStatus, Writes
 from pghalab.cluster.render import build_writes
 from pghalab.cluster.serialization import change_to_json
+from pghalab.cluster.server_role import ServerRole
 from pghalab.cluster.tables import format_table
 from pghalab.cluster.writers import WriterWatch, fetch_writers, parse_statuses
 from pghalab.codec import from_json
@@ -142,7 +143,7 @@ async def test_watch_publishes_each_status_until_the_last_writer_has_ended(monke
 async def test_monitor_follows_a_writer_that_connects_later(monkeypatch):
     monitored = MonitoredLab(monkeypatch, count=5)
     monkeypatch.setattr(writers, "CHECK_AGAIN_AFTER_SECONDS", 0)
-    primary = postgres.ServerRole(True, "7")
+    primary = ServerRole(True, "7")
     monitored.postgres = {"pgha1": primary}
 
     async def script(node, command):
@@ -191,7 +192,7 @@ async def test_monitor_follows_a_writer_that_connects_to_postgresql(monkeypatch)
     node.script = script
     async with monitored.watched():
         assert monitored.last("writes") is None
-        monitored.postgres["pgha1"] = postgres.ServerRole(True, "7", writer=True)
+        monitored.postgres["pgha1"] = ServerRole(True, "7", writer=True)
         await monitored.until(
             lambda: ("writes", BEFORE) in [(kind, getattr(seen, "value", 0)) for kind, seen in monitored.updates]
         )
@@ -200,7 +201,7 @@ async def test_monitor_follows_a_writer_that_connects_to_postgresql(monkeypatch)
 async def test_monitor_follows_a_writer_whose_server_dies_between_two_polls(monkeypatch):
     monkeypatch.setattr(writers, "CHECK_AGAIN_AFTER_SECONDS", 0.0)
     monitored = MonitoredLab(monkeypatch, count=5)
-    monitored.postgres["pgha1"] = postgres.ServerRole(True, "7")
+    monitored.postgres["pgha1"] = ServerRole(True, "7")
     statuses = []
     monitored.lab.nodes["pgha4"].script = lambda *_: [*statuses, CommandResult("exited", 0, 0.0)]
     async with monitored.watched():

@@ -3,6 +3,7 @@
 import pytest
 
 from pghalab.cluster import postgres
+from pghalab.cluster.server_role import ServerRole
 from pghalab.image.node_programs import power_off
 from pghalab.night import inspection
 from pghalab.night.debrief import describe_result, describe_verdict
@@ -125,7 +126,7 @@ async def test_server_without_an_answer_is_no_clean_win(game):
 
 async def test_replicas_that_copy_from_each_other_spoil_the_win(game, monkeypatch):
     async def fetch_role(lab, name, **options):
-        return postgres.ServerRole(name == "pgha1", "7", source={"pgha2": "pgha3", "pgha3": "pgha2"}.get(name, ""))
+        return ServerRole(name == "pgha1", "7", source={"pgha2": "pgha3", "pgha3": "pgha2"}.get(name, ""))
 
     monkeypatch.setattr(postgres, "fetch_role", fetch_role)
     attempt = await play(game)

@@ -1,0 +1,261 @@
+"""Poll the PostgreSQL servers, and track which of them accept writes."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Final
+
+from pghalab.cluster import postgres
+from pghalab.cluster.http import NoAnswer, NodeUnreachable
+from pghalab.cluster.polling import ServiceTracker
+from pghalab.cluster.replication import ReplicationTracker
+from pghalab.cluster.server_role import ServerRole
+from pghalab.lab.types import Lab, LabError
+
+log = logging.getLogger(__name__)
+
+FIRST_PAUSE_SECONDS: Final = 1.0
+MAX_PAUSE_SECONDS: Final = 15.0
+"""Seconds before the next login after a refused one, as each writes a line into the server's log."""
+PROBE_EVERY: Final = 10.0
+"""Seconds between two new connections to a primary. An open one still works while the postmaster hangs."""
+WAL_POLL_SECONDS: Final = 0.25
+FRESH_SECONDS: Final = 10.0
+"""Seconds for which Patroni's answer about its server stays valid if pghalab cannot log in."""
+
+
+@dataclass(frozen=True, slots=True)
+class RoleAnswer:
+    """Whether a server accepts writes; times are `time.monotonic`."""
+
+    writes: bool
+    since: float
+    """When the first of the equal answers in a row arrived."""
+    asked: float
+    """When the newest request was sent."""
+
+
+class RoleAnswers:
+    """Stores the servers' answers and finds those that are too old to be compared with the others."""
+
+    def __init__(self) -> None:
+        self._answers: dict[str, RoleAnswer] = {}
+
+    def record(self, node: str, writes: bool, asked: float, answered: float) -> None:
+        """Store whether a server accepts writes, unless a newer answer is stored."""
+        old = self._answers.get(node)
+        if old is not None and asked < old.asked:
+            return
+        since = old.since if old is not None and old.writes == writes else answered
+        self._answers[node] = RoleAnswer(writes, since, asked)
+
+    def forget(self, node: str) -> None:
+        """Drop a server's answer."""
+        self._answers.pop(node, None)
+
+    def is_fresh(self, node: str) -> bool:
+        """Whether a server's answer is only seconds old."""
+        return node in self._answers and time.monotonic() - self._answers[node].asked < FRESH_SECONDS
+
+    def find_outdated(self) -> list[str]:
+        """Return the servers that reported to accept writes before another server began to.
+
+        They must be asked again: in a switchover the old leader's last answer is older than the new leader's first one.
+        """
+        writing = {node: answer for node, answer in self._answers.items() if answer.writes}
+        return [
+            node
+            for node, answer in writing.items()
+            if any(other.since > answer.asked for name, other in writing.items() if name != node)
+        ]
+
+    def writes(self, node: str) -> bool | None:
+        """Whether the server accepts writes; None if unknown."""
+        answer = self._answers.get(node)
+        if answer is None or (answer.writes and node in self.find_outdated()):
+            return None
+        return answer.writes
+
+
+class WriteRoleTracker:
+    """Polls the servers' roles without filling their logs."""
+
+    def __init__(self, lab: Lab, services: ServiceTracker, listeners: Mapping[str, postgres.Listener]) -> None:
+        """`listeners` has the current address of each server, as far as it is known."""
+        self._listeners = listeners
+        self._lab = lab
+        self._services = services
+        self._next_login: dict[str, float] = {}
+        self._pauses: dict[str, float] = {}
+        self.answers = RoleAnswers()
+        self.replication = ReplicationTracker(lab.nodes)
+        self.system_ids: dict[str, str] = {}
+        """The last known database system identifier of each server."""
+        self._roles: dict[str, ServerRole] = {}
+        """The last role of each server that answers."""
+        self._full: set[str] = set()
+        """Servers that refused the last login because all connections are in use."""
+        self._next_probe: dict[str, float] = {}
+        self._silences: dict[str, tuple[float, float]] = {}
+        """The start and the end of the latest timeouts in a row. They continue while Patroni keeps answering."""
+        self._patroni_answers: dict[str, float] = {}
+        """When each node's Patroni last reported the role."""
+
+    async def poll(self, name: str, *, timeout: float = postgres.ROLE_TIMEOUT_SECONDS) -> bool:
+        """Ask one server; return whether to ask it again soon."""
+        node = self._lab.nodes[name]
+        asked = time.monotonic()
+        try:
+            is_due = self.answers.writes(name) and asked >= self._next_probe.get(name, 0.0)
+            if is_due or self._services.state("postgres", name) != "running" or asked < self._next_login.get(name, 0.0):
+                # Cheaper than a login, and not logged by the server.
+                probe_timeout = max(timeout, postgres.PROBE_TIMEOUT_SECONDS)
+                await postgres.probe(node, timeout=probe_timeout, listener=self._get_listener(name))
+                self._next_probe[name] = asked + PROBE_EVERY
+            if asked < self._next_login.get(name, 0.0):
+                self._services.mark_answered("postgres", name)
+                return True
+            role = await postgres.fetch_role(self._lab, name, timeout=timeout, listener=self._get_listener(name))
+        except postgres.LoginRefused as error:
+            self._delay_login(name, error)
+            return True
+        except LabError as error:
+            self._record_failure(name, error, asked)
+            return self._services.is_data_node(name) and not isinstance(error, (NoAnswer, NodeUnreachable))
+        self._pauses.pop(name, None)
+        self._services.mark_answered("postgres", name)
+        self.system_ids[name] = role.system_id
+        self._roles[name] = role
+        self.replication.record(name, role.source, role.receivers, role.position, asked)
+        self._forget_refusals(name)
+        self.answers.record(name, role.writes, asked, time.monotonic())
+        return True
+
+    async def answers_locally(self, name: str) -> bool:
+        """Return whether a server answers a new connection from its own node in time."""
+        try:
+            await postgres.probe(self._lab.nodes[name], listener=self._get_listener(name))
+        except LabError:
+            return False
+        return True
+
+    async def wait_for_wal(self) -> None:
+        """Ask each server that is behind its source again, until it has received more WAL or counts as stalled."""
+
+        async def wait(name: str, position: int) -> None:
+            while await self.poll(name, timeout=postgres.TIMEOUT_SECONDS):
+                if self.replication.find_behind().get(name) != position:
+                    return
+                await asyncio.sleep(WAL_POLL_SECONDS)
+
+        await asyncio.gather(*(wait(name, position) for name, position in self.replication.find_behind().items()))
+
+    def _get_listener(self, name: str) -> postgres.Listener:
+        return self._listeners.get(name, postgres.DEFAULT_LISTENER)
+
+    def get_role(self, name: str) -> ServerRole | None:
+        """Return the last answer of a server; None if it does not answer, or refuses pghalab."""
+        return self._roles.get(name)
+
+    def find_unanswered(self) -> list[str]:
+        """Return the servers that have not answered themselves, but run according to Patroni, or may be slow."""
+        return [
+            name
+            for name in self._lab.nodes
+            if (self.answers.writes(name) is not None or name in self._silences)
+            and name not in {*self._roles, *self._next_login}
+        ]
+
+    def sync_wait(self, name: str) -> str:
+        """Return the setting that makes every commit on this server wait; empty if unknown or if none waits."""
+        answer = self._roles.get(name)
+        return answer.sync_wait if answer is not None and self.answers.writes(name) else ""
+
+    def has_read_only_default(self, name: str) -> bool:
+        """Whether this server is a primary whose transactions are read-only by default."""
+        answer = self._roles.get(name)
+        return answer is not None and answer.read_only_default and bool(self.answers.writes(name))
+
+    def describe_refusal(self, name: str) -> str:
+        """Return a reason if this server keeps leaving new connections from its own node unanswered."""
+        since, until = self._silences.get(name, (0.0, 0.0))
+        return "new connections get no answer" if until - since >= postgres.TIMEOUT_SECONDS else ""
+
+    def archive_problem(self, name: str) -> str:
+        """Return why this server cannot archive its WAL; empty if unknown or if it can."""
+        answer = self._roles.get(name)
+        return answer.archive_problem if answer is not None else ""
+
+    def get_login_state(self, name: str) -> object:
+        """Return the facts on which a login depends; None unless the server answers and has a free connection."""
+        writes = self.answers.writes(name)
+        if writes is None or self.is_full(name):
+            return None
+        role = self.get_role(name)
+        return (writes,) if role is None else (writes, role.access_version, role.read_only_default)
+
+    def is_full(self, name: str) -> bool:
+        """Whether all connections for clients are in use."""
+        answer = self._roles.get(name)
+        return name in self._full or (answer is not None and answer.full)
+
+    def has_writer(self) -> bool:
+        """Whether the program `writer` is connected to a server."""
+        return any(role.writer for role in self._roles.values())
+
+    def update_from_patroni(self, name: str, writes: bool, system_id: str, asked: float) -> None:
+        """Store the role that a node's Patroni has just read from its PostgreSQL."""
+        self._services.mark_answered("postgres", name)
+        since, until = self._silences.get(name, (0.0, 0.0))
+        # If Patroni was silent too, the whole machine was frozen, and the timeouts prove nothing about the present.
+        if (
+            until - since >= postgres.TIMEOUT_SECONDS
+            and until - self._patroni_answers.get(name, since) >= postgres.TIMEOUT_SECONDS
+        ):
+            del self._silences[name]
+        self._patroni_answers[name] = time.monotonic()
+        self.answers.record(name, writes, asked, time.monotonic())
+        self.system_ids[name] = system_id
+
+    def forget(self, name: str) -> None:
+        """Drop the state of a server whose node has stopped."""
+        self.answers.forget(name)
+        self._forget_role(name)
+        self._forget_refusals(name)
+
+    def _forget_role(self, name: str) -> None:
+        self.replication.forget(name)
+        self._roles.pop(name, None)
+
+    def _forget_refusals(self, name: str) -> None:
+        self._full.discard(name)
+        self._silences.pop(name, None)
+
+    def _delay_login(self, name: str, error: LabError) -> None:
+        """Delay the next login: the server is starting, or its pg_hba.conf or the password is wrong."""
+        pause = min(MAX_PAUSE_SECONDS, 2 * self._pauses.get(name, FIRST_PAUSE_SECONDS / 2))
+        self._pauses[name] = pause
+        log.debug("%s: %s; the next login in %g s", name, error.what, pause)
+        self._next_login[name] = time.monotonic() + pause
+        self._services.mark_answered("postgres", name)
+        self._forget_role(name)
+        self._forget_refusals(name)
+        # A server that refuses pghalab may accept the writes of others.
+        if postgres.NOT_READY in error.what or not self.answers.is_fresh(name):
+            self.answers.forget(name)
+        if postgres.is_out_of_connections(error.what):
+            self._full.add(name)
+
+    def _record_failure(self, name: str, error: LabError, asked: float) -> None:
+        self._next_login.pop(name, None)
+        self._pauses.pop(name, None)
+        self._next_probe.pop(name, None)
+        since, _ = self._silences.pop(name, (asked, asked))
+        if self._services.mark_failed("postgres", name, error):
+            self.forget(name)
+        if isinstance(error, NoAnswer):
+            self._silences[name] = since, time.monotonic()
