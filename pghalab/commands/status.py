@@ -12,7 +12,7 @@ from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.health import judge_health
 from pghalab.cluster.models import NOT_READ, Change, ClusterEvent, ClusterState, Reading
 from pghalab.cluster.monitor import Monitor
-from pghalab.cluster.render import build_tables
+from pghalab.cluster.render.status import build_tables
 from pghalab.cluster.serialization import change_to_json, reading_to_json
 from pghalab.cluster.tables import format_age, format_table
 from pghalab.codec import to_json

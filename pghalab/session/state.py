@@ -7,7 +7,7 @@ from collections.abc import Mapping
 
 from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.models import ClusterState
-from pghalab.cluster.render import build_headline
+from pghalab.cluster.render.headline import build_headline
 from pghalab.cluster.tables import Line
 from pghalab.course.estimates import Prediction, find_repeated_estimate, list_predictions
 from pghalab.course.failures import MeasuredFailure, list_failures

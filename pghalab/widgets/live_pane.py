@@ -14,9 +14,13 @@ from textual.widgets import Static
 
 from pghalab import theme
 from pghalab.actions import ACTIONS
-from pghalab.cluster import render
 from pghalab.cluster.map.drawing import draw_map
 from pghalab.cluster.models import NOT_READ, ClusterState, Reading
+from pghalab.cluster.render.etcd import build_etcd_table
+from pghalab.cluster.render.events import build_events
+from pghalab.cluster.render.nodes import build_node_table
+from pghalab.cluster.render.patroni import build_patroni_table
+from pghalab.cluster.render.writes import build_writes
 from pghalab.cluster.tables import TableView, format_age, format_table
 from pghalab.session.layout import ON_REQUEST
 from pghalab.widgets.cluster_map import MapView
@@ -243,7 +247,7 @@ class NodesPane(LivePane):
 
     def build_table(self, width: int = 0) -> TableView:
         """Return the nodes."""
-        return render.build_node_table(self.cluster, width)
+        return build_node_table(self.cluster, width)
 
 
 class EtcdPane(LivePane):
@@ -258,7 +262,7 @@ class EtcdPane(LivePane):
 
     def build_table(self, width: int = 0) -> TableView:
         """Return the members."""
-        return render.build_etcd_table(self.cluster, width)
+        return build_etcd_table(self.cluster, width)
 
 
 class PatroniPane(LivePane):
@@ -273,7 +277,7 @@ class PatroniPane(LivePane):
 
     def build_table(self, width: int = 0) -> TableView:
         """Return the members."""
-        return render.build_patroni_table(self.cluster, width)
+        return build_patroni_table(self.cluster, width)
 
 
 class WritesPane(LivePane):
@@ -293,7 +297,7 @@ class WritesPane(LivePane):
 
     def build_table(self, width: int = 0) -> TableView:
         """Return the writers in lines that fit the width."""
-        return render.build_writes(self.cluster.writes, width)
+        return build_writes(self.cluster.writes, width)
 
 
 MAX_EVENTS = 200
@@ -322,7 +326,7 @@ class EventsPane(LivePane):
         events = self.cluster.events
         if width:
             events = events[-MAX_EVENTS:]
-        return render.build_events(events)
+        return build_events(events)
 
 
 PANE_ORDER = ("map", "nodes", "writes", "patroni", "etcd", "events")

@@ -12,13 +12,14 @@ from typing import Any
 
 import pytest
 
-from pghalab.cluster import etcd, patroni, postgres, render
+from pghalab.cluster import etcd, patroni, postgres
 from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.http import ServiceNotRunning
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.monitor import Monitor
 from pghalab.cluster.patroni import PREFIX
-from pghalab.cluster.render import build_headline
+from pghalab.cluster.render.headline import build_headline
+from pghalab.cluster.render.patroni import build_patroni_table
 from pghalab.cluster.serialization import reading_to_json
 from pghalab.cluster.tables import format_cell, format_table
 from pghalab.codec import to_json
@@ -82,7 +83,7 @@ class MonitorLog:
 
     def screen(self):
         """Return the text of the Patroni pane and the headline."""
-        return "\n".join([*format_table(render.build_patroni_table(self.cluster)), self.headline()])
+        return "\n".join([*format_table(build_patroni_table(self.cluster)), self.headline()])
 
     def keep(self, name, about):
         """Record this moment for the tests of the screen, if PGHALAB_RECORD names a folder."""

@@ -9,7 +9,7 @@ from pghalab.classroom.board import Board, LabState, build_rows, count_lessons
 from pghalab.classroom.models import Classroom, Participant
 from pghalab.classroom.status.messages import ParticipantStatus, UndoneStep
 from pghalab.cluster.health import judge_health
-from pghalab.cluster.render import build_headline
+from pghalab.cluster.render.headline import build_headline
 from pghalab.cluster.tables import format_cell
 from pghalab.course.recording import SHIPPED, read_recording
 from tests.browser import Browser

@@ -18,7 +18,8 @@ from pghalab.cluster.models import (
     PatroniView,
     Reading,
 )
-from pghalab.cluster.render import build_headline, build_tables
+from pghalab.cluster.render.headline import build_headline
+from pghalab.cluster.render.status import build_tables
 from pghalab.cluster.tables import format_table
 from pghalab.screens.base import to_message
 from pghalab.session.events import ClusterSeen, RunFinished

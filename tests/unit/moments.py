@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import time
 
-from pghalab.cluster import etcd, render
+from pghalab.cluster import etcd
 from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.models import (
     ClusterEvent,
@@ -17,7 +17,8 @@ from pghalab.cluster.models import (
     PatroniView,
     Reading,
 )
-from pghalab.cluster.render import build_headline
+from pghalab.cluster.render.headline import build_headline
+from pghalab.cluster.render.status import build_tables
 from pghalab.cluster.tables import format_cell, format_table
 from pghalab.codec import from_json
 from tests.fake_lab.etcd_server import etcd_server
@@ -35,10 +36,10 @@ class Moment(ClusterState):
         return list(find_alerts(self))
 
     def tables(self):
-        return [line for _, _, table in render.build_tables(self) for line in format_table(table)]
+        return [line for _, _, table in build_tables(self) for line in format_table(table)]
 
     def row(self, name, table=0):
-        _, _, chosen = render.build_tables(self)[table]
+        _, _, chosen = build_tables(self)[table]
         return next(" ".join(line.split()) for line in format_table(chosen) if line.startswith(name))
 
 

@@ -7,7 +7,8 @@ from dataclasses import replace
 from typing import Final
 
 from pghalab.cluster.models import ClusterState, EtcdEndpoint, EtcdView, WriterStatus
-from pghalab.cluster.render import draw_seconds, list_other_clusters
+from pghalab.cluster.render.patroni import list_other_clusters
+from pghalab.cluster.render.writes import draw_seconds
 from pghalab.cluster.tables import Cell, Line, measure_line
 from pghalab.cluster.write_status import describe_writes, is_down, name_writer
 from pghalab.cluster.writers import HISTORY_SECONDS

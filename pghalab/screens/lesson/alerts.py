@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from textual.content import Content
 
-from pghalab.cluster.render import list_warnings
+from pghalab.cluster.render.headline import list_warnings
 from pghalab.cluster.tables import join_cells
 from pghalab.screens.lesson.controller import LessonController
 from pghalab.screens.lesson.shells import ShellArea

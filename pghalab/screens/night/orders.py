@@ -9,7 +9,7 @@ from textual.content import Content
 from textual.widget import Widget
 
 from pghalab.cluster.models import WriterStatus
-from pghalab.cluster.render import MIN_RATE_SHARE
+from pghalab.cluster.render.writes import MIN_RATE_SHARE
 from pghalab.cluster.write_status import OUTAGE_AFTER_SECONDS
 from pghalab.cluster.writers import HISTORY_SECONDS
 from pghalab.theme import BAD, OK, QUIET, WARN

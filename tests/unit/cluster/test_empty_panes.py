@@ -11,7 +11,7 @@ from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.models import NOT_READ, NodeHealth, OtherCluster, PatroniMember, Reading
 from pghalab.cluster.monitor import Monitor
-from pghalab.cluster.render import explain_no_cluster, explain_no_etcd
+from pghalab.cluster.render.notes import explain_no_cluster, explain_no_etcd
 from pghalab.commands import status
 from pghalab.lab.types import CommandOutput, LinkChanged
 from tests.fake_lab.sources import cluster_of_three

@@ -4,7 +4,6 @@ from dataclasses import replace
 
 import pytest
 
-from pghalab.cluster import render
 from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.events import etcd_facts
 from pghalab.cluster.health import assess_cluster
@@ -21,7 +20,10 @@ from pghalab.cluster.models import (
     build_etcd_view,
 )
 from pghalab.cluster.primaries import find_writers
-from pghalab.cluster.render import build_headline
+from pghalab.cluster.render.etcd import build_etcd_table
+from pghalab.cluster.render.headline import build_headline
+from pghalab.cluster.render.nodes import build_node_table
+from pghalab.cluster.render.patroni import build_patroni_table
 from pghalab.cluster.tables import fit_line, format_cell, format_table, state_cell
 from tests.unit.moments import listed, moment
 
@@ -80,8 +82,8 @@ def test_silent_leader_is_reported_with_the_rest_of_its_lease(name, severity, wo
     row = seen.row(str(view.leader), 2)
     assert "! Leader ! no answer" in row and "holds the leader key" in row
     # Above the table, because a narrow pane has no room for the last column.
-    assert f"the leader key expires within {view.lease_left} s" in format_table(render.build_patroni_table(seen))[0]
-    assert "★" not in "".join([seen.headline(), *format_table(render.build_patroni_table(seen))])
+    assert f"the leader key expires within {view.lease_left} s" in format_table(build_patroni_table(seen))[0]
+    assert "★" not in "".join([seen.headline(), *format_table(build_patroni_table(seen))])
 
 
 def _node(name, **changes):
@@ -112,7 +114,7 @@ def test_no_writer_is_reported_only_if_every_server_was_asked():
 def _texts(*rows):
     seen = _reading(rows)
     found = "\n".join(f"{one.severity}: {one.text}" for one in find_alerts(ClusterState(nodes=seen)))
-    pane = "\n".join(format_table(render.build_node_table(ClusterState(nodes=seen))))
+    pane = "\n".join(format_table(build_node_table(ClusterState(nodes=seen))))
     return found, "".join(map(format_cell, build_headline("pgha", ClusterState(nodes=seen)))), pane
 
 
@@ -174,7 +176,7 @@ def test_unreadable_leader_key_is_not_absent():
     view = PatroniView("s", "7", None, (replace(LEADER, role="Primary"), REPLICA))
     shown = "\n".join(
         format_table(
-            render.build_patroni_table(
+            build_patroni_table(
                 ClusterState(patroni=_reading(view, "cannot read Patroni's keys in etcd: user name is empty"))
             )
         )
@@ -184,9 +186,7 @@ def test_unreadable_leader_key_is_not_absent():
 
 def _patroni(*members, leader="pgha1", error=None):
     return "\n".join(
-        format_table(
-            render.build_patroni_table(ClusterState(patroni=_reading(PatroniView("s", "7", leader, members), error)))
-        )
+        format_table(build_patroni_table(ClusterState(patroni=_reading(PatroniView("s", "7", leader, members), error))))
     )
 
 
@@ -249,7 +249,7 @@ def _waiting(node):
 
 
 def _etcd(view):
-    return "\n".join(format_table(render.build_etcd_table(ClusterState(etcd=_reading(view)))))
+    return "\n".join(format_table(build_etcd_table(ClusterState(etcd=_reading(view)))))
 
 
 def test_members_waiting_for_a_majority():
@@ -264,7 +264,7 @@ def test_members_waiting_for_a_majority():
     (trouble,) = find_alerts(ClusterState(etcd=_reading(view)))
     assert (trouble.kind, trouble.severity) == ("etcd-waits", "warning")
     assert (
-        format_table(render.build_node_table(ClusterState(nodes=_reading((_node("pgha1", etcd="waiting"),)))))[1].count(
+        format_table(build_node_table(ClusterState(nodes=_reading((_node("pgha1", etcd="waiting"),)))))[1].count(
             "◐ waiting"
         )
         == 1
@@ -325,7 +325,7 @@ def test_quorum_of_unreachable_members_is_unknown():
 
 def test_columns_are_aligned_and_empty_ones_hidden():
     rows = tuple(_node(f"a-much-longer-prefix{n}", container="paused" if n == 2 else "running") for n in (1, 2, 10))
-    lines = format_table(render.build_node_table(ClusterState(nodes=_reading(rows))))
+    lines = format_table(build_node_table(ClusterState(nodes=_reading(rows))))
     starts = {line.index("192.168.50.10") for line in lines[1:]}
     assert starts == {lines[0].index("Address")}
     assert "Note" not in _patroni(LEADER, REPLICA)
@@ -339,7 +339,7 @@ def test_synchronous_standby_is_marked(role):
 def test_initializing_cluster_is_no_failure():
     begins = replace(LEADER, state="initializing new cluster", writes=None)
     view = _reading(PatroniView("s", "", None, (begins,)))
-    shown = "\n".join(format_table(render.build_patroni_table(ClusterState(patroni=view))))
+    shown = "\n".join(format_table(build_patroni_table(ClusterState(patroni=view))))
     line = "".join(
         map(format_cell, build_headline("pgha", ClusterState(nodes=_reading((_node("pgha1"),)), patroni=view)))
     )
@@ -370,7 +370,7 @@ def test_second_cluster_is_shown_as_such_and_is_no_problem():
     assert seen.row("pgha1").endswith("● member ★ leader ● read-write")
     assert seen.row("pgha4").endswith("● member ★ shop leader ● read-write")
     assert seen.row("pgha5").endswith("● member ○ shop replica ● read-only")
-    pane = format_table(render.build_patroni_table(seen))
+    pane = format_table(build_patroni_table(seen))
     assert [line.split()[0] for line in pane] == [
         "pgha_patroni_cluster",
         "Member",
@@ -468,12 +468,12 @@ def test_server_of_the_cluster_with_another_scope_is_reported():
 
 
 def test_narrow_pane_shows_every_service():
-    pane = format_table(render.build_node_table(moment("second-cluster"), 36))
+    pane = format_table(build_node_table(moment("second-cluster"), 36))
     assert pane[0].split() == ["Node", "etcd", "Patroni", "PostgreSQL"]
     assert " ".join(pane[1].split()) == "pgha1 ● ★ leader read-write"
     assert " ".join(pane[4].split()) == "pgha4 ● ★ shop read-write"
     assert max(map(len, pane)) <= 36
-    assert " ★ shop  " in format_table(render.build_node_table(moment("second-cluster"), 45))[4]
+    assert " ★ shop  " in format_table(build_node_table(moment("second-cluster"), 45))[4]
 
 
 def test_missing_etcd_member_is_named():
@@ -490,8 +490,8 @@ def test_primary_with_a_read_only_default_is_not_said_to_accept_writes():
     rows = (old, replace(SERVERS[1], writes=True), SERVERS[2])
     cluster = ClusterState(nodes=_reading(rows))
     warning = "! 2 primaries, pgha1 is read-only by default"
-    assert "".join(map(format_cell, render.build_headline("", cluster))).startswith(warning)
-    above, _, first, second, _ = format_table(render.build_node_table(cluster))
+    assert "".join(map(format_cell, build_headline("", cluster))).startswith(warning)
+    above, _, first, second, _ = format_table(build_node_table(cluster))
     assert above == warning and first.endswith("! read-only") and second.endswith("● read-write")
     assert _alerts(nodes=rows)[0] == (
         "pgha1 and pgha2 are primaries; pgha1 is read-only by default; Patroni is not running on pgha1"
@@ -500,4 +500,4 @@ def test_primary_with_a_read_only_default_is_not_said_to_accept_writes():
 
 def test_nodes_that_were_not_reached_yet_are_not_counted_as_down():
     cluster = ClusterState(nodes=_reading(tuple(replace(row, ssh="connecting") for row in SERVERS)))
-    assert "".join(map(format_cell, render.build_headline("", cluster))) == "◐ connecting to the nodes"
+    assert "".join(map(format_cell, build_headline("", cluster))) == "◐ connecting to the nodes"

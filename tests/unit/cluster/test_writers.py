@@ -12,7 +12,7 @@ import pytest
 
 from pghalab.cluster import writers
 from pghalab.cluster.models import NOT_READ, ClusterState, Reading, WriterStatus, Writes
-from pghalab.cluster.render import build_writes
+from pghalab.cluster.render.writes import build_writes
 from pghalab.cluster.serialization import change_to_json
 from pghalab.cluster.server_role import ServerRole
 from pghalab.cluster.tables import format_table

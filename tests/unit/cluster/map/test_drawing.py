@@ -8,7 +8,7 @@ import pytest
 from pghalab.cluster.map.drawing import MIN_MAP_COLUMNS, draw_map
 from pghalab.cluster.map.strip import draw_strip
 from pghalab.cluster.models import ClusterState
-from pghalab.cluster.render import build_headline
+from pghalab.cluster.render.headline import build_headline
 from pghalab.cluster.tables import format_cell
 from pghalab.session.steps.fault_concealment import hide_causes
 from tests.map_states import NAMES, load_state

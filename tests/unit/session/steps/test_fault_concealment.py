@@ -6,7 +6,8 @@ from dataclasses import replace
 
 from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.models import Access, ClusterEvent, ClusterState
-from pghalab.cluster.render import build_headline, build_tables
+from pghalab.cluster.render.headline import build_headline
+from pghalab.cluster.render.status import build_tables
 from pghalab.cluster.tables import format_cell
 from pghalab.session.steps.fault_concealment import hide_causes
 from tests.ui import views
