@@ -23,7 +23,7 @@ from pghalab.night.attempt import Attempt
 from pghalab.night.debrief import build_timeline, describe_result, describe_verdict, format_report
 from pghalab.night.lab import FIRST_START, has_evening, return_to_evening
 from pghalab.night.night import Night, list_nights
-from pghalab.night.play import play
+from pghalab.night.phases import play
 from pghalab.night.player import run_standard_input
 from pghalab.night.proof import list_proven_steps, prove_night
 from pghalab.night.results import describe_best, read_results, save_if_best

@@ -15,7 +15,7 @@ from pghalab.night.attempt import Attempt
 from pghalab.night.debrief import describe_result
 from pghalab.night.inspection import MAX_RECOVERY_SECONDS
 from pghalab.night.night import Night
-from pghalab.night.play import play, run_night_step
+from pghalab.night.phases import play, run_night_step
 
 
 def list_proven_steps(night: Night) -> tuple[Step, Step]:

@@ -13,7 +13,7 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.types import CauseText, LabError, Node, ProgressText
 from pghalab.night.attempt import Attempt
 from pghalab.night.lab import has_evening, return_to_evening
-from pghalab.night.play import play
+from pghalab.night.phases import play
 from pghalab.night.results import describe_best, read_results, save_if_best
 from pghalab.night.shell import NightShell
 from pghalab.session.interruption import Interruption

@@ -17,7 +17,7 @@ from pghalab.night.attempt import Attempt
 from pghalab.night.debrief import format_report
 from pghalab.night.lab import return_to_evening
 from pghalab.night.night import list_nights
-from pghalab.night.play import play, run_night_step
+from pghalab.night.phases import play, run_night_step
 from pghalab.night.proof import prove_night
 from tests.live.course_lab import PGHALAB
 from tests.live.night_plans import SOLUTION, TRICKS, VALID, WRECKS

@@ -7,7 +7,7 @@ from pghalab.cluster.server_role import ServerRole
 from pghalab.image.node_programs import power_off
 from pghalab.night import inspection
 from pghalab.night.debrief import describe_result, describe_verdict
-from tests.unit.night.test_play import Game
+from tests.unit.night.test_phases import Game
 
 STOPPED = "{} is not streaming: Patroni is not running."
 STARTING = {"role": "replica", "state": "starting", "database_system_identifier": "7"}

@@ -13,7 +13,7 @@ from pghalab.night.attempt import Attempt
 from pghalab.night.listing import list_playable_nights
 from pghalab.night.night import list_nights
 from pghalab.night.results import Result, describe_best, read_results, save_if_best, save_results
-from tests.unit.night.test_play import NIGHT, load
+from tests.unit.night.test_phases import NIGHT, load
 
 pytestmark = pytest.mark.usefixtures("own_state")
 (PASSWORD,) = (night for night in list_nights(load_course(NIGHTS_FOLDER)) if night.name == "password")

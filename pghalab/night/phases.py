@@ -1,4 +1,4 @@
-"""The course of a night: the alert, the player's time, the ending, and the count."""
+"""The phases of a night: the alert, the player's time, the ending, and the count."""
 
 from __future__ import annotations
 

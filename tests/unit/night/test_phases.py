@@ -20,7 +20,7 @@ from pghalab.night.attempt import Attempt, Mark
 from pghalab.night.debrief import build_timeline, describe_result, format_report
 from pghalab.night.night import list_nights
 from pghalab.night.observation import NightObserver
-from pghalab.night.play import play
+from pghalab.night.phases import play
 from pghalab.night.results import save_if_best
 from tests.fake_lab.lab import FakeLab
 from tests.fake_lab.sources import FakeSources, cluster_of_three
