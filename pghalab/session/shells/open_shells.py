@@ -9,11 +9,10 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Literal
 
-from pghalab.lab.types import Container, LabError, LinkChanged, Listener, Node, Terminal, User
-from pghalab.session.backend import SessionLab
-from pghalab.session.events import ShellClosed, ShellLost, ShellMarked, ShellOpened
+from pghalab.lab.types import LabError, Listener, Node, Terminal, User
+from pghalab.session.events import Bus, ShellClosed, ShellLost, ShellMarked, ShellOpened
 from pghalab.session.shells.command_tracker import CommandTracker
-from pghalab.session.shells.shell_commands import ShellCommandParser
+from pghalab.session.shells.link_watcher import LinkWatcher
 from pghalab.session.state import SessionState
 from pghalab.session.task_runner import Background
 from pghalab.text import one_line
@@ -37,7 +36,19 @@ Leaving the alternate screen restores the saved cursor position, so the position
 class Shell:
     """One shell of the console."""
 
-    def __init__(self, number: int, node: str, user: User, size: tuple[int, int], draw: Listener) -> None:
+    def __init__(
+        self,
+        number: int,
+        node: str,
+        user: User,
+        size: tuple[int, int],
+        draw: Listener,
+        *,
+        bus: Bus,
+        links: LinkWatcher,
+        command_tracker: CommandTracker,
+        quiet: bool,
+    ) -> None:
         self.number = number
         """A number from 1, unique in this console."""
         self.node = node
@@ -49,15 +60,16 @@ class Shell:
         """Its exit status, if it ended by itself."""
         self._size = size
         self._draw = draw
+        self._bus = bus
+        self._links = links
         self._terminal: Terminal | None = None
-        self._parser: ShellCommandParser
+        self._parser = command_tracker.create_parser(lambda reason: bus.publish(ShellMarked(number, reason)))
         self._task: asyncio.Task[None]
         self._unsent = b""
         self._unanswered = 0
         self._refusal_reported = False
-        self._quiet = False
+        self._quiet = quiet
         """Do not write into the shell's output that it was lost or reopened."""
-        self._on_refused: Callable[[Shell], object]
 
     @property
     def untracked_reason(self) -> str:
@@ -102,6 +114,11 @@ class Shell:
         reason = self.reason or "the shell has ended."
         return reason if reason.startswith(f"{self.node}: ") else f"{self.node}: {reason}"
 
+    def start(self, node: Node, background: Background, on_closed: Callable[[], object]) -> None:
+        """Open the shell in the background. `on_closed` is called before ShellClosed is published."""
+        self._task = background.spawn(self._run_until_closed(node), f"a shell on {self.node}")
+        self._task.add_done_callback(lambda _: self._finish(on_closed))
+
     def write(self, data: bytes) -> None:
         """Send typed input.
 
@@ -115,7 +132,7 @@ class Shell:
             self._parser.enter(data)
         elif not self._refusal_reported:
             self._refusal_reported = True
-            self._on_refused(self)
+            self._warn_not_sent()
 
     def resize(self, columns: int, rows: int) -> None:
         """Set the size of the terminal."""
@@ -129,6 +146,98 @@ class Shell:
             self._task.cancel()
             await asyncio.wait([self._task])
 
+    def _warn_not_sent(self) -> None:
+        reason = self.reason or "it is not open yet"
+        self._bus.notice(f"{self.user}@{self.node}: input is not sent: {reason}", "warning")
+
+    async def _run_until_closed(self, node: Node) -> None:
+        """Open the shell, and reopen it whenever its node is back, until it ends or is closed."""
+        reopened = False
+        try:
+            while True:
+                losses = self._links.count_losses(self.node)
+                try:
+                    self._terminal = await node.shell(self.user, self._size)
+                except LabError as error:
+                    if error.kind == "connecting":
+                        # The console has just been opened, or the node started.
+                        await self._links.wait_for_change()
+                        continue
+                    if error.kind == "timeout" and node.link == "up":
+                        # The node is only busy: without an answer, its connection would end.
+                        continue
+                    if not reopened or node.link == "up":
+                        self.reason = str(error)
+                        return
+                    # The node was lost again.
+                else:
+                    if reopened and not self._quiet:
+                        message = f"\r\n[pghalab: {self.node} is back. This is a new shell.]\r\n"
+                        await _wait_if_needed(self._draw(message.encode()))
+                    await self._forward_output(reopened)
+                    self.status = await self._terminal.wait()
+                    if self.status is not None or not await self._detect_loss(node, losses):
+                        return
+                reopened = True
+                await self._links.wait_until(lambda: node.link == "up")
+        finally:
+            terminal = self._terminal
+            self._terminal = None
+            if terminal is not None:
+                await terminal.close()
+
+    def _finish(self, on_closed: Callable[[], object]) -> None:
+        self._parser.close()
+        self.state = "closed"
+        on_closed()
+        self._bus.publish(ShellClosed(self.number, self.node, self.user, self.status, self.reason))
+
+    async def _forward_output(self, again: bool) -> None:
+        """Pass the shell's output on until it ends."""
+        assert self._terminal is not None
+        self.state = "open"
+        self.reason = ""
+        self._unanswered = 0
+        self._refusal_reported = False
+        self._terminal.resize(*self._size)
+        self._bus.publish(ShellOpened(self.number, self.node, self.user, again))
+        waiting = self._unsent
+        self._unsent = b""
+        if waiting:
+            self.write(waiting)
+
+        def forward(data: bytes) -> Awaitable[object] | None:
+            self._unanswered = 0
+            # Parse before drawing: the terminal's replies to this output must count as later input.
+            self._parser.feed(data)
+            return self._draw(data)
+
+        await self._terminal.listen(forward)
+
+    async def _detect_loss(self, node: Node, losses: int) -> bool:
+        """Return whether a shell ended because its node was lost, and report it."""
+        if self._terminal is not None:
+            terminal = self._terminal
+            self._terminal = None
+            await terminal.close()
+        self._parser.close()
+        try:
+            async with asyncio.timeout(LINK_REPORT_SECONDS):
+                await self._links.wait_until(lambda: node.link != "up" or self._links.count_losses(self.node) != losses)
+        except TimeoutError:
+            self.reason = "it was killed by a signal"
+            return False
+        reason = node.link_reason if node.link in ("down", "refused") else self._links.get_loss_reason(self.node)
+        self.state = "lost"
+        self.reason = reason or "the ssh connection was lost."
+        unconfirmed = self._unanswered
+        self._bus.publish(ShellLost(self.number, self.node, self.user, self.reason, unconfirmed))
+        message = f"\r\n[pghalab: connection to this shell lost: {one_line(self.reason)}]\r\n"
+        if unconfirmed:
+            message += f"[pghalab: the last {unconfirmed} bytes you typed may not have arrived]\r\n"
+        await _wait_if_needed(self._draw(LEFT_BEHIND + (b"" if self._quiet else message.encode())))
+        return True
+
 
 class Shells:
     """All shells of the console."""
@@ -139,12 +248,7 @@ class Shells:
         self._command_tracker = command_tracker
         self._open: dict[int, Shell] = {}
         self._last = 0
-        self._lab: SessionLab | None = None
-        self._changed = asyncio.Event()
-        self._losses: dict[str, int] = {}
-        """How often each node's link was lost."""
-        self._loss_reasons: dict[str, str] = {}
-        """Why each link was last lost; the link itself soon reports only that it is reconnecting."""
+        self._links = LinkWatcher()
 
     @property
     def all(self) -> list[Shell]:
@@ -173,134 +277,26 @@ class Shells:
         lab_node = backend.lab.nodes.get(node)
         if lab_node is None:
             raise LabError(f"this lab has no node {node}.", kind="no-node")
-        self._subscribe(backend.lab)
+        self._links.watch(backend.lab)
         self._last += 1
-        shell = Shell(self._last, node, user, size, draw)
-        shell._on_refused = self._warn_not_sent
-        shell._quiet = quiet
-        shell._parser = self._command_tracker.create_parser(
-            lambda reason: self._state.bus.publish(ShellMarked(shell.number, reason))
+        shell = Shell(
+            self._last,
+            node,
+            user,
+            size,
+            draw,
+            bus=self._state.bus,
+            links=self._links,
+            command_tracker=self._command_tracker,
+            quiet=quiet,
         )
         self._open[shell.number] = shell
-        shell._task = self._background.spawn(self._run_until_closed(shell, lab_node), f"a shell on {node}")
-        shell._task.add_done_callback(lambda _: self._shell_closed(shell))
+        shell.start(lab_node, self._background, on_closed=lambda: self._open.pop(shell.number, None))
         return shell
 
     async def close(self) -> None:
         """Close all shells."""
         await asyncio.gather(*(shell.close() for shell in self.all))
-
-    def _subscribe(self, lab: SessionLab) -> None:
-        if lab is not self._lab:
-            self._lab = lab
-            lab.subscribe(self._link_changed)
-
-    def _link_changed(self, change: LinkChanged | Container) -> None:
-        if isinstance(change, LinkChanged):
-            if change.link in ("down", "refused"):
-                self._loss_reasons[change.node] = change.reason
-            if change.link != "up":
-                self._losses[change.node] = self._losses.get(change.node, 0) + 1
-            event = self._changed
-            self._changed = asyncio.Event()
-            event.set()
-
-    async def _wait_until(self, holds: Callable[[], bool]) -> None:
-        """Wait until a condition holds, checking it after each change of a link."""
-        while not holds():
-            await self._changed.wait()
-
-    def _warn_not_sent(self, shell: Shell) -> None:
-        reason = shell.reason or "it is not open yet"
-        self._state.bus.notice(f"{shell.user}@{shell.node}: input is not sent: {reason}", "warning")
-
-    async def _run_until_closed(self, shell: Shell, node: Node) -> None:
-        """Open the shell, and reopen it whenever its node is back, until it ends or is closed."""
-        reopened = False
-        try:
-            while True:
-                losses = self._losses.get(shell.node, 0)
-                try:
-                    shell._terminal = await node.shell(shell.user, shell._size)
-                except LabError as error:
-                    if error.kind == "connecting":
-                        # The console has just been opened, or the node started.
-                        await self._changed.wait()
-                        continue
-                    if error.kind == "timeout" and node.link == "up":
-                        # The node is only busy: without an answer, its connection would end.
-                        continue
-                    if not reopened or node.link == "up":
-                        shell.reason = str(error)
-                        return
-                    # The node was lost again.
-                else:
-                    if reopened and not shell._quiet:
-                        message = f"\r\n[pghalab: {shell.node} is back. This is a new shell.]\r\n"
-                        await _wait_if_needed(shell._draw(message.encode()))
-                    await self._forward_output(shell, reopened)
-                    shell.status = await shell._terminal.wait()
-                    if shell.status is not None or not await self._detect_loss(shell, node, losses):
-                        return
-                reopened = True
-                await self._wait_until(lambda: node.link == "up")
-        finally:
-            terminal = shell._terminal
-            shell._terminal = None
-            if terminal is not None:
-                await terminal.close()
-
-    def _shell_closed(self, shell: Shell) -> None:
-        shell._parser.close()
-        shell.state = "closed"
-        self._open.pop(shell.number, None)
-        self._state.bus.publish(ShellClosed(shell.number, shell.node, shell.user, shell.status, shell.reason))
-
-    async def _forward_output(self, shell: Shell, again: bool) -> None:
-        """Pass the shell's output on until it ends."""
-        assert shell._terminal is not None
-        shell.state = "open"
-        shell.reason = ""
-        shell._unanswered = 0
-        shell._refusal_reported = False
-        shell._terminal.resize(*shell._size)
-        self._state.bus.publish(ShellOpened(shell.number, shell.node, shell.user, again))
-        waiting = shell._unsent
-        shell._unsent = b""
-        if waiting:
-            shell.write(waiting)
-
-        def forward(data: bytes) -> Awaitable[object] | None:
-            shell._unanswered = 0
-            # Parse before drawing: the terminal's replies to this output must count as later input.
-            shell._parser.feed(data)
-            return shell._draw(data)
-
-        await shell._terminal.listen(forward)
-
-    async def _detect_loss(self, shell: Shell, node: Node, losses: int) -> bool:
-        """Return whether a shell ended because its node was lost, and report it."""
-        if shell._terminal is not None:
-            terminal = shell._terminal
-            shell._terminal = None
-            await terminal.close()
-        shell._parser.close()
-        try:
-            async with asyncio.timeout(LINK_REPORT_SECONDS):
-                await self._wait_until(lambda: node.link != "up" or self._losses.get(shell.node, 0) != losses)
-        except TimeoutError:
-            shell.reason = "it was killed by a signal"
-            return False
-        reason = node.link_reason if node.link in ("down", "refused") else self._loss_reasons.get(shell.node, "")
-        shell.state = "lost"
-        shell.reason = reason or "the ssh connection was lost."
-        unconfirmed = shell._unanswered
-        self._state.bus.publish(ShellLost(shell.number, shell.node, shell.user, shell.reason, unconfirmed))
-        message = f"\r\n[pghalab: connection to this shell lost: {one_line(shell.reason)}]\r\n"
-        if unconfirmed:
-            message += f"[pghalab: the last {unconfirmed} bytes you typed may not have arrived]\r\n"
-        await _wait_if_needed(shell._draw(LEFT_BEHIND + (b"" if shell._quiet else message.encode())))
-        return True
 
 
 async def _wait_if_needed(waits: Awaitable[object] | None) -> None:
