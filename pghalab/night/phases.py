@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable
 from pghalab.course.events import Printed, RunEvent
 from pghalab.course.models import Step
 from pghalab.course.running.reporting import Reporter, SilentReporter, StepReport, run_step
+from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
 from pghalab.lab.types import LabError
 from pghalab.night.attempt import Attempt
@@ -67,7 +68,7 @@ async def play(runner: Runner, attempt: Attempt, act: Act, *, patience: float = 
 
 async def run_night_step(runner: Runner, step: Step, reporter: Reporter | None = None) -> StepReport:
     """Run a step, also if it is done from an earlier night, and return its result."""
-    return await run_step(runner, step, reporter or SilentReporter(), again=True)
+    return await run_step(runner, step, reporter or SilentReporter(), RunOptions(again=True))
 
 
 async def _wake_player(attempt: Attempt, act: Act, observer: NightObserver, inspection: Inspection) -> None:

@@ -10,6 +10,7 @@ from typing import Protocol
 from pghalab.course.command_lines import split_commands
 from pghalab.course.models import Step
 from pghalab.course.running.needed_commands import keep_needed_commands
+from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.slow_machine import MEASURE_EVERY_SECONDS
 from pghalab.course.steps import ActionStep, CommandTarget
@@ -306,7 +307,7 @@ class StepPlayer:
             self._entered.press_enter()
             self._background.spawn(self._measure_speed(self._entered, runner.lab.speed), "measuring the speed")
             self._has_unsent_text = False
-        elif not session.task_runner.run_step(step.id, again=True):
+        elif not session.task_runner.run_step(step.id, RunOptions(again=True)):
             raise LabError(session.task_runner.refusal())
         description = step.kind.card.text if step.kind.card is not None else ""
         self.commands.append(CommandStatus(step.id, target.who if target.command else "", self.text or description))

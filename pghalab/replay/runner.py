@@ -8,7 +8,6 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Ite
 from contextlib import aclosing
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 from pghalab.advice import REPLAY_LAB
 from pghalab.course.diagnostics import Diagnosis
@@ -32,6 +31,7 @@ from pghalab.course.progress.progress import Progress
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.recording import CourseRecording, find_outdated_steps, is_current, use_current_ids
 from pghalab.course.run import Run
+from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.step_execution import StepExecution
 from pghalab.course.steps import CommandTarget
@@ -184,14 +184,12 @@ class RecordedRunner(Runner):
         """Return the recorded command of a step, and where it ran. A replay has no other commands."""
         return self.fill_target(step, {})
 
-    async def run(
-        self, step_id: str, *, command: str | None = None, free_subnet: bool = False, **options: Any
-    ) -> AsyncGenerator[RunEvent, None]:
+    async def run(self, step_id: str, options: RunOptions = DEFAULT_OPTIONS) -> AsyncGenerator[RunEvent, None]:
         """Play a step; other commands are refused."""
-        if command is not None:
+        if options.command is not None:
             yield StepEnded(step_id, "refused", 0.0, recording_error().what, "lab")
             return
-        async with aclosing(super().run(step_id, **options)) as events:
+        async with aclosing(super().run(step_id, replace(options, free_subnet=False))) as events:
             async for event in events:
                 yield event
 

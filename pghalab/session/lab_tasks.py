@@ -12,6 +12,7 @@ from pghalab.course.events import SUCCESSFUL, StepEnded
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import credit_own_steps, list_lasting_steps, restore_progress
 from pghalab.course.running.preparation import Preparation, find_goal, is_passive
+from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
 from pghalab.lab.deploy.export import plan_export, to_compose_file, to_shell_script, write_file
 from pghalab.lab.settings import LabSettings
@@ -61,7 +62,7 @@ class StepLines:
         self._write(ProgressText(line, self._number, self._total, title))
         ended = StepEnded(step.id, "stopped", 0.0)
         # A new lab gets a free subnet, because the user has not chosen one.
-        running = self._runner.run(step.id, again=again, concurrent=True, free_subnet=True)
+        running = self._runner.run(step.id, RunOptions(again=again, concurrent=True, free_subnet=True))
         async with contextlib.aclosing(running) as events:
             async for event in events:
                 if isinstance(event, StepEnded):

@@ -16,6 +16,7 @@ from pghalab.course.node_files import list_course_files
 from pghalab.course.running.cause_watch import watch_causes
 from pghalab.course.running.preparation import find_building_steps, find_condition
 from pghalab.course.running.reporting import SilentReporter, run_step
+from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.waiting import STOPS_CLUSTER, STOPS_LEADER, select_obstacle
 from pghalab.lab.deploy import lifecycle
@@ -111,7 +112,7 @@ async def return_to_start(
         # The cluster takes longer than the step, so all starts with such a step build it only once.
         await return_to_start(lab, runner, replace(start, then=None, shared=True), report, wipe=wipe)
         report(ProgressText(f"{start.then.title}\n", 0, 1, runner.names.adapt_text(start.then.title)))
-        result = await run_step(runner, start.then, SilentReporter(), again=True)
+        result = await run_step(runner, start.then, SilentReporter(), RunOptions(again=True))
         if not result.ok:
             raise LabError(f"The step {start.then.id} failed: {result.run.reason}\n{result.run.output}".strip())
     before = "" if start.then or start.shared else start.lesson.id

@@ -7,6 +7,7 @@ import contextlib
 import logging
 import time
 from collections.abc import Awaitable, Callable, Coroutine
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from pghalab.cluster.models import ClusterState
@@ -14,6 +15,7 @@ from pghalab.course.events import ChecksSeen, CommandEnded, Printed
 from pghalab.course.journal.journal import VerbRan
 from pghalab.course.output_diff.compare import compare_step
 from pghalab.course.run import Run
+from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.lab.host.files import disk_full_error
 from pghalab.lab.types import CommandResult, LabError, Report
 from pghalab.lab.wait import Wait
@@ -194,20 +196,8 @@ class TaskRunner:
             return None
         return self._state.backend
 
-    def run_step(
-        self,
-        step_id: str,
-        *,
-        command: str | None = None,
-        again: bool = False,
-        free_subnet: bool = False,
-        without: tuple[str, ...] = (),
-    ) -> bool:
-        """Start a step; return False, with a notice, if that is not possible now.
-
-        `free_subnet`: use the next free subnet. `without`: start although these nodes cannot be reached, and may hold
-        rows that no other node has.
-        """
+    def run_step(self, step_id: str, options: RunOptions = DEFAULT_OPTIONS) -> bool:
+        """Start a step whose changes the user confirms; return False, with a notice, if that is not possible now."""
         backend = self.request_backend()
         if backend is None:
             return False
@@ -216,9 +206,7 @@ class TaskRunner:
         self.active = LiveRun(step_id, fails=fails)
         self.runs[step_id] = self.active
         self._state.running_step = step_id
-        run = self._run_step(
-            backend, self.active, command=command, again=again, free_subnet=free_subnet, without=without
-        )
+        run = self._run_step(backend, self.active, options)
         self._task = asyncio.create_task(run, name=f"step {step_id}")
         self._state.bus.publish(TaskStarted())
         return True
@@ -272,8 +260,8 @@ class TaskRunner:
         preparation = f"{self.active.preparation} · " if self.active.preparation else ""
         return f"◐ {name} · {preparation}{self.active.elapsed:.0f} s{format_progress(self.active.progress)}"
 
-    async def _run_step(self, backend: Backend, run: LiveRun, **options: Any) -> None:
-        events = backend.runner.run(run.step, confirm=self._confirm, **options)
+    async def _run_step(self, backend: Backend, run: LiveRun, options: RunOptions) -> None:
+        events = backend.runner.run(run.step, replace(options, confirm=self._confirm))
         updates = _Throttle(lambda: self._state.bus.publish(RunProgressed()))
         output_updates = _Throttle(lambda: self._state.bus.publish(OutputContinued()))
         was_printing = False

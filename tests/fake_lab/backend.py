@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, Callable, Collection, Iterable
+from collections.abc import AsyncGenerator, Callable, Iterable
 from contextlib import aclosing
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -16,8 +16,8 @@ from pghalab.course.journal import Journal
 from pghalab.course.models import Course
 from pghalab.course.progress.progress import Progress
 from pghalab.course.progress.step_status import StepStatus
+from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.course.running.runner import Runner
-from pghalab.course.running.step_execution import Confirm
 from pghalab.session.backend import Backend
 from tests.fake_lab.lab import FakeLab
 from tests.fake_lab.sources import FakeSources
@@ -54,28 +54,10 @@ class WatchedRunner(Runner):
         self.looked.append(step_id)
         return status
 
-    async def run(
-        self,
-        step_id: str,
-        *,
-        command: str | None = None,
-        confirm: Confirm | None = None,
-        again: bool = False,
-        free_subnet: bool = False,
-        without: Collection[str] = (),
-        concurrent: bool = False,
-    ) -> AsyncGenerator[RunEvent, None]:
+    async def run(self, step_id: str, options: RunOptions = DEFAULT_OPTIONS) -> AsyncGenerator[RunEvent, None]:
         """Run a step, and record the call."""
-        self.ran.append(Ran(step_id, command, again, free_subnet, tuple(without)))
-        run = super().run(
-            step_id,
-            command=command,
-            confirm=confirm,
-            again=again,
-            free_subnet=free_subnet,
-            without=without,
-            concurrent=concurrent,
-        )
+        self.ran.append(Ran(step_id, options.command, options.again, options.free_subnet, tuple(options.without)))
+        run = super().run(step_id, options)
         try:
             async with aclosing(run) as events:
                 async for event in events:

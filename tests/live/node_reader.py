@@ -1,5 +1,6 @@
 """A reader who follows a lesson on a lab."""
 
+from pghalab.course.running.run_options import RunOptions
 from tests.live.cluster import wait_on_node
 from tests.live.lesson_text import read_block
 
@@ -24,7 +25,7 @@ class Reader:
 
     async def attempt(self, step):
         """Run a step, and return its last event."""
-        events = [event async for event in self.runner.run(step, again=True)]
+        events = [event async for event in self.runner.run(step, RunOptions(again=True))]
         return events[-1]
 
     async def take(self, *steps):

@@ -20,6 +20,7 @@ from pghalab.course.events import SUCCESSFUL, StepEnded
 from pghalab.course.reading.loader import load_course
 from pghalab.course.running.reporting import SilentReporter
 from pghalab.course.running.reporting import prepare as prepare_lab
+from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import save_settings
@@ -158,7 +159,7 @@ async def test_lessons_run_in_any_order(make_settings, engine, chance):
 
 async def run(runner, step, *, again=False):
     """Run a step, which has to succeed unless its guard refuses an optional one."""
-    async with contextlib.aclosing(runner.run(step.id, again=again)) as events:
+    async with contextlib.aclosing(runner.run(step.id, RunOptions(again=again))) as events:
         ended = [event async for event in events if isinstance(event, StepEnded)][-1]
     print(f"{ended.outcome:<8} {ended.seconds:6.1f} s  {step.id}  {ended.reason}", flush=True)
     assert ended.outcome in SUCCESSFUL or (ended.outcome == "refused" and step.optional)

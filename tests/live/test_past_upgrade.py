@@ -10,6 +10,7 @@ import shlex
 import pytest
 import yaml
 
+from pghalab.course.running.run_options import RunOptions
 from tests.live.past import Past, add_past
 from tests.live.past.parts import TABLESPACE_DIR, TUNED, WAL_DIR, back_up
 from tests.live.prose import find_command, read_lesson
@@ -108,7 +109,9 @@ def read_advice(start):
 async def take_with_option(past, step, program, option):
     """Take a step in which a program gets another option."""
     command = past.runner.course.step(step).kind.target.command.replace(f"{program} ", f"{program} {option} ")
-    events = [event async for event in past.runner.run(step, command=past.runner.names.adapt_command(command))]
+    events = [
+        event async for event in past.runner.run(step, RunOptions(command=past.runner.names.adapt_command(command)))
+    ]
     assert events[-1].outcome == "done", events[-1]
 
 

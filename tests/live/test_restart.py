@@ -12,6 +12,7 @@ from pghalab.course.checks.base import CheckContext
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.events import SUCCESSFUL, StepEnded, explain
 from pghalab.course.models import CheckSpec
+from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.deploy import lifecycle
 from tests.live.cluster import START_ETCD
 from tests.live.mistakes import END_PATRONI
@@ -22,7 +23,7 @@ ARRIVES = CheckSpec("marker", {}, 60, 1)
 
 async def run(runner, step, *, again=False):
     ended = None
-    async with contextlib.aclosing(runner.run(step.id, again=again)) as events:
+    async with contextlib.aclosing(runner.run(step.id, RunOptions(again=again))) as events:
         async for event in events:
             if isinstance(event, StepEnded):
                 ended = event

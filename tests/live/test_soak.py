@@ -19,6 +19,7 @@ import pytest
 from pghalab.course.events import Printed, StepEnded
 from pghalab.course.journal import Journal
 from pghalab.course.reading.loader import load_course
+from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.host.paths import state_dir
@@ -212,7 +213,7 @@ class Interfered:
         ended = None
         seen = 0
         interfering = None
-        async with contextlib.aclosing(self.runner.run("rows", again=True)) as events:
+        async with contextlib.aclosing(self.runner.run("rows", RunOptions(again=True))) as events:
             if interfere is not None and after == 0:
                 await interfere()
             async for event in events:

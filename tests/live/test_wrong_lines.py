@@ -7,6 +7,7 @@ import yaml
 
 from pghalab.course.config_files.reference import PATHS
 from pghalab.course.running.reporting import SilentReporter, run_step
+from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.snapshots import store
 from tests.live.conftest import restore_cluster
 from tests.live.wrong_line_trial import RENDER, Case, WrongLineTrial, list_mistakes
@@ -45,7 +46,7 @@ async def test_working_file_is_the_reference_also_in_a_clone(cluster, make_setti
         await trial.run(restarted, "sudo systemctl restart patroni")
         assert await trial.ask_doctor() == ""
         assert await list_differing_nodes(runner) == [restarted.name, edited.name]
-        assert (await run_step(runner, runner.course.step("leader-roles"), SilentReporter(), again=True)).ok
+        assert (await run_step(runner, runner.course.step("leader-roles"), SilentReporter(), RunOptions(again=True))).ok
         assert await list_differing_nodes(runner) == [edited.name]
     cluster.pghalab("snapshot", "edited")
     cluster.pghalab("down")

@@ -148,7 +148,7 @@ class Preparation:
         before the lab changes. With `keeps_failure`, the last disruption stays even if no later step needs it.
 
         The last step of an unfinished lesson of another course may delete data that the user needs, so it runs only
-        with `ends_any`. `without` is as in `Runner.run`. Raises KeyError for an unknown place.
+        with `ends_any`. `without` is as in `RunOptions`. Raises KeyError for an unknown place.
         """
         self._runner = runner
         self._run = run

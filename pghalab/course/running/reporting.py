@@ -31,6 +31,7 @@ from pghalab.course.running.cause_watch import follow_errors, search_in_backgrou
 from pghalab.course.running.failure_causes import find_causes, find_causes_while_preparing
 from pghalab.course.running.preparation import Preparation, needs_lab
 from pghalab.course.running.restart import restart_cluster
+from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.course.running.runner import Runner
 from pghalab.lab.types import ProgressText, Report, report_nothing
 from pghalab.lab.wait import Wait
@@ -207,25 +208,16 @@ class TextReporter(ActivityBar, Reporter):
             self.advance()
 
 
-async def run_step(
-    runner: Runner,
-    step: Step,
-    reporter: Reporter,
-    without: Collection[str] = (),
-    *,
-    again: bool = False,
-    concurrent: bool = False,
-    free_subnet: bool = False,
-) -> StepReport:
-    """Run a step like `Runner.run`, report it and return the result. Changes need no confirmation."""
+async def run_step(runner: Runner, step: Step, reporter: Reporter, options: RunOptions = DEFAULT_OPTIONS) -> StepReport:
+    """Run a step like `Runner.run`, report it and return the result."""
     run = Run(step.id)
     output = HeadTailBuffer()
     comparison = None
-    running = runner.run(step.id, without=without, again=again, concurrent=concurrent, free_subnet=free_subnet)
+    running = runner.run(step.id, options)
 
     def is_waiting() -> bool:
         # A preparation has a search of its own.
-        return bool(run.results) and not concurrent and not isinstance(reporter, SilentReporter)
+        return bool(run.results) and not options.concurrent and not isinstance(reporter, SilentReporter)
 
     search = search_in_background(follow_errors(runner, step, is_waiting, reporter.show_cause))
     async with search, aclosing(running) as events:
@@ -238,11 +230,11 @@ async def run_step(
                 if comparison is not None:
                     runner.journal.record_comparison(step.id, comparison)
             reporter.on_event(event)
-    if not concurrent:
+    if not options.concurrent:
         reporter.show_cause(None)
     run.output = clean(output.text())
     report = StepReport(step, run, runner.names.adapt_text(step.title), comparison=comparison)
-    if not report.ok and concurrent:
+    if not report.ok and options.concurrent:
         report.diagnoses = await find_causes_while_preparing(runner, run)
     elif not report.ok:
         report.diagnoses = await find_causes(runner, step.id)
@@ -265,13 +257,12 @@ async def prepare(
     """Prepare the lab for a lesson or a step, and return whether it is ready.
 
     The result of each step that ran is added to `reports`, and `report` is called with everything else. The other
-    arguments are as in `Preparation` and `Runner.run`.
+    arguments are as in `Preparation` and `RunOptions`.
     """
 
     async def run(step: Step, again: bool) -> bool:
-        reports.append(
-            await run_step(runner, step, reporter, without, again=again, concurrent=True, free_subnet=free_subnet)
-        )
+        options = RunOptions(again=again, free_subnet=free_subnet, without=without, concurrent=True)
+        reports.append(await run_step(runner, step, reporter, options))
         return reports[-1].ok
 
     with reporter.follow("Preparing the lab") as show_part:
@@ -297,7 +288,7 @@ async def run_steps(
     """Run steps in order until one fails, and add the result of each to `reports`.
 
     Before the first missing step of each lesson, the lab is prepared for it. If no step is missing, what has stopped
-    is started again. `without` is as in `Runner.run`. `repeats` returns whether a step runs although it is done.
+    is started again. `without` is as in `RunOptions`. `repeats` returns whether a step runs although it is done.
     """
     printed_notices = len(runner.progress.notices)
     prepared = ""
@@ -326,7 +317,7 @@ async def run_steps(
                     reports.append(_report_unprepared(runner, step, lines, reporter))
                 return
         again = repeats is not None and runner.statuses[step.id].done and await repeats(step)
-        reports.append(await run_step(runner, step, reporter, without, again=again))
+        reports.append(await run_step(runner, step, reporter, RunOptions(again=again, without=without)))
         for notice in runner.progress.notices[printed_notices:]:
             say_error(notice)
         printed_notices = len(runner.progress.notices)

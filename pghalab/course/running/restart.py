@@ -20,7 +20,7 @@ _SERVICES: Final = tuple(CheckSpec("process", {"name": name}, within=0.0, line=0
 async def restart_cluster(runner: Runner, report: Callable[[str], object], without: Collection[str] = ()) -> str:
     """Start what has stopped and wait for it. Return why the cluster is not back, or an empty string.
 
-    A fault that a lesson has caused on purpose stays. `without` is as in `Runner.run`.
+    A fault that a lesson has caused on purpose stays. `without` is as in `RunOptions`.
     """
     condition = find_built_condition(runner)
     faulty = _find_lesson_with_fault(runner)

@@ -9,7 +9,6 @@ from dataclasses import replace
 from functools import partial
 from itertools import chain
 from pathlib import Path
-from typing import Any
 
 from pghalab.course.checks.sources import ProbeSources
 from pghalab.course.diagnostics import Diagnosis
@@ -43,9 +42,10 @@ from pghalab.course.running.conditions import CONDITIONS
 from pghalab.course.running.diagnostician import Diagnostician
 from pghalab.course.running.evaluator import StepEvaluator, list_failures
 from pghalab.course.running.reference_update import update_references
+from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.course.running.service_start import list_stopped, start_services
 from pghalab.course.running.start_order_guard import StartOrderGuard
-from pghalab.course.running.step_execution import Confirm, StepExecution, fetch_target, fill_target
+from pghalab.course.running.step_execution import StepExecution, fetch_target, fill_target
 from pghalab.course.running.wait_notice import report_wait
 from pghalab.course.steps import ActionStep, CommandTarget
 from pghalab.course.templating import LabNames
@@ -247,37 +247,17 @@ class Runner:
         elif (exercise := find_exercise(self.course, step)) is not None:
             self.tracker.reset([exercise.id])
 
-    async def run(
-        self,
-        step_id: str,
-        *,
-        command: str | None = None,
-        confirm: Confirm | None = None,
-        again: bool = False,
-        free_subnet: bool = False,
-        without: Collection[str] = (),
-        concurrent: bool = False,
-    ) -> AsyncGenerator[RunEvent, None]:
-        """Run a step and yield its events. Closing the generator stops the step.
-
-        - `command`: run this instead of the step's own command.
-        - `again`: run the step even if it is already done, as `repeat` describes.
-        - `free_subnet`: create the nodes on the next free subnet.
-        - `without`: start Patroni even if these nodes are unreachable. Rows that exist only there may be lost.
-        - `concurrent`: prepare the lab for another step; several of these steps can run at the same time. They are not
-          the user's work.
-        """
+    async def run(self, step_id: str, options: RunOptions = DEFAULT_OPTIONS) -> AsyncGenerator[RunEvent, None]:
+        """Run a step and yield its events. Closing the generator stops the step."""
         step = self.course.step(step_id)
-        execution = self._create_execution(
-            step, command=command, confirm=confirm, free_subnet=free_subnet, without=without, prepares=concurrent
-        )
-        if self._running and not concurrent:
+        execution = self._create_execution(step, options)
+        if self._running and not options.concurrent:
             yield execution.end("refused", f"step {self._running[0]} is still running", code="busy")
             return
         self._running.append(step_id)
-        if concurrent:
+        if options.concurrent:
             self.tracker.preparing.add(step.id)
-        is_done = None if again or command is not None else partial(self._is_done_already, step)
+        is_done = None if options.again or options.command is not None else partial(self._is_done_already, step)
         try:
             await self.recognise_cluster()
             await self.save_versions()
@@ -285,8 +265,8 @@ class Runner:
             async with aclosing(self._execute(execution, is_done)) as events:
                 async for event in events:
                     if isinstance(event, CommandStarted):
-                        event = replace(event, prepares=concurrent)
-                        if again and not concurrent:
+                        event = replace(event, prepares=options.concurrent)
+                        if options.again and not options.concurrent:
                             self.repeat(step.id)
                         self.tracker.resume_lesson(step, time.time())
                         self.tracker.save_command(event, self.journal.secrets.redact(event.command))
@@ -307,8 +287,8 @@ class Runner:
                 self.journal.append(execution.end("stopped", "it was stopped", code="stopped"))
             self.progress.save()
 
-    def _create_execution(self, step: Step, **options: Any) -> StepExecution:
-        return StepExecution(step, self.course, self.evaluator, self._start_order, self.journal, **options)
+    def _create_execution(self, step: Step, options: RunOptions = DEFAULT_OPTIONS) -> StepExecution:
+        return StepExecution(step, self.course, self.evaluator, self._start_order, self.journal, options)
 
     def _execute(
         self, execution: StepExecution, is_done: Callable[[], Awaitable[bool]] | None

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import time
-from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Mapping, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import replace
 from functools import partial
@@ -46,6 +46,7 @@ from pghalab.course.running.hand_work import Results
 from pghalab.course.running.needed_commands import keep_needed_commands
 from pghalab.course.running.program_exit import CHECK_EXIT_EVERY, describe_awaited_exit, list_starting
 from pghalab.course.running.reference_update import update_references
+from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.slow_machine import describe_time_limit
 from pghalab.course.running.start_order_guard import StartOrderGuard
 from pghalab.course.steps import EVERY_NODE, ActionStep, CommandStep, CommandTarget, EditStep
@@ -69,8 +70,6 @@ REPAIR_NODE = "Run `pghalab start` to start or resume the node, or `pghalab doct
 _UNCHANGED = "Not changed"
 _ADVICE = "Use --force"
 """Parts of the output of `patronictl edit-config`."""
-
-Confirm = Callable[[str], Awaitable[bool]]
 
 
 def fill_target(step: Step, names: LabNames, values: Mapping[str, str]) -> CommandTarget:
@@ -136,14 +135,8 @@ class StepExecution:
         evaluator: StepEvaluator,
         start_order: StartOrderGuard,
         journal: Journal,
-        *,
-        command: str | None = None,
-        confirm: Confirm | None = None,
-        free_subnet: bool = False,
-        without: Collection[str] = (),
-        prepares: bool = False,
+        options: RunOptions,
     ) -> None:
-        """`Runner.run` explains the options. With `prepares`, the step is a part of a preparation."""
         self.step = step
         self.run = Run(step.id)
         """All that is known about the run so far."""
@@ -151,11 +144,7 @@ class StepExecution:
         self._evaluator = evaluator
         self._start_order = start_order
         self._journal = journal
-        self._command = command
-        self._confirm = confirm
-        self._free_subnet = free_subnet
-        self._without = without
-        self._prepares = prepares
+        self._options = options
         self._output = HeadTailBuffer()
         self._started = time.monotonic()
 
@@ -230,7 +219,7 @@ class StepExecution:
                 return self.end("refused", message, code=code)
         if not self.step.kind.starts_patroni_on:
             return None
-        decision = await self._start_order.wait_for_decision(self.step, self._without)
+        decision = await self._start_order.wait_for_decision(self.step, self._options.without)
         if decision.verdict == "start":
             return None
         code, message, first = self._start_order.describe_refusal(self.step, decision)
@@ -273,7 +262,7 @@ class StepExecution:
                 source = stream_lab_command(self._get_lab_command(action))
             case CommandStep(node=node, timeout=timeout):
                 target = await self._fetch_target()
-                if self._command is None:
+                if self._options.command is None:
                     target = await keep_needed_commands(self.step, target, self._evaluator)
                 if not target.command:
                     return
@@ -288,7 +277,7 @@ class StepExecution:
                     return
                 yield self.report(ConfirmNeeded(self.step.id, changes))
                 # Without a user, it counts as confirmed.
-                if self._confirm is not None and not await self._confirm(changes):
+                if self._options.confirm is not None and not await self._options.confirm(changes):
                     yield self.end("stopped", "the change was not confirmed; nothing was changed", code="declined")
                     return
                 target = replace(target, command=self.step.kind.to_shell_command(target.command))
@@ -306,7 +295,7 @@ class StepExecution:
             case "build":
                 return self.lab.build
             case "up":
-                return partial(self.lab.up, auto=self._free_subnet)
+                return partial(self.lab.up, auto=self._options.free_subnet)
             case "start":
                 return self.lab.start
 
@@ -318,7 +307,7 @@ class StepExecution:
         deadline = Deadline(CONNECT_TIMEOUT_SECONDS, self.lab.speed)
         while True:
             try:
-                return await fetch_target(self.step, self._evaluator, self._command)
+                return await fetch_target(self.step, self._evaluator, self._options.command)
             except LabError as error:
                 is_late = error.kind == "no-answer" and await self.lab.speed.is_slow()
                 if not (error.kind == "connecting" or is_late) or await deadline.is_over():
@@ -492,7 +481,7 @@ class StepExecution:
             return f"{failure}; {message}"
         if failure:
             return f"{message}; {failure}"
-        if limit is not None and limit.seconds > 0 and (limit.is_slow or self._prepares):
+        if limit is not None and limit.seconds > 0 and (limit.is_slow or self._options.concurrent):
             return f"{describe_time_limit(limit)}; {message}"
         return message
 

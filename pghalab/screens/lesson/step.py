@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from pghalab.course.models import Lesson
+from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.course.steps import EVERY_NODE, ReadStep, is_page
 from pghalab.lab.types import LabError
 from pghalab.screens.dialogs import Confirm, ConfirmChange, EditCommand
@@ -86,7 +87,7 @@ class StepController(LessonController):
             return
         question = await session.describe_finished_step(self._step)
         if await self._screen.console.open_dialog(press, Confirm(f"{question} Run it again?", "Run again")):
-            self._run(again=True)
+            self._run(RunOptions(again=True))
 
     def _restart(self, lesson: Lesson) -> None:
         if self._session.restart_lesson(lesson):
@@ -108,7 +109,7 @@ class StepController(LessonController):
             f"pghalab cannot check {names}, which may have rows that no other node has.\n\n"
             f"If you start without {names}, those rows are lost, even if {names} comes back.",
             f"Start without {names}",
-            lambda: self._run(without=nodes),
+            lambda: self._run(RunOptions(without=nodes)),
             danger=True,
         )
         self._screen.show_state()
@@ -116,11 +117,11 @@ class StepController(LessonController):
     def run_on_free_subnet(self) -> None:
         """Create the nodes on the next free subnet."""
         if not self._screen.focus_manager.reveal_step():
-            self._run(free_subnet=True)
+            self._run(RunOptions(free_subnet=True))
 
-    def _run(self, *, free_subnet: bool = False, without: tuple[str, ...] = (), again: bool = False) -> None:
+    def _run(self, options: RunOptions = DEFAULT_OPTIONS) -> None:
         task_runner = self._session.task_runner
-        if task_runner.run_step(self._step.id, free_subnet=free_subnet, without=without, again=again):
+        if task_runner.run_step(self._step.id, options):
             self._screen.show_state()
             self._screen.step_view.show_results()
 
@@ -220,7 +221,7 @@ class StepController(LessonController):
         self._screen.reveal_command()
         target = self._session.state.get_target(self._step)
         edited = await self._screen.console.push_screen_wait(EditCommand(target.who, target.command))
-        if edited is not None and self._session.task_runner.run_step(self._step.id, command=edited):
+        if edited is not None and self._session.task_runner.run_step(self._step.id, RunOptions(command=edited)):
             self._screen.show_state()
 
     def copy_command(self) -> None:

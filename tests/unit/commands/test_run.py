@@ -77,9 +77,9 @@ def test_interrupted_run_reports_the_finished_steps(end, tmp_path, monkeypatch):
     real = reporting.run_step
     first = ids("welcome")[0]
 
-    async def run_step(runner, step, reporter, without, again):
+    async def run_step(runner, step, reporter, options):
         if step.id == first:
-            return await real(runner, step, reporter, without, again=again)
+            return await real(runner, step, reporter, options)
         if end == "error":
             raise LabError("the disk is full")
         os.kill(os.getpid(), signal.SIGTERM)
@@ -109,9 +109,9 @@ def test_run_without_a_node_applies_to_every_step(monkeypatch):
     left_out = []
     real = Runner.run
 
-    def run(self, step_id, *, without=(), **how):
-        left_out.append(without)
-        return real(self, step_id, without=without, **how)
+    def run(self, step_id, options):
+        left_out.append(options.without)
+        return real(self, step_id, options)
 
     monkeypatch.setattr(Runner, "run", run)
     assert cli.main(["run", "--lesson", "welcome", "--without", "pgha3"]) == 0

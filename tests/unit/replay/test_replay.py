@@ -9,6 +9,7 @@ from dataclasses import replace
 import pytest
 
 from pghalab.course.recording import read_recording
+from pghalab.course.running.run_options import RunOptions
 from pghalab.course.steps import QuestionStep
 from pghalab.lab.types import LabError, User
 from pghalab.presenter.playlist import Playlist
@@ -156,7 +157,7 @@ async def test_recorded_lab_cannot_be_changed(seat, tmp_path):
         printed = "\n".join(session.task_runner.lab_output.lines)
         assert session.task_runner.lab_outcome()[1] and "This is a recording" in printed, entry.title
     session.progress_actions.open_step("etcd-start-pgha1")
-    assert session.task_runner.run_step("etcd-start-pgha1", command="rm -rf /")
+    assert session.task_runner.run_step("etcd-start-pgha1", RunOptions(command="rm -rf /"))
     await session.task_runner.wait()
     run = session.task_runner.runs["etcd-start-pgha1"]
     assert run.outcome == "refused" and "This is a recording" in run.reason

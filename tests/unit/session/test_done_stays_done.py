@@ -6,6 +6,7 @@ from contextlib import asynccontextmanager
 
 import pytest
 
+from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.types import CommandResult, Output
 from pghalab.session.events import StatesChanged
 from pghalab.session.repair import find_repair
@@ -189,7 +190,7 @@ def choose_move(learner, rng):
         ("go back", lambda: learner.show((learner.state.find_neighbour(step, -1) or step).id), 2),
         ("check", session.step_watcher.check_soon, 1),
         ("run", lambda: session.task_runner.run_step(step.id), 1),
-        ("edit and run", lambda: session.task_runner.run_step(step.id, command=command), 1),
+        ("edit and run", lambda: session.task_runner.run_step(step.id, RunOptions(command=command)), 1),
         ("prepare", lambda: session.prepare_lesson(learner.course.lesson_of(step.id)), 1),
         ("commands hang", learner.may_run.clear, 1),
         ("commands continue", learner.may_run.set, 3),

@@ -10,6 +10,7 @@ from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.events import ChecksSeen, CommandStarted, StepEnded, explain
 from pghalab.course.models import CheckSpec
 from pghalab.course.running import evaluator
+from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.types import Container, LabError
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.course import write_course
@@ -93,7 +94,7 @@ def runner(tmp_path, lab, block, sources=None):
 
 
 async def events(made, **options):
-    return [event async for event in made.run("one", **options)]
+    return [event async for event in made.run("one", RunOptions(**options))]
 
 
 async def test_guard_that_cannot_check_names_the_fix(tmp_path, lab):

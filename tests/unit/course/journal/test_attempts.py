@@ -16,6 +16,7 @@ from pghalab.course.journal.export import select_entries, to_json_export
 from pghalab.course.journal.handout import to_handout
 from pghalab.course.journal.runbook import to_markdown
 from pghalab.course.progress.progress import Progress
+from pghalab.course.running.run_options import RunOptions
 from pghalab.course.templating import LabNames, fill_placeholders, find_placeholders
 from pghalab.lab.types import CommandResult
 from tests.fake_lab.backend import Bench
@@ -153,7 +154,7 @@ async def test_edited_command_that_fails_stands_beside_the_right_one(bench):
     async with shell_tester(bench, START) as tester:
         terminal = await open_shell(tester, "start")
         await tester.type(terminal, "patronictl list")
-        tester.session.task_runner.run_step("start", command="true")
+        tester.session.task_runner.run_step("start", RunOptions(command="true"))
         await tester.session.task_runner.wait()
     reports = Reports(bench)
     assert reports.commands == ["true", "start etcd"] and "<strong>Not done: " in reports.handout

@@ -10,6 +10,7 @@ from pghalab.cluster.models import ClusterState, Reading
 from pghalab.course.output_diff.compare import compare, compare_step
 from pghalab.course.output_diff.models import summarize
 from pghalab.course.output_diff.rules import NONE
+from pghalab.course.running.run_options import RunOptions
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandResult, Output
 from pghalab.widgets.lesson.output import LEGEND, MIN_SIDE_BY_SIDE_COLUMNS, format_comparison
@@ -40,7 +41,7 @@ def bench(tmp_path, lab, sources, monkeypatch):
 
 
 async def ran(session, step):
-    assert session.task_runner.run_step(step, again=True)
+    assert session.task_runner.run_step(step, RunOptions(again=True))
     await session.task_runner.wait()
     found = session.task_runner.runs[step].comparison
     return "" if found is None else summarize(found)

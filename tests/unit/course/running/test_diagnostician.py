@@ -10,6 +10,7 @@ from pghalab.course.config_files.reference import PATRONI_YAML, SAVED_PATHS
 from pghalab.course.events import ChecksSeen
 from pghalab.course.running import cause_watch, reference_update, step_execution
 from pghalab.course.running.reporting import SilentReporter, TextReporter, run_step
+from pghalab.course.running.run_options import RunOptions
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.course import write_course
 from tests.fake_lab.files import edit_patroni_yaml, put_recorded_logs
@@ -56,7 +57,7 @@ async def test_step_ends_when_its_program_has_exited(make, node):
 async def test_step_ends_when_its_starting_program_is_killed(make, node):
     node.ages["patroni"] = 0
     runner = make(START.replace("patroni: {on: [pgha2], role: member}", "service: {on: [pgha2], name: patroni}"))
-    async for event in runner.run("start", again=True):
+    async for event in runner.run("start", RunOptions(again=True)):
         if isinstance(event, ChecksSeen):
             node.processes.pop("patroni", None)
     assert event.outcome == "failed" and "Patroni is not running on pgha2" in event.reason

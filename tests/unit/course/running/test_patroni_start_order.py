@@ -10,6 +10,7 @@ from pghalab.course.checks.patroni_start_order import (
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.events import StepEnded
 from pghalab.course.reading.lint import lint
+from pghalab.course.running.run_options import RunOptions
 from pghalab.course.steps import CommandStep
 from pghalab.lab.types import CommandResult
 from tests.fake_lab.backend import runner_on
@@ -218,7 +219,7 @@ def runner(tmp_path, lab, sources):
 
 
 async def ended(made, step, **how):
-    event = [event async for event in made.run(step, **how)][-1]
+    event = [event async for event in made.run(step, RunOptions(**how))][-1]
     assert isinstance(event, StepEnded)
     return event
 

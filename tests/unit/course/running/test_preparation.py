@@ -12,6 +12,7 @@ from pghalab.course.reading.loader import load_course
 from pghalab.course.running import preparation, wait_notice, waiting
 from pghalab.course.running.preparation import Preparation, find_building_steps, find_condition
 from pghalab.course.running.reporting import SilentReporter, run_step
+from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.types import CommandResult
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.course import LESSON, write_course
@@ -66,7 +67,7 @@ async def prepare(runner, place, **options):
     lines = []
 
     async def run(step, again):
-        report = await run_step(runner, step, SilentReporter(), again=again, concurrent=True)
+        report = await run_step(runner, step, SilentReporter(), RunOptions(again=again, concurrent=True))
         ran.append(step.id)
         return report.ok
 
@@ -165,7 +166,7 @@ async def test_unfinished_lesson_is_ended_first(tmp_path, lab, two_lessons):
     assert find_unfinished_lesson(runner.progress, runner.course) is None
     # A lesson that has ended can only begin again.
     assert runner.statuses["pgha1"].done
-    await run_step(runner, runner.course.step("pgha1"), SilentReporter(), again=True)
+    await run_step(runner, runner.course.step("pgha1"), SilentReporter(), RunOptions(again=True))
     assert not runner.statuses["pgha2"].done and runner.find_unfinished_lesson().id == "one"
 
 
@@ -358,7 +359,7 @@ async def test_exercise_stays_done_if_the_step_before_it_ends_later(tmp_path, la
     async def run(step, again):
         if step.id == "pgha2":
             await solved.wait()
-        report = await run_step(runner, step, SilentReporter(), concurrent=True)
+        report = await run_step(runner, step, SilentReporter(), RunOptions(concurrent=True))
         if step.id == "pgha3":
             solved.set()
         return report.ok

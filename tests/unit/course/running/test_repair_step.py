@@ -5,6 +5,7 @@ import pytest
 from pghalab.course.progress.exercises import get_solved
 from pghalab.course.progress.step_status import StepStatus, StepStatuses
 from pghalab.course.reading.lint import lint
+from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.types import CommandResult
 from pghalab.session.state import SessionState
 from tests.fake_lab.backend import runner_on
@@ -46,14 +47,14 @@ def solved(runner):
 
 @pytest.mark.parametrize(("prepares", "expected"), [(False, "solution"), (True, None)])
 async def test_solution_is_run(runner, prepares, expected):
-    events = [event async for event in runner.run("repair", concurrent=prepares)]
+    events = [event async for event in runner.run("repair", RunOptions(concurrent=prepares))]
     assert (events[-1].outcome, solved(runner)) == ("done", expected)
 
 
 async def test_exercise_can_be_repeated(runner, lab):
     assert [event async for event in runner.run("repair")][-1].outcome == "done"
     del lab.nodes["pgha1"].processes["etcd"]
-    assert [event async for event in runner.run("break", again=True)][-1].outcome == "done"
+    assert [event async for event in runner.run("break", RunOptions(again=True))][-1].outcome == "done"
     assert runner.statuses["repair"].state == "todo"
     lab.nodes["pgha1"].processes["etcd"] = "postgres"
     assert (await runner.evaluate("repair")).state == "done"

@@ -13,6 +13,7 @@ from pghalab.course.events import (
     StepEnded,
     StepStarted,
 )
+from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
 from pghalab.course.steps.types import EDIT
 from pghalab.lab.types import CommandResult, LabError, Output
@@ -42,7 +43,7 @@ def make(tmp_path, lab, sources):
 
 
 async def run(runner, step, **options):
-    return [event async for event in runner.run(step, **options)]
+    return [event async for event in runner.run(step, RunOptions(**options))]
 
 
 def end(events):
@@ -397,7 +398,7 @@ def runner(tmp_path, lab, *steps):
 
 
 async def ended(made, step, **options):
-    events = [event async for event in made.run(step, **options)]
+    events = [event async for event in made.run(step, RunOptions(**options))]
     assert isinstance(events[-1], StepEnded)
     return events[-1]
 

@@ -9,6 +9,7 @@ from pghalab.course.checks import probe
 from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.running import slow_machine, step_execution
 from pghalab.course.running.reporting import SilentReporter, prepare, run_step
+from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.types import CommandResult
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.course import write_course
@@ -52,7 +53,7 @@ def starts_at(lab, monkeypatch):
 
 
 async def run(runner):
-    return await run_step(runner, runner.course.step("start"), SilentReporter(), concurrent=True)
+    return await run_step(runner, runner.course.step("start"), SilentReporter(), RunOptions(concurrent=True))
 
 
 async def test_step_waits_while_there_is_progress(runner, starts_at):

@@ -13,6 +13,7 @@ from pghalab.course.run import Run
 from pghalab.course.running import preparation, waiting
 from pghalab.course.running.preparation import find_building_steps
 from pghalab.course.running.reporting import SilentReporter, StepReport, TextReporter, run_step
+from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.service_start import ServiceError
 from pghalab.course.running.waiting import select_lasting, wait_for_condition
 from pghalab.lab.types import Output, ProgressText
@@ -93,7 +94,7 @@ async def test_server_that_waited_for_its_turn_has_not_stopped_again(runner):
 async def test_step_that_fails_in_a_preparation_does_not_advise_one(runner, lab):
     lab.nodes["pgha4"].link = "down"
     runner.diagnose = AsyncMock(return_value=(ENDED,))
-    report = await run_step(runner, COURSE.step("failover-shop"), SilentReporter(), concurrent=True)
+    report = await run_step(runner, COURSE.step("failover-shop"), SilentReporter(), RunOptions(concurrent=True))
     assert not report.ok and [diagnosis.todo.split(".")[0] for diagnosis in report.diagnoses] == [
         "Starting it has not helped"
     ]

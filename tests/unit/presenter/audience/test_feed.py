@@ -8,6 +8,7 @@ import pytest
 
 from pghalab.cluster.map.drawing import draw_map
 from pghalab.cluster.models import ClusterState
+from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.host import ipc
 from pghalab.presenter.audience.feed import NAME, PageFeed
 from pghalab.presenter.audience.feed_client import FeedClient
@@ -99,7 +100,7 @@ async def test_step_is_an_entry_with_command_output_and_checks(bench):
         await page.until(lambda: page.entry("start", command="start etcd", where="postgres@pgha1", output=""))
         assert page.entries["start"]["text"].endswith("Prose.")
         bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
-        assert session.task_runner.run_step("start", again=True)
+        assert session.task_runner.run_step("start", RunOptions(again=True))
         await page.until(lambda: page.entry("start", status="done") and page.entries["start"]["checks"])
         assert {check["result"] for check in page.entries["start"]["checks"]} == {"holds"}
         assert page.page["current"] == "start"

@@ -7,6 +7,7 @@ import pytest
 
 from pghalab.course.progress.exercises import Effort, describe_effort, get_solved
 from pghalab.course.progress.progress import Progress
+from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.types import CommandResult
 from pghalab.session.steps.exercise_log import MAX_COMMAND_CHARACTERS, MAX_COMMANDS, list_own_commands
 from tests.fake_lab.backend import Bench
@@ -70,7 +71,9 @@ async def test_hints_during_the_step_before_count(bench):
     bench.done = []
     async with at_exercise(bench) as learner:
         learner.session.progress_actions.save_hints("repair", 3)
-        assert [event async for event in bench.runner.run("break", command="stop etcd")][-1].outcome == "done"
+        assert [event async for event in bench.runner.run("break", RunOptions(command="stop etcd"))][
+            -1
+        ].outcome == "done"
         await learner.type("ssh pgha1 etcd")
         await learner.see_repair()
         assert learner.solved == "solution"

@@ -1,0 +1,28 @@
+"""The options with which a step is run."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Collection
+from dataclasses import dataclass
+from typing import Final
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RunOptions:
+    """The options of one run of a step."""
+
+    command: str | None = None
+    """Run this instead of the step's own command."""
+    confirm: Callable[[str], Awaitable[bool]] | None = None
+    """Asks the user whether to apply a change of the configuration. Without it, the change counts as confirmed."""
+    again: bool = False
+    """Run the step even if it is already done, as `Runner.repeat` describes."""
+    free_subnet: bool = False
+    """Create the nodes on the next free subnet."""
+    without: Collection[str] = ()
+    """Start Patroni even if these nodes are unreachable. Rows that exist only there may be lost."""
+    concurrent: bool = False
+    """Prepare the lab for another step. Several of these steps can run at once, and they are not the user's work."""
+
+
+DEFAULT_OPTIONS: Final = RunOptions()
