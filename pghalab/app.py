@@ -8,6 +8,7 @@ import importlib
 import logging
 import os
 from collections.abc import Callable, Iterable
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
 
@@ -24,6 +25,7 @@ from pghalab.presenter.screens.opening import OpeningScreen
 from pghalab.screens import shutdown
 from pghalab.screens.base import SessionMessage, on_session_event
 from pghalab.screens.home import HomeScreen
+from pghalab.screens.next_app import NextApp, OpenCourse, OpenNight, OpenPlayground, OpenRecording
 from pghalab.session.backend import Connect, RecordingInfo
 from pghalab.session.events import ConfirmationAsked, LabCommandFinished, Noticed, NoticesChanged, RunFinished
 from pghalab.session.repair import find_early_build, find_obstacle
@@ -274,32 +276,24 @@ class PghalabApp(PresentingApp):
         """
         if self.recorded is not None or self._on_the_way_out:
             return
-        self.next_step = step_id
+        leave = partial(self._leave_for, OpenRecording(step_id))
         if self.session.state.lab_error is not None or self.session.state.without_engine:
-            self._replay()
+            leave()
         else:
-            self.confirm("Open the recorded course instead? This lab does not change.", "Leave", self._replay)
+            self.confirm("Open the recorded course instead? This lab does not change.", "Leave", leave)
 
-    def _replay(self) -> None:
-        self.next_console = "replay"
+    def _leave_for(self, next_app: NextApp) -> None:
+        self.next_app = next_app
         self._leave(0)
 
     def action_open_course(self, name: str, title: str) -> None:
         """Open another course on this lab, after confirmation."""
-
-        def leave() -> None:
-            self.next_course = name
-            self._leave(0)
-
+        leave = partial(self._leave_for, OpenCourse(name))
         self.confirm(f"Open the course “{title}”? Your progress in this one is saved.", "Open", leave)
 
     def action_play(self) -> None:
         """Leave the console for "What if?", after confirmation if a command is running."""
-
-        def leave() -> None:
-            self.next_console = "play"
-            self._leave(0)
-
+        leave = partial(self._leave_for, OpenPlayground())
         if self.session.task_runner.busy:
             self.confirm("Leave the console? Your running command is stopped.", "Leave", leave, danger=True)
         else:
@@ -307,11 +301,7 @@ class PghalabApp(PresentingApp):
 
     def action_play_night(self, name: str) -> None:
         """Leave the console for a night, after confirmation."""
-
-        def leave() -> None:
-            self.next_night = name
-            self._leave(0)
-
+        leave = partial(self._leave_for, OpenNight(name))
         question = "Go on call? The night has five nodes of its own, so your lab does not change."
         is_busy = self.session.task_runner.busy
         if is_busy:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shlex
 from collections.abc import Callable, Sequence
+from contextlib import ExitStack
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -12,6 +13,7 @@ from pghalab import advice, out
 from pghalab.course.reading.selection import find_chosen_course, use_course
 from pghalab.lab.lab_lock import refuse_during_night
 from pghalab.lab.types import LabError
+from pghalab.screens.next_app import OpenCourse, OpenNight, OpenPlayground, OpenRecording
 
 if TYPE_CHECKING:
     from pghalab.app import PghalabApp
@@ -37,6 +39,43 @@ def console(
     `notice` is an error to show at the start. `presents`: `on_open` starts a presentation. `demo_arguments` are
     repeated in the command that continues it.
     """
+    app = _run_console(lab, on_open, connect=connect, recorded=recorded, notice=notice, presents=presents)
+    with ExitStack() as chosen_course:
+        while not app.return_code:
+            match app.next_app:
+                case OpenNight(name):
+                    status, notice = _get_outcome(_play_night(name))
+                case OpenPlayground():
+                    status, notice = _get_outcome(_play())
+                case OpenCourse(name):
+                    chosen_course.enter_context(use_course(name))
+                    chosen_course.enter_context(advice.use_lab(lab, advice.find_program(), name))
+                    status = 0
+                    notice = ""
+                case OpenRecording() | None as recording:
+                    status = 0 if recording is None else open_recording(step_id=recording.step_id)
+                    if status == 0 and connect is None and not app.is_web:
+                        _print_leaving(app, lab, demo_arguments)
+                    return status
+            if status:
+                return status
+            # The arguments apply only to the first console.
+            connect = None
+            demo_arguments = ()
+            app = _run_console(lab, notice=notice)
+        return app.return_code
+
+
+def _run_console(
+    lab: str,
+    on_open: Callable[[PghalabApp], object] | None = None,
+    *,
+    connect: Connect | None = None,
+    recorded: RecordingInfo | None = None,
+    notice: str = "",
+    presents: bool = False,
+) -> PghalabApp:
+    """Run one console, and return the closed app; raises LabError."""
     require_terminal()
     if lab == advice.NIGHT_LAB:
         refuse_during_night(lab)
@@ -47,24 +86,16 @@ def console(
     find_chosen_course()
     app = PghalabApp(lab, on_open=on_open, connect=connect, recorded=recorded, notice=notice, presents=presents)
     app.run()
-    if app.return_code:
-        return app.return_code
-    if app.next_night:
-        return _play_night(lab, app.next_night)
-    if app.next_console == "play":
-        return _play(lab)
-    if app.next_course:
-        with use_course(app.next_course), advice.use_lab(lab, advice.find_program(), app.next_course):
-            return console(lab)
-    status = open_recording(step_id=app.next_step) if app.next_console == "replay" else 0
-    if status == 0 and connect is None and not app.is_web:
-        state = app.session.state
-        demo = ""
-        # A night is always presented from its alert.
-        if app.unfinished_lessons and lab != advice.NIGHT_LAB:
-            demo = format_demo_command(state.course, app.unfinished_lessons, demo_arguments)
-        out.say(describe_leaving(state.cluster, demo))
-    return status
+    return app
+
+
+def _print_leaving(app: PghalabApp, lab: str, demo_arguments: Sequence[str]) -> None:
+    state = app.session.state
+    demo = ""
+    # A night is always presented from its alert.
+    if app.unfinished_lessons and lab != advice.NIGHT_LAB:
+        demo = format_demo_command(state.course, app.unfinished_lessons, demo_arguments)
+    out.say(describe_leaving(state.cluster, demo))
 
 
 def format_demo_command(course: Course, lessons: Sequence[Lesson], arguments: Sequence[str] = ()) -> str:
@@ -96,29 +127,28 @@ def describe_leaving(cluster: ClusterState, demo: str = "") -> str:
     return "\n".join(lines)
 
 
-def _play(lab: str) -> int:
-    """Open "What if?", and return to the console of a lab."""
+def _play() -> OwnLabApp:
+    """Open "What if?", and return the closed app."""
     from pghalab.commands.play_access import run_play_screen
 
-    return _return_to_console(lab, run_play_screen())
+    return run_play_screen()
 
 
-def _play_night(lab: str, name: str) -> int:
-    """Play a night, and return to the console of a lab."""
+def _play_night(name: str) -> OwnLabApp:
+    """Play a night, and return the closed app."""
     from pghalab.commands.night_access import find_night, run_night_screen, use_nights
 
     with use_nights() as course:
-        app = run_night_screen(course, find_night(course, name))
-    return _return_to_console(lab, app)
+        return run_night_screen(course, find_night(course, name))
 
 
-def _return_to_console(lab: str, app: OwnLabApp) -> int:
-    """Open the console with the error of a closed app, if it has one. After a signal or a crash, return its status."""
+def _get_outcome(app: OwnLabApp) -> tuple[int, str]:
+    """Return the exit status of a closed app, and its error for the console to show; raises an unexpected error."""
     if app.return_code:
-        return app.return_code
+        return app.return_code, ""
     if app.error is not None and not isinstance(app.error, LabError):
         raise app.error
-    return console(lab, notice=str(app.error or ""))
+    return 0, str(app.error or "")
 
 
 def require_terminal() -> None:

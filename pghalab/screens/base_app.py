@@ -7,7 +7,7 @@ import time
 from collections import deque
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from textual import constants, work
 from textual.command import CommandPalette
@@ -29,6 +29,7 @@ from pghalab.policy import UNRESTRICTED, ConsolePolicy
 from pghalab.screens.base import ConsoleScreen, to_message
 from pghalab.screens.console_driver import ConsoleDriver
 from pghalab.screens.input_parser import EscapedKey, RenamedKey
+from pghalab.screens.next_app import NextApp
 from pghalab.screens.pasted_lines import PastedLines
 from pghalab.screens.root_app import RootApp
 from pghalab.session.backend import Connect, RecordingInfo
@@ -84,19 +85,13 @@ class BaseApp(RootApp):
         """What this console may do."""
         self.recorded = recorded
         """The recording that `connect` opens; None for a real lab."""
-        self.next_console: Literal["", "replay", "play"] = ""
-        """What to open after this console is closed."""
-        self.next_step = ""
-        """The step at which `next_console` opens; empty for its home screen."""
+        self.next_app: NextApp | None = None
+        """The app to open after this console is closed."""
         self.state = SessionState(lab_name)
         self.lessons_folder = lessons
         """None for the course that the user has chosen."""
         self._connect = connect
         self._session: Session | None = None
-        self.next_course = ""
-        """The course to open after this console is closed; empty for none."""
-        self.next_night = ""
-        """The night to play after this console is closed; empty for none."""
         self.user_keymap: Keymap = {}
         """The user's own keys, by action id."""
         self.pane_layout = Layout(layout_file())

@@ -10,6 +10,7 @@ from pghalab.classroom.screens.participant import PARTICIPANT
 from pghalab.course.reading.selection import LESSONS_FOLDER
 from pghalab.screens.course_end import CourseEndScreen
 from pghalab.screens.dialogs import Confirm
+from pghalab.screens.next_app import OpenNight
 from pghalab.session.events import RunFinished, TaskStarted
 from tests.shipped import shipped_course
 from tests.ui.console import Console, opened, shown, until
@@ -45,7 +46,7 @@ async def test_finished_route_tells_exercises_apart_and_ends_with_its_night(fold
         await pilot.press("n")
         await until(pilot, lambda: isinstance(console.app.screen, Confirm))
         await pilot.press("y")
-        await until(pilot, lambda: console.app.next_night == "power-cut")
+        await until(pilot, lambda: console.app.next_app == OpenNight("power-cut"))
 
 
 async def test_last_step_that_still_runs_is_named(folder):

@@ -21,6 +21,7 @@ from pghalab.replay.runner import recorded_backend
 from pghalab.screens.doctor import DoctorScreen
 from pghalab.screens.history import HistoryScreen
 from pghalab.screens.lesson.screen import LessonScreen
+from pghalab.screens.next_app import OpenRecording
 from pghalab.screens.text_viewer import LogScreen
 from pghalab.widgets.banner import RecordedMark
 from pghalab.widgets.live_pane import EtcdPane
@@ -126,7 +127,7 @@ async def test_recorded_course_is_offered_without_an_engine():
     async with app.run_test(size=(120, 40)) as pilot:
         await until(pilot, lambda: "Press w for the recorded course" in text(app))
         await pilot.press("w")
-        await until(pilot, lambda: app.next_console == "replay")
+        await until(pilot, lambda: isinstance(app.next_app, OpenRecording))
         await app.session.close()
 
 
@@ -140,7 +141,7 @@ def test_first_failure_leads_to_its_recording_without_an_engine(monkeypatch):
                 await pilot.press("enter")
                 await until(pilot, lambda: "Open a recording of this lesson" in text(app))
                 await pilot.press("enter")
-                await until(pilot, lambda: app.next_console == "replay")
+                await until(pilot, lambda: isinstance(app.next_app, OpenRecording))
                 assert not app.session.state.place, "with an engine, the user still starts as a new one"
             else:
                 await until(pilot, lambda: "Your first failure · step 1" in text(app))

@@ -21,6 +21,7 @@ from pghalab.screens.dialogs import Choose, Confirm
 from pghalab.screens.doctor import DoctorScreen
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.lesson.screen import LessonScreen
+from pghalab.screens.next_app import OpenCourse
 from pghalab.session import session as session_module
 from pghalab.session.events import LabErrorChanged, StatesChanged
 from pghalab.session.session import Session
@@ -256,7 +257,7 @@ async def test_installed_course_can_be_opened(folder, tmp_path, monkeypatch):
         await until(pilot, lambda: isinstance(console.app.screen, Confirm))
         assert "Open the course “Other rules”?" in shown(console)
         await pilot.press("y")
-        await until(pilot, lambda: console.app.next_course == "other")
+        await until(pilot, lambda: console.app.next_app == OpenCourse("other"))
 
 
 async def test_covered_home_screen_causes_no_repaint(folder, monkeypatch):

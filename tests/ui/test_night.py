@@ -17,6 +17,7 @@ from pghalab.lab.types import CauseText, LabError
 from pghalab.night import session
 from pghalab.night.results import Result, read_results, save_results
 from pghalab.screens.home import HomeScreen
+from pghalab.screens.next_app import OpenNight
 from pghalab.screens.night import desk
 from pghalab.terminal.engine import NoEngineError
 from pghalab.widgets.shell import terminal
@@ -246,7 +247,7 @@ async def test_home_lists_the_nights_and_leaves_for_one(folder):
         await pilot.press("enter")
         await see(console.app, "Go on call?")
         await pilot.press("y")
-        await until(pilot, lambda: console.app.next_night == "password")
+        await until(pilot, lambda: console.app.next_app == OpenNight("password"))
 
 
 async def test_class_has_no_nights(folder, monkeypatch):

@@ -12,6 +12,7 @@ from pghalab.classroom.screens.participant import ParticipantApp
 from pghalab.course.reading.selection import LESSONS_FOLDER
 from pghalab.presenter import play_process
 from pghalab.presenter.presentation import AWAY
+from pghalab.screens.next_app import OpenPlayground
 from tests.ui.console import Console, opened, until
 from tests.ui.night import read_screen, see
 from tests.ui.test_home import select
@@ -40,7 +41,7 @@ async def test_home_leaves_for_play(folder):
         await see(console.app, "A night on call")
         await select(console, pilot, "What if?")
         await pilot.press("enter")
-        await until(pilot, lambda: console.app.next_console == "play")
+        await until(pilot, lambda: console.app.next_app == OpenPlayground())
 
 
 @pytest.mark.parametrize("kind", [ParticipantApp, partial(PghalabApp, NIGHT_LAB)], ids=["class", "night"])

@@ -20,6 +20,7 @@ from pghalab.lab.lab_lock import NIGHT, LabLock
 from pghalab.lab.types import CommandResult, LabError, Output
 from pghalab.night import proof
 from pghalab.night.attempt import Attempt
+from pghalab.screens.next_app import OpenNight
 from tests.fake_lab.lab import FakeLab
 
 
@@ -184,14 +185,13 @@ def test_console_returns_after_a_night_with_its_error(screen, monkeypatch):
     screen.error = LabError("etcd does not start.")
 
     class ClosedConsole:
-        next_console = next_course = ""
         return_code = 0
         is_web = False
         unfinished_lessons = ()
         session = SimpleNamespace(state=SimpleNamespace(cluster=ClusterState()))
 
         def __init__(self, lab, *, notice, **options):
-            self.next_night = "" if notices else "gitlab"
+            self.next_app = None if notices else OpenNight("gitlab")
             notices.append((lab, notice))
 
         def run(self):
@@ -209,7 +209,7 @@ def test_crash_of_a_night_outranks_its_other_error(screen):
 
 
 def test_crashed_console_opens_no_night(screen, monkeypatch):
-    crashed = SimpleNamespace(next_night="gitlab", return_code=70, run=lambda: None)
+    crashed = SimpleNamespace(next_app=OpenNight("gitlab"), return_code=70, run=lambda: None)
     screen.return_code = 130
     monkeypatch.setattr("pghalab.app.PghalabApp", lambda *arguments, **options: crashed)
     assert cli.main([]) == 70

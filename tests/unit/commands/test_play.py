@@ -8,6 +8,7 @@ from pghalab import cli
 from pghalab.commands import console, play, play_access
 from pghalab.lab.lab_lock import WHAT_IF, LabLock
 from pghalab.lab.types import LabError
+from pghalab.screens.next_app import OpenPlayground
 
 
 @pytest.fixture
@@ -55,7 +56,7 @@ def test_console_returns_with_the_error(app, monkeypatch):
 
     def open_console(lab, *, notice, **options):
         opened.append((lab, notice))
-        return SimpleNamespace(run=lambda: None, next_night="", next_console="play", return_code=143 if notice else 0)
+        return SimpleNamespace(run=lambda: None, next_app=OpenPlayground(), return_code=143 if notice else 0)
 
     monkeypatch.setattr("pghalab.app.PghalabApp", open_console)
     assert cli.main(["--lab", "mine"]) == 143
