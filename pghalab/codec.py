@@ -5,6 +5,7 @@ from __future__ import annotations
 import types
 from collections.abc import Callable, Mapping
 from dataclasses import fields, is_dataclass
+from enum import StrEnum
 from functools import cache
 from pathlib import Path, PurePath
 from typing import Any, Literal, TypeVar, Union, get_args, get_origin, get_type_hints
@@ -19,6 +20,8 @@ MAX_FLOAT = 1e12
 
 def to_json(value: object) -> Any:
     """Convert a value for `json.dumps`; raises TypeError for an unsupported type."""
+    if isinstance(value, StrEnum):
+        return value.value
     if value is None or isinstance(value, (str, int, float)):
         return value
     if is_dataclass(value) and not isinstance(value, type):
@@ -56,6 +59,9 @@ def from_json(kind: Any, data: Any, max_length: int | None = None) -> Any:
         if isinstance(data, dict):
             key, value = arguments or (Any, Any)
             return {from_json(key, name, max_length): from_json(value, item, max_length) for name, item in data.items()}
+    elif isinstance(kind, type) and issubclass(kind, StrEnum):
+        if data in list(kind):
+            return kind(data)
     elif kind is Path:
         if isinstance(data, str):
             return Path(data)

@@ -6,6 +6,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
+from enum import StrEnum
 from typing import Any, Final, Generic, Literal, TypeVar, get_args
 
 from pghalab.lab.settings import DATA_NODES
@@ -26,8 +27,6 @@ Answer = Literal["yes", "no", "unknown"]
 
 ALARMS: Final = ("NOSPACE", "CORRUPT")
 """The alarms of etcd (`etcdctl alarm list`)."""
-NOT_SYNCHRONOUS: Final = "is not a synchronous standby"
-"""A value of `PatroniMember.failover_obstacle`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -278,6 +277,19 @@ class EtcdView:
         return self.alive - self.majority if self.has_quorum else 0
 
 
+class FailoverObstacle(StrEnum):
+    """A rule of Patroni, other than a tag, that keeps a replica out of an election.
+
+    The values are stored in journals and recordings and printed as JSON, so they must not change.
+    """
+
+    NONE = ""
+    WATCHDOG_FAILED = "cannot use its required watchdog"
+    NOT_SYNCHRONOUS = "is not a synchronous standby"
+    TOO_FEW_VOTES = "would get too few votes for the quorum"
+    LAGGING = "lags by more than maximum_lag_on_failover"
+
+
 @dataclass(frozen=True, slots=True)
 class PatroniMember:
     """One row of `patronictl list`; LSNs are byte positions, lags are bytes."""
@@ -301,8 +313,7 @@ class PatroniMember:
     """The tags in its patroni.yaml, as YAML in one line: `nofailover: true`."""
     nofailover: bool = False
     """Its tags forbid it to become the leader."""
-    failover_obstacle: str = ""
-    """Another rule of Patroni that keeps it from taking over, such as `is not a synchronous standby`."""
+    failover_obstacle: FailoverObstacle = FailoverObstacle.NONE
 
 
 @dataclass(frozen=True, slots=True)

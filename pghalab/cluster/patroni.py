@@ -14,7 +14,14 @@ from weakref import WeakKeyDictionary
 
 from pghalab.cluster import etcd, http
 from pghalab.cluster.http import NoAnswer, ServiceNotRunning
-from pghalab.cluster.models import NOT_SYNCHRONOUS, OtherCluster, Patroni, PatroniMember, PatroniView, Reading
+from pghalab.cluster.models import (
+    FailoverObstacle,
+    OtherCluster,
+    Patroni,
+    PatroniMember,
+    PatroniView,
+    Reading,
+)
 from pghalab.cluster.polling import ServiceTracker
 from pghalab.cluster.write_roles import WriteRoleTracker
 from pghalab.lab.types import LabError, Node
@@ -395,6 +402,9 @@ def _build_row(
         pending = bool(status.get("pending_restart", False))
     if is_leader:
         receive = replay = None
+    obstacle = FailoverObstacle.NONE
+    if not is_leader and status is not None:
+        obstacle = _find_obstacle(dcs, member.name, statuses, leader_lsn)
     return PatroniMember(
         name=member.name,
         host=member.host if member.port in (None, 5432) else f"{member.host}:{member.port}",
@@ -410,22 +420,24 @@ def _build_row(
         writes=writes,
         tags=", ".join(f"{tag}: {json.dumps(value)}" for tag, value in member.tags.items()),
         nofailover=member.nofailover,
-        failover_obstacle="" if is_leader or status is None else _find_obstacle(dcs, member.name, statuses, leader_lsn),
+        failover_obstacle=obstacle,
     )
 
 
-def _find_obstacle(dcs: DcsState, name: str, statuses: Mapping[str, PatroniStatus], leader_lsn: int | None) -> str:
-    """Return the rule, other than a tag, that keeps a replica out of an election; empty if there is none.
+def _find_obstacle(
+    dcs: DcsState, name: str, statuses: Mapping[str, PatroniStatus], leader_lsn: int | None
+) -> FailoverObstacle:
+    """Return the rule, other than a tag, that keeps a replica out of an election.
 
     Source: `is_healthiest_node` in Patroni's ha.py.
     """
     status = statuses[name]
     if status.get("watchdog_failed"):
-        return "cannot use its required watchdog"
+        return FailoverObstacle.WATCHDOG_FAILED
     if dcs.is_synchronous and dcs.role(name) == "Replica":
-        return NOT_SYNCHRONOUS
+        return FailoverObstacle.NOT_SYNCHRONOUS
     if dcs.role(name) == "Quorum Standby" and not _has_enough_votes(dcs, name, statuses):
-        return "would get too few votes for the quorum"
+        return FailoverObstacle.TOO_FEW_VOTES
     limit = _parse_int(dcs.config.get("maximum_lag_on_failover"))
     if limit is None:
         limit = DEFAULT_MAX_LAG_BYTES
@@ -433,8 +445,8 @@ def _find_obstacle(dcs: DcsState, name: str, statuses: Mapping[str, PatroniStatu
     # Patroni compares with the position in etcd. That can be newer than the replica's answer, unlike the leader's.
     reference = min(dcs.leader_lsn, leader_lsn or dcs.leader_lsn)
     if position and max(0, reference - position) > limit:
-        return "lags by more than maximum_lag_on_failover"
-    return ""
+        return FailoverObstacle.LAGGING
+    return FailoverObstacle.NONE
 
 
 def _has_enough_votes(dcs: DcsState, candidate: str, statuses: Mapping[str, PatroniStatus]) -> bool:

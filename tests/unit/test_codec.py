@@ -11,6 +11,7 @@ from typing import Literal, get_args
 import pytest
 
 from pghalab import codec
+from pghalab.cluster.models import FailoverObstacle
 from pghalab.course import events as run
 from pghalab.course.events import CheckResult
 from pghalab.course.figures import Figures, Outage
@@ -95,3 +96,11 @@ def test_unknown_keys_are_ignored():
 def test_unsupported_type_is_an_error():
     with pytest.raises(TypeError):
         codec.to_json(object())
+
+
+def test_enum_is_stored_as_its_text():
+    assert codec.to_json(FailoverObstacle.NOT_SYNCHRONOUS) == "is not a synchronous standby"
+    assert codec.from_json(FailoverObstacle, "is not a synchronous standby") is FailoverObstacle.NOT_SYNCHRONOUS
+    assert codec.from_json(FailoverObstacle, "") is FailoverObstacle.NONE
+    with pytest.raises(ValueError, match="is not"):
+        codec.from_json(FailoverObstacle, [])

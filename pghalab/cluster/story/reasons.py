@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from pghalab.cluster.health.verdict import get_current_view
-from pghalab.cluster.models import NOT_SYNCHRONOUS, ClusterEvent, ClusterState, PatroniView
+from pghalab.cluster.models import ClusterEvent, ClusterState, FailoverObstacle, PatroniView
 from pghalab.cluster.primaries import find_writers
 from pghalab.cluster.story.decisions import Decision
 
@@ -54,7 +54,9 @@ def add_reason(decision: Decision, node: str, cluster: ClusterState) -> Decision
         # Patroni reads its own position first, and asks the others afterwards.
         reason = f"{source} was still sending WAL, so each replica could see the other ahead."
         return replace(decision, text=f"{decision.text} {reason}", inferred=True)
-    is_excluded = any(member.name == node and member.failover_obstacle == NOT_SYNCHRONOUS for member in view.members)
+    is_excluded = any(
+        member.name == node and member.failover_obstacle is FailoverObstacle.NOT_SYNCHRONOUS for member in view.members
+    )
     if decision.id == "declined" and is_excluded:
         return Decision("not-synchronous", "could not take over: only a synchronous standby may.", inferred=True)
     return decision

@@ -4,13 +4,27 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import Final
 
 from pghalab.cluster.health.verdict import get_current_view
-from pghalab.cluster.models import NOT_SYNCHRONOUS, ClusterState, NodeHealth, PatroniMember, PatroniView
+from pghalab.cluster.models import (
+    ClusterState,
+    FailoverObstacle,
+    NodeHealth,
+    PatroniMember,
+    PatroniView,
+)
 from pghalab.cluster.primaries import find_writers
 from pghalab.cluster.story.reasons import is_patroni_down, list_decisions
 from pghalab.cluster.write_status import judge_writes
 from pghalab.text import join_words
+
+_PLURALS: Final = {
+    FailoverObstacle.WATCHDOG_FAILED: "cannot use its required watchdog",
+    FailoverObstacle.NOT_SYNCHRONOUS: "are not synchronous standbys",
+    FailoverObstacle.TOO_FEW_VOTES: "would get too few votes for the quorum",
+    FailoverObstacle.LAGGING: "lag by more than maximum_lag_on_failover",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -21,6 +35,14 @@ class Situation:
     inferred: bool = False
     is_failure: bool = True
     """The cluster lacks a working leader, or is about to."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Reason:
+    """Why members stay out of the election, as the text after one name and after several."""
+
+    singular: str
+    plural: str
 
 
 def explain_situation(cluster: ClusterState) -> Situation | None:
@@ -81,37 +103,41 @@ def _explain_free_key(cluster: ClusterState, view: PatroniView, writers: Sequenc
     candidates = [member for member in view.members if member.answers]
     if not candidates:
         return Situation("The leader key is free, but no running Patroni is registered in etcd.")
-    names_by_obstacle: dict[str, list[str]] = {}
+    names_by_reason: dict[_Reason, list[str]] = {}
     for member in candidates:
-        names_by_obstacle.setdefault(_find_obstacle(cluster, view, member), []).append(member.name)
-    if "" in names_by_obstacle:
-        return Situation("The leader key is free, and no server has taken it yet.")
-    reasons = [_conjugate(names, obstacle, _pluralize(obstacle)) for obstacle, names in names_by_obstacle.items()]
+        reason = _find_obstacle(cluster, view, member)
+        if reason is None:
+            return Situation("The leader key is free, and no server has taken it yet.")
+        names_by_reason.setdefault(reason, []).append(member.name)
+    reasons = [_conjugate(names, reason.singular, reason.plural) for reason, names in names_by_reason.items()]
     return Situation(f"No server takes over: {'; '.join(reasons)}.", inferred=True)
 
 
-def _find_obstacle(cluster: ClusterState, view: PatroniView, member: PatroniMember) -> str:
-    """Return why a member stays out of the election; empty if no lasting reason is known."""
+def _find_obstacle(cluster: ClusterState, view: PatroniView, member: PatroniMember) -> _Reason | None:
+    """Return why a member stays out of the election; None if no lasting reason is known."""
     if member.nofailover:
-        return "has the tag nofailover"
+        return _Reason("has the tag nofailover", "have the tag nofailover")
     decisions = list_decisions(cluster, member.name)
     last = next((event for event in decisions if event.decision != "no-answer"), None)
     if last is None:
-        return ""
+        return None
     if last.decision in ("no-etcd", "demoted-no-etcd"):
-        return "cannot reach etcd"
+        return _Reason("cannot reach etcd", "cannot reach etcd")
     if last.decision == "no-watchdog":
-        return "has no usable watchdog"
+        return _Reason("has no usable watchdog", "have no usable watchdog")
     if last.decision == "old-timeline":
-        return "has an old timeline"
+        return _Reason("has an old timeline", "have an old timeline")
     if last.decision == "behind":
         registered = {other.name for other in view.members}
         for row in cluster.nodes.value or ():
             # A server that is ahead and has etcd will take the key itself.
             if row.name in last.evidence.split() and row.name not in registered and row.patroni == "running":
-                return f"has less WAL than {row.name}, which cannot reach etcd"
+                lag = f"less WAL than {row.name}, which cannot reach etcd"
+                return _Reason(f"has {lag}", f"have {lag}")
     # The old leader may compete although it is not a synchronous standby, so the rule counts only after a refusal.
-    return member.failover_obstacle if last.decision in ("not-synchronous", "lagging", "declined") else ""
+    if member.failover_obstacle and last.decision in ("not-synchronous", "lagging", "declined"):
+        return _Reason(member.failover_obstacle, _PLURALS[member.failover_obstacle])
+    return None
 
 
 def _explain_held_key(cluster: ClusterState, view: PatroniView, leader: str) -> Situation | None:
@@ -173,14 +199,6 @@ def _is_in_failsafe(cluster: ClusterState, name: str) -> bool:
     """Return whether a node's last decision was to stay the leader without etcd."""
     decisions = list_decisions(cluster, name)
     return bool(decisions) and decisions[0].decision == "failsafe" and not is_patroni_down(name, cluster)
-
-
-def _pluralize(obstacle: str) -> str:
-    if obstacle == NOT_SYNCHRONOUS:
-        return "are not synchronous standbys"
-    verb, _, rest = obstacle.partition(" ")
-    plural = "have" if verb == "has" else verb.removesuffix("s")
-    return f"{plural} {rest}"
 
 
 def _conjugate(names: Sequence[str], singular: str, plural: str) -> str:

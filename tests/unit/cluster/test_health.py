@@ -7,7 +7,7 @@ import pytest
 from pghalab.cluster.health import assess_cluster, judge_health
 from pghalab.cluster.map.legend import draw_etcd
 from pghalab.cluster.map.machines import list_rows
-from pghalab.cluster.models import Access, OtherCluster, Reading, Receiver, build_etcd_view
+from pghalab.cluster.models import Access, FailoverObstacle, OtherCluster, Reading, Receiver, build_etcd_view
 from pghalab.cluster.tables import format_cell
 from tests.ui import views
 from tests.unit.moments import Moment, listed
@@ -57,7 +57,7 @@ ALONE = Moment(views.nodes(patroni=1)[1], HEALTHY.etcd, views.patroni(streaming=
         with_nodes("pgha2", with_nodes("pgha1", receivers=(Receiver("pgha2"),)), source="alias"),
         with_nodes("pgha1", STANDBY, source="db"),
         with_members("pgha2", with_nodes("pgha2", replay_hold="the replay is paused"), nofailover=True),
-        with_members("pgha3", failover_obstacle="is not a synchronous standby"),
+        with_members("pgha3", failover_obstacle=FailoverObstacle.NOT_SYNCHRONOUS),
         with_etcd(replace(SURVIVOR, configured=("pgha1",))),
         replace(ALONE, data_nodes=1),
     ],
@@ -78,7 +78,12 @@ def test_working_cluster_has_five_yeses_and_no_alert(cluster):
         (with_nodes("pgha3", client_access=Access("closed", "why")), "failover", "why", "cannot use pgha3"),
         (with_nodes(REPLICAS, api_access=Access("closed", "why")), "failover", "why", "REST API of pgha2 and pgha3"),
         (with_members(REPLICAS, nofailover=True), "failover", "tag nofailover", "no replica may take over"),
-        (with_members(REPLICAS, failover_obstacle="lags"), "failover", "pgha2 lags", "no replica can take over"),
+        (
+            with_members(REPLICAS, failover_obstacle=FailoverObstacle.LAGGING),
+            "failover",
+            "pgha2 lags",
+            "no replica can take over",
+        ),
         (with_nodes("pgha3", replication_access=Access("closed", "why")), "failover", "why", "failover is at risk"),
         (with_nodes(REPLICAS, patroni_logins=Access("closed", "why")), "failover", "pgha2 and pgha3", "is at risk"),
         (with_nodes("pgha4", etcd_access=Access("closed", "why")), "etcd", "why", "etcd on pgha4 unreachable"),
