@@ -14,6 +14,8 @@ T = TypeVar("T")
 
 KIND = "event"
 """The JSON key that holds the wire name of a value's class."""
+TRANSIENT = "transient"
+"""The key in the metadata of a field that is left out of the JSON."""
 MAX_FLOAT = 1e12
 """Upper limit for floats, which are times in seconds; it also excludes infinity."""
 
@@ -25,7 +27,7 @@ def to_json(value: object) -> Any:
     if value is None or isinstance(value, (str, int, float)):
         return value
     if is_dataclass(value) and not isinstance(value, type):
-        return {field.name: to_json(getattr(value, field.name)) for field in fields(value)}
+        return {name: to_json(getattr(value, name)) for name in _list_stored_fields(type(value))}
     if isinstance(value, Mapping):
         return {str(key): to_json(item) for key, item in value.items()}
     if isinstance(value, (tuple, list, frozenset, set)):
@@ -98,6 +100,11 @@ def tagged(value: object) -> dict[str, Any]:
 
 
 @cache
+def _list_stored_fields(kind: type) -> tuple[str, ...]:
+    return tuple(field.name for field in fields(kind) if not field.metadata.get(TRANSIENT))
+
+
+@cache
 def _hints(kind: type) -> dict[str, Any]:
     return get_type_hints(kind)
 
@@ -107,9 +114,7 @@ def _dataclass(kind: type, data: Any, max_length: int | None) -> Any:
         raise ValueError(f"{data!r:.80} is not a mapping")
     hints = _hints(kind)
     values = {
-        field.name: from_json(hints[field.name], data[field.name], max_length)
-        for field in fields(kind)
-        if field.name in data
+        name: from_json(hints[name], data[name], max_length) for name in _list_stored_fields(kind) if name in data
     }
     try:
         return kind(**values)

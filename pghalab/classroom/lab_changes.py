@@ -17,7 +17,7 @@ from pghalab.classroom.state import ClassState
 from pghalab.classroom.status.messages import ParticipantStatus
 from pghalab.course.models import Course
 from pghalab.course.places import find_lesson
-from pghalab.lab.types import LabError, Report
+from pghalab.lab.types import LabError, Report, ReportLine
 from pghalab.text import format_count, one_line
 
 log = logging.getLogger(__name__)
@@ -164,9 +164,9 @@ class LabChanges:
             self._labs.resume,
         )
 
-    def _report(self, line: str) -> None:
+    def _report(self, line: ReportLine) -> None:
         """Show the progress of a task for the whole class."""
-        if text := one_line(line).strip():
+        if text := one_line(str(line)).strip():
             self.activity = text
 
     def reset(self, participants: Sequence[Participant]) -> None:
@@ -345,4 +345,4 @@ def _find_closing_reason(participant: Participant) -> str:
 
 def _log_progress(lab: str) -> Report:
     """Return a function that logs what a change of the lab prints."""
-    return lambda line: log.info("%s: %s", lab, line.strip())
+    return lambda line: log.info("%s: %s", lab, str(line).strip())

@@ -15,7 +15,7 @@ from pghalab.commands.course_access import open_course
 from pghalab.course.models import Course, Lesson
 from pghalab.course.places import find_lesson
 from pghalab.course.reading.selection import use_course
-from pghalab.lab.types import LabError
+from pghalab.lab.types import LabError, ReportLine
 from pghalab.out import ProgressBar, can_draw, say, say_table
 
 
@@ -28,10 +28,11 @@ async def prepare_lessons(names: Sequence[str]) -> int:
         group = classroom.group if classroom is not None else await choose_group()
         with ProgressBar(len(lessons)) as bar:
 
-            def report(line: str) -> None:
-                bar.set_text(line.strip())
+            def report(line: ReportLine) -> None:
+                text = str(line).strip()
+                bar.set_text(text)
                 if not can_draw():
-                    say(line.strip())
+                    say(text)
 
             for lesson in lessons:
                 await prepare_lesson(lesson.id, report, group)

@@ -20,7 +20,7 @@ from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.lab_lock import COURSE, LabLock
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings, checked, load_settings
-from pghalab.lab.types import CauseText, LabError, ProgressText, Report
+from pghalab.lab.types import CauseLine, LabError, ProgressLine, Report, ReportLine
 from pghalab.out import OutputPrinter, confirm, is_terminal, say, say_error
 
 Claim = Callable[[LocalLab], Awaitable[None]]
@@ -179,11 +179,12 @@ def print_output(bar: ActivityBar | None = None, *, bar_only: bool = False) -> I
     """Yield a function that prints the output of lab commands, on a terminal above a progress bar."""
     with bar or ActivityBar() as shown, closing(OutputPrinter()) as printer:
 
-        def report(text: str) -> None:
-            shown.wait.report(text)
-            if isinstance(text, ProgressText):
-                shown.set_progress(text.number, text.of, text.words)
-            if text and bar_only and isinstance(text, CauseText):
+        def report(line: ReportLine) -> None:
+            shown.wait.report(line)
+            if isinstance(line, ProgressLine):
+                shown.set_progress(line.number, line.of, line.words)
+            text = str(line)
+            if text and bar_only and isinstance(line, CauseLine):
                 say_error(text, end="")
             elif text and not bar_only:
                 shown.note_output()

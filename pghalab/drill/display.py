@@ -11,7 +11,7 @@ from rich.text import Text
 from pghalab.course.running.activity import REPEAT_SECONDS
 from pghalab.drill.models import Outcome
 from pghalab.drill.trial import Trial
-from pghalab.lab.types import CauseText, ProgressText
+from pghalab.lab.types import CauseLine, ProgressLine, ReportLine
 from pghalab.out import LiveLines, say_error, supports_utf8
 from pghalab.text import one_line
 
@@ -66,13 +66,15 @@ class DrillDisplay:
         self.lines = LiveLines(self._draw)
         """Enter this context while the drill runs."""
 
-    def report(self, text: str) -> None:
+    def report(self, line: ReportLine) -> None:
         """Show the progress of a lab command."""
         is_due = self.lines.is_shown or time.monotonic() - self._since > REPEAT_SECONDS
-        if isinstance(text, CauseText):
-            self.show_activity(f"The cluster is not ready. {one_line(text)}" if text else "Preparing the cluster")
-        elif isinstance(text, ProgressText) and is_due:
-            self.show_activity(f"Preparing the cluster, {text.number}/{text.of}: {one_line(text.words)}")
+        if isinstance(line, CauseLine):
+            self.show_activity(
+                f"The cluster is not ready. {one_line(line.text)}" if line.text else "Preparing the cluster"
+            )
+        elif isinstance(line, ProgressLine) and is_due:
+            self.show_activity(f"Preparing the cluster, {line.number}/{line.of}: {one_line(line.words)}")
 
     def show_activity(self, text: str) -> None:
         """Show what the drill does between two trials."""

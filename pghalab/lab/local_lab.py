@@ -27,7 +27,7 @@ from pghalab.lab.snapshots.manager import OnStart, SnapshotManager
 from pghalab.lab.snapshots.store import NOWHERE, RESTORE_LABEL, CoursePosition, SnapshotInfo, find_pausable_containers
 from pghalab.lab.speed import SpeedMeter
 from pghalab.lab.ssh.node import SshNode
-from pghalab.lab.types import Container, LabError, Report, report_nothing
+from pghalab.lab.types import Container, LabError, Report, ReportLine, report_nothing
 
 log = logging.getLogger(__name__)
 
@@ -396,7 +396,7 @@ class LocalLab:
         """
         stopped: asyncio.Future[None] = asyncio.Future()
 
-        def forward(line: str) -> None:
+        def forward(line: ReportLine) -> None:
             try:
                 if not stopped.done():
                     report(line)

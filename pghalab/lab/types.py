@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal, Protocol
 
 from pghalab.advice import complete_commands
+from pghalab.codec import TRANSIENT
 
 if TYPE_CHECKING:
     from pghalab.lab.speed import SpeedMeter
@@ -89,33 +90,46 @@ class LabError(Exception):
         return f"{head}\n{self.todo}" if self.todo else head
 
 
-Report = Callable[[str], object]
-"""Receives the messages of a task, for the user."""
+@dataclass(frozen=True, slots=True)
+class ProgressLine:
+    """A task has reached part `number` of `of`."""
 
-
-def report_nothing(_: str) -> None:
-    """Discard a message."""
-
-
-class ProgressText(str):
-    """A line of output that also carries the progress: part `number` of `of`."""
-
+    text: str
+    """The line to print; may be empty."""
     number: int
     of: int
     words: str
     """The current activity."""
 
-    def __new__(cls, text: str, number: int, of: int, words: str) -> ProgressText:
-        """Create the line; `text` may be empty."""
-        part = super().__new__(cls, text)
-        part.number = number
-        part.of = of
-        part.words = words
-        return part
+    def __str__(self) -> str:
+        """Return the line to print."""
+        return self.text
 
 
-class CauseText(str):
-    """A line of output with the reason why a task makes no progress; empty once that has ended."""
+@dataclass(frozen=True, slots=True)
+class CauseLine:
+    """The reason why a task makes no progress."""
+
+    text: str
+    """The line to print; empty once the task continues."""
+
+    def __str__(self) -> str:
+        """Return the line to print."""
+        return self.text
+
+
+ReportLine = str | ProgressLine | CauseLine
+"""A message of a task; `str` returns its text."""
+
+Report = Callable[[ReportLine], object]
+"""Receives the messages of a task, for the user."""
+
+ReportText = Callable[[str], object]
+"""Receives the messages of a task that reports only plain text."""
+
+
+def report_nothing(_: ReportLine) -> None:
+    """Discard a message."""
 
 
 class ProgressReporter:
@@ -129,7 +143,7 @@ class ProgressReporter:
     def next(self, words: str, text: str = "") -> None:
         """Report that the next part begins, and print `text`."""
         self._number = min(self._number + 1, self._of)
-        self._report(ProgressText(text, self._number, self._of, words))
+        self._report(ProgressLine(text, self._number, self._of, words))
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,6 +152,8 @@ class Output:
 
     stream: Literal["stdout", "stderr"]
     text: str
+    progress: ProgressLine | None = field(default=None, metadata={TRANSIENT: True})
+    """The part that a lab command has reached with this output."""
 
 
 @dataclass(frozen=True, slots=True)

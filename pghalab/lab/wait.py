@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 
-from pghalab.lab.types import ProgressText
+from pghalab.lab.types import ProgressLine, ReportLine
 from pghalab.text import one_line, truncate
 
 MAX_SILENCE_SECONDS = 1.5
@@ -21,7 +21,7 @@ class Wait:
     def __init__(self, title: str, clock: Callable[[], float] = time.monotonic) -> None:
         self.title = title
         self.part = ""
-        self.progress: ProgressText | None = None
+        self.progress: ProgressLine | None = None
         """The last numbered part, if the task reports any."""
         self._clock = clock
         self._began = clock()
@@ -36,13 +36,14 @@ class Wait:
         """Whether the user would wonder what is happening."""
         return self.seconds >= MAX_SILENCE_SECONDS
 
-    def report(self, text: str) -> None:
+    def report(self, line: ReportLine) -> None:
         """Take the task's output. Other lines do not replace a numbered part before the last one."""
+        text = str(line)
         if text.startswith(SLOW_PROBLEM):
             return
-        if isinstance(text, ProgressText):
-            self.progress = text
-            self._set_part(f"{text.number} of {text.of}: {text.words}")
+        if isinstance(line, ProgressLine):
+            self.progress = line
+            self._set_part(f"{line.number} of {line.of}: {line.words}")
         elif text.strip() and (self.progress is None or self.progress.number >= self.progress.of):
             self._set_part(text.strip().splitlines()[-1])
 

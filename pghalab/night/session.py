@@ -10,7 +10,7 @@ from contextlib import AbstractAsyncContextManager
 from pghalab.course.running.runner import Runner
 from pghalab.course.templating import MEMBER_PLACEHOLDERS, LabNames, fill_placeholders
 from pghalab.lab.local_lab import LocalLab
-from pghalab.lab.types import CauseText, LabError, Node, ProgressText
+from pghalab.lab.types import CauseLine, LabError, Node, ProgressLine, ReportLine
 from pghalab.night.attempt import Attempt
 from pghalab.night.lab import has_evening, return_to_evening
 from pghalab.night.phases import play
@@ -41,7 +41,7 @@ class NightSession:
         self.names = LabNames()
         self.is_first: bool | None = None
         """The evening has to be built; None until that is known."""
-        self.progress: ProgressText | None = None
+        self.progress: ProgressLine | None = None
         """The current part of the preparation. Its other output could show the cause."""
         self.obstacle = ""
         """Why the preparation makes no progress, if that is known."""
@@ -74,17 +74,17 @@ class NightSession:
         # A shell on this lab leaves no trace in the progress.
         await return_to_evening(lab, runner, night, self._note_progress, wipe=True)
         self.names = runner.names
-        self.progress = ProgressText("", 1, 1, "waiting for the alert")
+        self.progress = ProgressLine("", 1, 1, "waiting for the alert")
         await play(runner, self.attempt, lambda _: self._stay_awake(runner))
         has_earlier = bool(describe_best(read_results(), night.lesson))
         is_saved = save_if_best(self.attempt)
         self.is_best = is_saved and has_earlier
 
-    def _note_progress(self, text: str) -> None:
-        if isinstance(text, ProgressText) and text.words:
-            self.progress = text
-        elif isinstance(text, CauseText):
-            self.obstacle = text.strip()
+    def _note_progress(self, line: ReportLine) -> None:
+        if isinstance(line, ProgressLine) and line.words:
+            self.progress = line
+        elif isinstance(line, CauseLine):
+            self.obstacle = line.text.strip()
 
     async def _stay_awake(self, runner: Runner) -> None:
         """Keep the shell open until the player goes to bed."""

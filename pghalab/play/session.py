@@ -9,7 +9,7 @@ from functools import partial
 from typing import Literal
 
 from pghalab.lab.local_lab import LocalLab
-from pghalab.lab.types import CauseText, ProgressText, report_nothing
+from pghalab.lab.types import CauseLine, ProgressLine, ReportLine, report_nothing
 from pghalab.play.jobs import Jobs
 from pghalab.play.playground import Playground
 from pghalab.session.interruption import Interruption
@@ -29,7 +29,7 @@ class PlaySession:
         self.phase: Literal["starting", "ready"] = "starting"
         self.is_first = False
         """The cluster has to be built."""
-        self.progress: ProgressText | None = None
+        self.progress: ProgressLine | None = None
         self.obstacle = ""
         """Why the start makes no progress, if that is known."""
         self.playground: Playground
@@ -39,7 +39,7 @@ class PlaySession:
 
     async def run(self) -> None:
         """Play until `leave` is called, and return when the nodes have stopped; raises LabError."""
-        self.progress = ProgressText("", 0, 0, "opening the lab")
+        self.progress = ProgressLine("", 0, 0, "opening the lab")
         async with self._open_lab() as lab:
             await self._interruption.run(lambda: self._play(lab))
 
@@ -51,7 +51,7 @@ class PlaySession:
         self.is_first = not await PLAY.has_snapshot(lab)
         progress = OverallProgress(self._note_progress, PARTS_AFTER_BUILD if self.is_first else PARTS_AFTER_RESTORE)
         await PLAY.restore(lab, progress.report)
-        self.progress = ProgressText("", 1, 1, "opening the shop")
+        self.progress = ProgressLine("", 1, 1, "opening the shop")
         self.playground = Playground(lab, partial(PLAY.restore, lab, report_nothing))
         self.jobs = Jobs(self.playground)
         try:
@@ -65,8 +65,8 @@ class PlaySession:
             # The first error has cancelled the other task. The user gets its message only outside a group.
             raise errors.exceptions[0] from None
 
-    def _note_progress(self, text: str) -> None:
-        if isinstance(text, ProgressText) and text.words:
-            self.progress = text
-        elif isinstance(text, CauseText):
-            self.obstacle = text.strip()
+    def _note_progress(self, line: ReportLine) -> None:
+        if isinstance(line, ProgressLine) and line.words:
+            self.progress = line
+        elif isinstance(line, CauseLine):
+            self.obstacle = line.text.strip()

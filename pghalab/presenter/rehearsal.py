@@ -110,7 +110,7 @@ async def rehearse(
     reports: list[StepReport] = []
     if lesson.end:
         # Its steps need each other's effects, so they can only be repeated from the first one.
-        await restart_lesson(runner, lesson, lambda text: reporter.print_line(text.rstrip()))
+        await restart_lesson(runner, lesson, lambda line: reporter.print_line(str(line).rstrip()))
     await run_steps(runner, steps, reporter, reports, repeats=partial(_is_repeated, runner))
     seconds = sum(typing_seconds(runner, step, typing_speed) for step in steps)
     return RehearsalResult(

@@ -36,7 +36,7 @@ from pghalab.course.running.runner import Runner
 from pghalab.course.running.step_execution import StepExecution
 from pghalab.course.steps import CommandTarget
 from pghalab.lab.host.paths import state_dir
-from pghalab.lab.types import CommandResult, Output, User
+from pghalab.lab.types import CommandResult, Output, ReportText, User
 from pghalab.replay.lab import PlaybackPosition, RecordedLab, RecordedMonitor, recording_error
 from pghalab.replay.shell import MAX_SECONDS, split_output
 from pghalab.session.backend import Backend, Connect
@@ -120,7 +120,7 @@ class RecordedRunner(Runner):
         """Return nothing: the recorded cluster was running."""
         return []
 
-    async def start_services(self, report: Callable[[str], object], without: Collection[str] = ()) -> bool:
+    async def start_services(self, report: ReportText, without: Collection[str] = ()) -> bool:
         """Do nothing: the recorded cluster was running."""
         return False
 

@@ -16,7 +16,7 @@ from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
 from pghalab.lab.deploy.export import plan_export, to_compose_file, to_shell_script, write_file
 from pghalab.lab.settings import LabSettings
-from pghalab.lab.types import LabError, ProgressText, Report, report_nothing
+from pghalab.lab.types import LabError, ProgressLine, Report, report_nothing
 from pghalab.session.backend import Backend
 
 
@@ -59,7 +59,7 @@ class StepLines:
             self._number += 1
         self._total = max(self._total, self._number)
         line = f"    {title}\n" if is_passive(step) else f"{self._number}/{self._total}  {title}\n"
-        self._write(ProgressText(line, self._number, self._total, title))
+        self._write(ProgressLine(line, self._number, self._total, title))
         ended = StepEnded(step.id, "stopped", 0.0)
         # A new lab gets a free subnet, because the user has not chosen one.
         running = self._runner.run(step.id, RunOptions(again=again, concurrent=True, free_subnet=True))

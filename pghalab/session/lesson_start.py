@@ -25,7 +25,7 @@ from pghalab.lab.snapshots import scripts
 from pghalab.lab.snapshots.restore import wait_on_nodes
 from pghalab.lab.snapshots.store import SnapshotInfo
 from pghalab.lab.speed import Deadline
-from pghalab.lab.types import CauseText, LabError, ProgressText, Report, report_nothing
+from pghalab.lab.types import CauseLine, LabError, ProgressLine, Report, ReportLine, report_nothing
 from pghalab.session.lab_tasks import run_prerequisites
 from pghalab.session.snapshots import read_position, restore_without_console
 
@@ -111,7 +111,7 @@ async def return_to_start(
     else:
         # The cluster takes longer than the step, so all starts with such a step build it only once.
         await return_to_start(lab, runner, replace(start, then=None, shared=True), report, wipe=wipe)
-        report(ProgressText(f"{start.then.title}\n", 0, 1, runner.names.adapt_text(start.then.title)))
+        report(ProgressLine(f"{start.then.title}\n", 0, 1, runner.names.adapt_text(start.then.title)))
         result = await run_step(runner, start.then, SilentReporter(), RunOptions(again=True))
         if not result.ok:
             raise LabError(f"The step {start.then.id} failed: {result.run.reason}\n{result.run.output}".strip())
@@ -151,16 +151,16 @@ async def _report_causes(runner: Runner, report: Report, effects: frozenset[str]
     last = ""
     shown = ""
 
-    def note(text: str) -> None:
+    def note(line: ReportLine) -> None:
         nonlocal last
-        last = text.words if isinstance(text, ProgressText) else text
-        report(text)
+        last = line.words if isinstance(line, ProgressLine) else str(line)
+        report(line)
 
     def show(cause: Diagnosis | None) -> None:
         nonlocal shown
         if cause is not None or shown:
-            shown = CauseText("" if cause is None else f"{cause.problem}\n")
-            report(shown)
+            shown = "" if cause is None else f"{cause.problem}\n"
+            report(CauseLine(shown))
 
     async with watch_causes(runner, lambda: last, show, effects):
         yield note
@@ -176,7 +176,7 @@ async def _restore(lab: LocalLab, runner: Runner, snapshot: SnapshotInfo, report
 
 async def wait_for_replicas(lab: LocalLab, snapshot: SnapshotInfo, report: Report) -> None:
     """Wait until PostgreSQL runs on the nodes of a restored snapshot. A restore only waits for the leader."""
-    report(ProgressText("", 1, 1, "waiting for the replicas"))
+    report(ProgressLine("", 1, 1, "waiting for the replicas"))
     engine = await lab.engine()
     nodes = await lifecycle.fetch_nodes(engine, lab.settings)
     members = {name: nodes[name] for name in snapshot.patroni if name in nodes}

@@ -21,7 +21,7 @@ from pghalab.course.events import (
 from pghalab.course.models import Step
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.run import Run
-from pghalab.lab.types import ProgressText
+from pghalab.lab.types import ProgressLine
 from pghalab.session.output_buffer import OutputBuffer
 from pghalab.session.shells.shell_commands import ShellCommand
 from pghalab.text import clean, truncate
@@ -34,7 +34,7 @@ LONG_CHECK_SECONDS = 1.0
 """Seconds from which the checks' time is shown beside the command's time."""
 
 
-def format_progress(progress: ProgressText | None) -> str:
+def format_progress(progress: ProgressLine | None) -> str:
     """Return progress as text to append to a title; empty if there is none."""
     if progress is None:
         return ""
@@ -51,7 +51,7 @@ class LiveRun(Run):
         self.is_own = True
         """The command is the step's own, or pghalab ran it in its place. A typed one may only have the same effect."""
         self.buffer = OutputBuffer()
-        self.progress: ProgressText | None = None
+        self.progress: ProgressLine | None = None
         """Its progress, if it reports any."""
         self.comparison: Comparison | None = None
         """The comparison with the expected output, once the command has ended."""
@@ -86,9 +86,8 @@ class LiveRun(Run):
             case ConfirmNeeded():
                 self.diff = event.diff
             case Printed():
-                text = event.output.text
-                self.buffer.feed(text)
-                self.progress = text if isinstance(text, ProgressText) else self.progress
+                self.buffer.feed(event.output.text)
+                self.progress = event.output.progress or self.progress
             case CommandEnded() | StepEnded():
                 self.buffer.close()
             case _:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pghalab.lab.types import ProgressText, Report
+from pghalab.lab.types import ProgressLine, Report, ReportLine
 
 PARTS_AFTER_RESTORE = 1
 PARTS_AFTER_BUILD = 15
@@ -15,16 +15,16 @@ class OverallProgress:
     def __init__(self, report: Report, later_parts: int) -> None:
         self._report = report
         self._later_parts = later_parts
-        self._last = ProgressText("", 0, 0, "")
+        self._last = ProgressLine("", 0, 0, "")
         self._before = 0.0
         self._done = 0.0
 
-    def report(self, text: str) -> None:
+    def report(self, line: ReportLine) -> None:
         """Pass a line on, with the overall progress in place of its task's."""
-        if isinstance(text, ProgressText):
-            if text.of != self._last.of or text.number < self._last.number:
+        if isinstance(line, ProgressLine):
+            if line.of != self._last.of or line.number < self._last.number:
                 self._before = self._done
-            self._last = text
-            self._done = self._before + (100 - self._before) * text.number / (text.of + self._later_parts)
-            text = ProgressText(text, int(self._done), 100, text.words)
-        self._report(text)
+            self._last = line
+            self._done = self._before + (100 - self._before) * line.number / (line.of + self._later_parts)
+            line = ProgressLine(line.text, int(self._done), 100, line.words)
+        self._report(line)

@@ -13,7 +13,7 @@ from pghalab.course.reading.selection import LESSONS_FOLDER
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.local_lab import LocalLab
-from pghalab.lab.types import LabError, Node, ProgressText, Report
+from pghalab.lab.types import LabError, Node, ProgressLine, Report
 from pghalab.redact import Secrets
 from pghalab.session.lab_owner import REMOVE_ADVICE, LabOwner
 from pghalab.session.lesson_start import LessonStart, explain_failed_start, return_to_start
@@ -62,7 +62,7 @@ class ScratchLab:
                 # The caller stops the nodes, so the user could not read a log there.
                 log = await _quote_patroni_log(lab.nodes[error.node])
                 raise LabError(f"{error.what}\n{log}", node=error.node) from error
-        report(ProgressText("", 1, 1, "copying the lab's programs to the nodes"))
+        report(ProgressLine("", 1, 1, "copying the lab's programs to the nodes"))
         with closing(NodeFiles(self.start.course, lab)) as files:
             await files.copy(runner.names)
 

@@ -17,7 +17,7 @@ from pghalab.course.output_diff.compare import compare_step
 from pghalab.course.run import Run
 from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.lab.host.files import disk_full_error
-from pghalab.lab.types import CommandResult, LabError, Report
+from pghalab.lab.types import CommandResult, LabError, Report, ReportLine
 from pghalab.lab.wait import Wait
 from pghalab.session.backend import Backend
 from pghalab.session.cluster_watcher import ClusterWatcher
@@ -345,9 +345,9 @@ class TaskRunner:
     async def _run_lab_command(self, backend: Backend, command: LabCommand) -> None:
         updates = _Throttle(lambda: self._state.bus.publish(LabCommandProgressed()))
 
-        def report(text: str) -> None:
-            self.lab_output.feed(text)
-            self.lab_wait.report(text)
+        def report(line: ReportLine) -> None:
+            self.lab_output.feed(str(line))
+            self.lab_wait.report(line)
             updates.soon()
 
         try:

@@ -9,7 +9,7 @@ from textual.containers import Vertical
 from textual.widgets import ProgressBar, Static
 
 from pghalab.cluster.tables import format_duration
-from pghalab.lab.types import ProgressText
+from pghalab.lab.types import ProgressLine
 from pghalab.theme import QUIET
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.text import plain
@@ -40,10 +40,10 @@ class PreparationView(Vertical):
         yield StableStatic("", id="activity")
         yield StableStatic("", id="note")
 
-    def show(self, progress: ProgressText | None, note: str) -> None:
+    def show(self, progress: ProgressLine | None, note: str) -> None:
         """Show the current part of the preparation, and a note of up to two lines below it."""
         if progress is None:
-            progress = ProgressText("", 0, 0, "")
+            progress = ProgressLine("", 0, 0, "")
         self.query_one(ProgressBar).update(total=progress.of or None, progress=progress.number)
         activity = f"{format_duration(time.monotonic() - self._began)}  {progress.words}"
         self.query_one("#activity", StableStatic).set_text(plain(activity, QUIET))

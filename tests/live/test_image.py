@@ -15,6 +15,7 @@ from pghalab.lab.docker.tasks import open_client, run_in_thread
 from pghalab.lab.image.build import build_image, image_versions
 from pghalab.lab.image.builder import BuildLog, pack
 from pghalab.lab.types import LabError
+from tests.reported import collect_text
 from tests.waiting import until
 
 ROOT = Path(__file__).parents[2]
@@ -56,7 +57,7 @@ async def run_in_image(engine, image, *commands):
 async def test_second_build_uses_the_cache(engine, image):
     before = engine.api.inspect_image(image)["Id"]
     lines = []
-    await build_image(engine, image, lines.append)
+    await build_image(engine, image, collect_text(lines))
     steps = [line for line in lines if line.startswith("step ")]
     total = int(steps[0].split(" of ")[1].split(":")[0])
     assert [int(line.split()[1]) for line in steps] == list(range(1, total + 1))

@@ -6,6 +6,7 @@ from pghalab.course.running.runner import Runner
 from pghalab.lab.snapshots import scripts
 from pghalab.session.lab_tasks import prepare_lab
 from tests.live.conftest import ids
+from tests.reported import collect_text
 from tests.waiting import until
 
 
@@ -33,5 +34,5 @@ async def test_cluster_is_built_with_a_third_of_a_core(lab, engine, state):
     for container in (await ids(engine, lab.settings)).values():
         engine.api.update_container(container, cpu_period=100_000, cpu_quota=7_000)
     lines = []
-    await prepare_lab(Runner.open(lab, state), "failover", lines.append)
+    await prepare_lab(Runner.open(lab, state), "failover", collect_text(lines))
     assert any(line.startswith("This machine is slow") for line in lines)

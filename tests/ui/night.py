@@ -11,7 +11,7 @@ from pghalab.commands import night_access
 from pghalab.course import figures
 from pghalab.course.checks import probe
 from pghalab.course.reading.loader import load_course
-from pghalab.lab.types import CommandResult, Output, ProgressText
+from pghalab.lab.types import CommandResult, Output, ProgressLine
 from pghalab.night import session
 from pghalab.night.night import list_nights
 from pghalab.screens.night.app import NightApp
@@ -97,9 +97,9 @@ class Player:
             yield self.lab
 
         async def return_to_evening(lab, runner, night, report, *, wipe):
-            report(ProgressText("", 1, 4, "starting the nodes"))
+            report(ProgressLine("", 1, 4, "starting the nodes"))
             report("pgha2 is behind\n")
-            report(ProgressText("", 4, 4, ""))
+            report(ProgressLine("", 4, 4, ""))
             await self.evening.wait()
 
         async def stop_slowly():

@@ -9,7 +9,7 @@ from dataclasses import replace
 from textual.widgets import Checkbox, Input, OptionList, Static
 
 from pghalab.lab.settings import load_settings
-from pghalab.lab.types import LabError, ProgressText
+from pghalab.lab.types import LabError, ProgressLine
 from pghalab.presenter.audience.process import PageProcess
 from pghalab.presenter.screens import audience_page
 from pghalab.screens.dialogs import Choose, Confirm, SettingsDialog
@@ -77,7 +77,7 @@ async def test_menu_asks_before_it_removes_and_shows_results(folder):
     failing = asyncio.Event()
 
     async def fails(report):
-        report(ProgressText("copying\n", 3, 7, "copying [files]"))
+        report(ProgressLine("copying\n", 3, 7, "copying [files]"))
         await failing.wait()
         raise LabError("pgha1 does not start.")
 

@@ -15,7 +15,7 @@ from pghalab.cluster.models import FailoverObstacle
 from pghalab.course import events as run
 from pghalab.course.events import CheckResult
 from pghalab.course.figures import Figures, Outage
-from pghalab.lab.types import CommandResult, Output
+from pghalab.lab.types import CommandResult, Output, ProgressLine
 
 RESULTS = (CheckResult("etcd runs", False, "stopped", "running", "pgha1"),)
 RUN = [
@@ -104,3 +104,8 @@ def test_enum_is_stored_as_its_text():
     assert codec.from_json(FailoverObstacle, "") is FailoverObstacle.NONE
     with pytest.raises(ValueError, match="is not"):
         codec.from_json(FailoverObstacle, [])
+
+
+def test_progress_is_left_out_of_the_json():
+    output = Output("stdout", "copying", ProgressLine("copying", 1, 2, "the volumes"))
+    assert codec.to_json(output) == {"stream": "stdout", "text": "copying"}

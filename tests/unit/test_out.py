@@ -7,7 +7,7 @@ import pytest
 from pghalab.course.events import CommandStarted, Printed
 from pghalab.lab.deploy import lifecycle
 from pghalab.lab.settings import default_settings
-from pghalab.lab.types import Output, ProgressReporter, ProgressText
+from pghalab.lab.types import Output, ProgressLine, ProgressReporter
 from pghalab.out import ProgressBar
 from pghalab.session.live_run import LiveRun
 from tests.fake_lab.engine import FakeDocker
@@ -50,8 +50,8 @@ def test_progress_never_exceeds_its_total():
     parts = ProgressReporter(said.append, 2)
     for words in "abc":
         parts.next(words, f"{words}!\n")
-    assert said == ["a!\n", "b!\n", "c!\n"]
-    assert [(one.number, one.of, one.words) for one in said if isinstance(one, ProgressText)] == [
+    assert [str(line) for line in said] == ["a!\n", "b!\n", "c!\n"]
+    assert [(one.number, one.of, one.words) for one in said if isinstance(one, ProgressLine)] == [
         (1, 2, "a"),
         (2, 2, "b"),
         (2, 2, "c"),
@@ -61,7 +61,8 @@ def test_progress_never_exceeds_its_total():
 def test_running_step_shows_its_progress():
     run = LiveRun("image", clock=lambda: 0.0)
     run.apply(CommandStarted("image", "", "", "pghalab build", Path("log")))
-    run.apply(Printed("image", Output("stdout", ProgressText("step 3 of 9\n", 3, 9, "RUN " + "x" * 80))))
+    progress = ProgressLine("step 3 of 9\n", 3, 9, "RUN " + "x" * 80)
+    run.apply(Printed("image", Output("stdout", progress.text, progress)))
     run.apply(Printed("image", Output("stdout", "a line\n")))
     assert run.activity == f"running 0 s · 3 of 9: RUN {'x' * 45}…"
     assert run.buffer.lines == ["step 3 of 9", "a line"]
@@ -86,11 +87,11 @@ def test_running_step_shows_its_progress():
 )
 async def test_lifecycle_commands_report_each_part_once(verb, first, each, last):
     docker = FakeDocker()
-    parts = list[ProgressText]()
+    parts = list[ProgressLine]()
     docker.deploy(SETTINGS)
 
     def report(text):
-        if isinstance(text, ProgressText):
+        if isinstance(text, ProgressLine):
             parts.append(text)
 
     await verb(docker.engine(), report)

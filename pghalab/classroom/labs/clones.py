@@ -39,7 +39,7 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings, NodeLimits, default_settings, load_settings, save_settings
 from pghalab.lab.snapshots.clone import fits
 from pghalab.lab.snapshots.store import SnapshotInfo, find, restoring
-from pghalab.lab.types import LabError, Report
+from pghalab.lab.types import LabError, Report, ReportLine
 from pghalab.session.lesson_start import wait_for_replicas
 from pghalab.session.snapshots import restore, restore_without_console
 
@@ -132,8 +132,8 @@ def plan_labs(stored: Iterable[LabSettings], survey: EngineSurvey, limits: NodeL
 
 
 async def _create(lab: LocalLab, snapshot: SnapshotInfo | None) -> None:
-    def report(line: str) -> None:
-        log.info("%s: %s", lab.name, line.strip())
+    def report(line: ReportLine) -> None:
+        log.info("%s: %s", lab.name, str(line).strip())
 
     volumes = await (await lab.engine()).volumes()
     if interrupted := restoring(volumes, lab.name):

@@ -27,7 +27,7 @@ from pghalab.lab.docker.client import Engine
 from pghalab.lab.host.paths import create_folder, state_dir
 from pghalab.lab.lab_lock import COURSE
 from pghalab.lab.snapshots.store import SnapshotInfo, list_finished
-from pghalab.lab.types import LabError, ProgressText, Report, report_nothing
+from pghalab.lab.types import LabError, ProgressLine, Report, ReportLine, report_nothing
 from pghalab.session.lesson_start import LessonStart, return_to_start
 
 log = logging.getLogger(__name__)
@@ -159,8 +159,8 @@ async def build_nodes_image(name: str, course: Course, report: Report) -> str:
 def _report_progress(activity: str, report: Report) -> Report:
     """Return a function that reports only the progress of a command, as part of an activity."""
 
-    def report_line(line: str) -> None:
-        if isinstance(line, ProgressText):
+    def report_line(line: ReportLine) -> None:
+        if isinstance(line, ProgressLine):
             report(f"{activity}: {line.number} of {line.of}, {line.words}\n")
 
     return report_line

@@ -25,7 +25,7 @@ from pghalab.course.definition import BUILTIN
 from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.selection import use_course
 from pghalab.lab.docker.client import Engine
-from pghalab.lab.types import LabError
+from pghalab.lab.types import LabError, ReportLine
 from pghalab.out import ProgressBar, say, say_error
 from pghalab.presenter.audience.address import new_code
 from pghalab.text import one_line
@@ -74,8 +74,8 @@ async def start_machines(classroom: Classroom) -> None:
             say_error(error)
 
 
-def _say_line(line: str) -> None:
-    if text := one_line(line).strip():
+def _say_line(line: ReportLine) -> None:
+    if text := one_line(str(line)).strip():
         say(f"  {text}")
 
 

@@ -28,7 +28,7 @@ from pghalab.course.running.waiting import (
     wait_for_condition,
 )
 from pghalab.course.steps import WaitStep
-from pghalab.lab.types import LabError, report_nothing
+from pghalab.lab.types import LabError, ReportText, report_nothing
 from pghalab.text import join_words
 
 RECOVERY_SECONDS: Final = 90.0
@@ -134,10 +134,10 @@ class Preparation:
         runner: Runner,
         place: str,
         run: RunStep,
-        report: Callable[[str], object],
+        report: ReportText,
         *,
         report_total: Callable[[int], object] = lambda steps: None,
-        report_problem: Callable[[str], object] | None = None,
+        report_problem: ReportText | None = None,
         announce_repair: Callable[[str], object] | None = None,
         keeps_failure: bool = False,
         ends_any: bool = False,

@@ -33,7 +33,7 @@ from pghalab.course.running.preparation import Preparation, needs_lab
 from pghalab.course.running.restart import restart_cluster
 from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
 from pghalab.course.running.runner import Runner
-from pghalab.lab.types import ProgressText, Report, report_nothing
+from pghalab.lab.types import Report, ReportText, report_nothing
 from pghalab.lab.wait import Wait
 from pghalab.out import say_error, say_json
 from pghalab.text import HeadTailBuffer, clean, one_line
@@ -172,7 +172,7 @@ class TextReporter(ActivityBar, Reporter):
         if title := getattr(event, "title", ""):
             self._titles[event.step] = title
             self.set_text(title)
-        elif isinstance(event, Printed) and isinstance(progress := event.output.text, ProgressText):
+        elif isinstance(event, Printed) and (progress := event.output.progress):
             self._titles[event.step] = f"{progress.words} ({progress.number} of {progress.of})"
 
     def on_step_end(self, report: StepReport) -> None:
@@ -247,10 +247,10 @@ async def prepare(
     place: str,
     reporter: Reporter,
     reports: list[StepReport],
-    report: Callable[[str], object],
+    report: ReportText,
     *,
     report_total: Callable[[int], object] = lambda steps: None,
-    report_problem: Callable[[str], object] | None = None,
+    report_problem: ReportText | None = None,
     without: Collection[str] = (),
     free_subnet: bool = False,
 ) -> bool:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Collection
 from typing import Final
 
 from pghalab.advice import complete_commands
@@ -12,12 +12,12 @@ from pghalab.course.progress.lesson_progress import has_ended
 from pghalab.course.running.preparation import RECOVERY_SECONDS, find_built_condition, has_effect
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.waiting import wait_for_condition
-from pghalab.lab.types import LabError
+from pghalab.lab.types import LabError, ReportText
 
 _SERVICES: Final = tuple(CheckSpec("process", {"name": name}, within=0.0, line=0) for name in ("etcd", "patroni"))
 
 
-async def restart_cluster(runner: Runner, report: Callable[[str], object], without: Collection[str] = ()) -> str:
+async def restart_cluster(runner: Runner, report: ReportText, without: Collection[str] = ()) -> str:
     """Start what has stopped and wait for it. Return why the cluster is not back, or an empty string.
 
     A fault that a lesson has caused on purpose stays. `without` is as in `RunOptions`.

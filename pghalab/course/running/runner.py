@@ -49,7 +49,7 @@ from pghalab.course.running.step_execution import StepExecution, fetch_target, f
 from pghalab.course.running.wait_notice import report_wait
 from pghalab.course.steps import ActionStep, CommandTarget
 from pghalab.course.templating import LabNames
-from pghalab.lab.types import CommandResult, Lab
+from pghalab.lab.types import CommandResult, Lab, ReportText
 
 
 class Runner:
@@ -168,7 +168,7 @@ class Runner:
         """Return the nodes or services that `start_services` would start; raises LabError."""
         return await list_stopped(self.evaluator)
 
-    async def start_services(self, report: Callable[[str], object], without: Collection[str] = ()) -> bool:
+    async def start_services(self, report: ReportText, without: Collection[str] = ()) -> bool:
         """Start what has data but no process, and return whether anything had stopped; raises LabError.
 
         `without` is as in `run`.

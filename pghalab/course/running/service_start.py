@@ -26,7 +26,7 @@ from pghalab.course.running.start_order_guard import (
 from pghalab.course.running.wait_notice import report_wait
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.speed import Deadline
-from pghalab.lab.types import LabError, Node, Report, report_nothing
+from pghalab.lab.types import LabError, Node, ReportLine, ReportText, report_nothing
 from pghalab.text import join_words
 
 _COMMAND_SECONDS: Final = 20.0
@@ -64,7 +64,7 @@ class ServiceError(LabError):
 
 
 async def start_services(
-    evaluator: StepEvaluator, start_order: StartOrderGuard, report: Report, without: Collection[str] = ()
+    evaluator: StepEvaluator, start_order: StartOrderGuard, report: ReportText, without: Collection[str] = ()
 ) -> bool:
     """Start everything that has stopped, and return whether anything had; raises LabError if it cannot start.
 
@@ -72,10 +72,10 @@ async def start_services(
     """
     has_changed = False
 
-    def report_change(line: str) -> None:
+    def report_change(line: ReportLine) -> None:
         nonlocal has_changed
         has_changed = True
-        report(line)
+        report(str(line))
 
     with report_wait(report, "Waiting for the nodes"):
         if not await _start_nodes(evaluator, report_change):
@@ -98,7 +98,7 @@ async def _start_servers(
     evaluator: StepEvaluator,
     start_order: StartOrderGuard,
     waiting: list[Node],
-    report: Report,
+    report: ReportText,
     without: Collection[str],
 ) -> None:
     """Start Patroni on some nodes, the last leader first; raises ServiceError."""
@@ -155,7 +155,7 @@ async def list_stopped(evaluator: StepEvaluator) -> list[str]:
     return [f"{service} on {join_words(names)}" for service, names in stopped.items() if names]
 
 
-async def remove_incomplete_cluster(evaluator: StepEvaluator, report: Report) -> bool:
+async def remove_incomplete_cluster(evaluator: StepEvaluator, report: ReportText) -> bool:
     """Remove what Patroni left if it was interrupted while it created the cluster, and return whether there was any.
 
     Otherwise, all members wait for it for ever.
@@ -170,7 +170,7 @@ async def remove_incomplete_cluster(evaluator: StepEvaluator, report: Report) ->
     return any(line.endswith("incomplete database") for line in removed)
 
 
-async def undo_start(evaluator: StepEvaluator, step: Step, report: Report) -> None:
+async def undo_start(evaluator: StepEvaluator, step: Step, report: ReportText) -> None:
     """Stop the replicas that the user has started for a step, so that it can start them with a new file."""
     names = [evaluator.names.adapt_text(name) for name in step.kind.starts_patroni_on]
     nodes = [node for node in evaluator.lab.nodes.values() if node.name in names]
@@ -178,7 +178,7 @@ async def undo_start(evaluator: StepEvaluator, step: Step, report: Report) -> No
         await _run_on_all(nodes, _STOP_REPLICA, report)
 
 
-async def _start_nodes(evaluator: StepEvaluator, report: Report) -> bool:
+async def _start_nodes(evaluator: StepEvaluator, report: ReportText) -> bool:
     """Create the missing nodes of a lab that has data, and start the stopped ones. Return whether there are nodes."""
     lab = evaluator.lab
     states = {container.state for container in await lab.containers()}
@@ -187,10 +187,10 @@ async def _start_nodes(evaluator: StepEvaluator, report: Report) -> bool:
     if states == {"absent"} and not await lab.data_created():
         return False
 
-    def report_text(line: str) -> None:
+    def report_text(line: ReportLine) -> None:
         # A message without text only moves a progress bar.
-        if line.strip():
-            report(line.rstrip("\n"))
+        if str(line).strip():
+            report(str(line).rstrip("\n"))
 
     if "absent" in states:
         await lab.up(report_text)
@@ -199,7 +199,7 @@ async def _start_nodes(evaluator: StepEvaluator, report: Report) -> bool:
     return True
 
 
-async def _run_on_all(nodes: list[Node], command: str, report: Report) -> None:
+async def _run_on_all(nodes: list[Node], command: str, report: ReportText) -> None:
     """Run a command as postgres on some nodes at once, and report what each prints.
 
     A busy node may answer late. One that does not answer is reported, and the lesson's condition decides.

@@ -9,7 +9,7 @@ from typing import Final
 
 from pghalab.lab.background import run_beside
 from pghalab.lab.speed import Deadline, SpeedMeter
-from pghalab.lab.types import Report
+from pghalab.lab.types import ReportText
 from pghalab.lab.wait import SLOW_PROBLEM
 
 MEASURE_EVERY_SECONDS: Final = 10.0
@@ -23,7 +23,7 @@ def describe_time_limit(deadline: Deadline) -> str:
 
 
 @asynccontextmanager
-async def watch_speed(speed: SpeedMeter, report: Report) -> AsyncIterator[None]:
+async def watch_speed(speed: SpeedMeter, report: ReportText) -> AsyncIterator[None]:
     """Measure the speed at intervals, and report once if the machine is slow."""
 
     async def watch() -> None:

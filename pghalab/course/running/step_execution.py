@@ -58,7 +58,18 @@ from pghalab.lab.speed import (
     Deadline,
     SpeedMeter,
 )
-from pghalab.lab.types import CommandResult, CommandStream, Lab, LabAction, LabError, Node, Output, Report
+from pghalab.lab.types import (
+    CommandResult,
+    CommandStream,
+    Lab,
+    LabAction,
+    LabError,
+    Node,
+    Output,
+    ProgressLine,
+    Report,
+    ReportLine,
+)
 from pghalab.text import HeadTailBuffer
 
 _log = logging.getLogger(__name__)
@@ -112,12 +123,13 @@ async def stream_lab_command(command: Callable[[Report], Awaitable[None]]) -> Co
     Closing the generator cancels the command and waits for its clean-up.
     """
     began = time.monotonic()
-    lines: asyncio.Queue[str | None] = asyncio.Queue()
+    lines: asyncio.Queue[ReportLine | None] = asyncio.Queue()
     task = asyncio.ensure_future(command(lines.put_nowait))
     task.add_done_callback(lambda _: lines.put_nowait(None))
     try:
         while (line := await lines.get()) is not None:
-            yield Output("stdout", line)
+            progress = line if isinstance(line, ProgressLine) else None
+            yield Output("stdout", str(line), progress)
         await task
     finally:
         task.cancel()

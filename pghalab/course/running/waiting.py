@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -17,6 +17,7 @@ from pghalab.course.running.slow_machine import SLOW_ADVICE, describe_time_limit
 from pghalab.course.running.unstarted_services import describe_unstarted
 from pghalab.course.running.wait_notice import report_wait
 from pghalab.lab.speed import Deadline
+from pghalab.lab.types import ReportText
 
 RETRY_EVERY: Final = 1.0
 DIAGNOSE_EVERY: Final = 3.0
@@ -128,7 +129,7 @@ def select_lasting(lab: LabDiagnosis, condition: ClusterCondition, servers: Sequ
 
 
 async def wait_for_condition(
-    runner: Runner, condition: ClusterCondition, patience: float, report: Callable[[str], object]
+    runner: Runner, condition: ClusterCondition, patience: float, report: ReportText
 ) -> UnmetCondition | None:
     """Return what the cluster lacks after at most `patience` seconds, or as soon as its cause is known.
 

@@ -8,7 +8,7 @@ import threading
 from collections.abc import Callable
 from typing import Any
 
-from pghalab.lab.types import Report
+from pghalab.lab.types import Report, ReportText
 
 log = logging.getLogger(__name__)
 
@@ -64,10 +64,10 @@ class Cancellation:
             log.info("cancelling a task failed", exc_info=True)
 
 
-async def run_in_thread(work: Callable[[Report, Cancellation], None], report: Report) -> None:
+async def run_in_thread(work: Callable[[Report, Cancellation], None], report: ReportText) -> None:
     """Run `work(report, cancel)` in a thread, and call `report` in the event loop; raises the exceptions of both.
 
-    A cancellation of the caller cancels the task and waits for its end.
+    `report` gets only the text of each line. A cancellation of the caller cancels the task and waits for its end.
     """
     loop = asyncio.get_running_loop()
     items: asyncio.Queue[str | BaseException | None] = asyncio.Queue()
@@ -80,7 +80,7 @@ async def run_in_thread(work: Callable[[Report, Cancellation], None], report: Re
 
     def run() -> None:
         try:
-            work(put, cancel)
+            work(lambda line: put(str(line)), cancel)
         except BaseException as error:
             if cancel.cancelled:
                 log.info("a cancelled task ended: %r", error)

@@ -13,7 +13,7 @@ from pghalab.lab.settings import LabSettings
 from pghalab.lab.snapshots import create, restore, store
 from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
 from pghalab.lab.speed import SpeedMeter
-from pghalab.lab.types import LabError, Report
+from pghalab.lab.types import LabError, Report, ReportLine
 
 log = logging.getLogger(__name__)
 OnStart = Callable[[SnapshotInfo], object]
@@ -135,6 +135,6 @@ class SnapshotManager:
             if error.kind != "no-engine":
                 self.notices.append(str(error))
 
-    def _notice(self, line: str) -> None:
-        if text := line.strip():
+    def _notice(self, line: ReportLine) -> None:
+        if text := str(line).strip():
             self.notices.append(f"{text[0].upper()}{text[1:]}.")

@@ -13,7 +13,7 @@ from textual.widgets.button import ButtonVariant
 from pghalab.course.output_diff.models import FITTING, Comparison, summarize
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import StepCardSpec
-from pghalab.lab.types import ProgressText
+from pghalab.lab.types import ProgressLine
 from pghalab.session.live_run import LiveRun
 from pghalab.session.steps.step_command import StepCommand
 from pghalab.theme import BAD, QUIET, WARN, state_symbol
@@ -39,7 +39,7 @@ class TaskProgressBar(ProgressBar):
     def __init__(self) -> None:
         super().__init__(total=1, show_percentage=False, show_eta=False)
 
-    def show(self, part: ProgressText | None) -> None:
+    def show(self, part: ProgressLine | None) -> None:
         """Show the current part; None hides the bar."""
         self.display = part is not None
         if part is not None:

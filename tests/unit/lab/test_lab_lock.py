@@ -25,6 +25,7 @@ from pghalab.lab.settings import default_settings
 from pghalab.lab.types import LabError
 from tests.fake_lab.engine import FakeDocker
 from tests.paths import ROOT
+from tests.reported import collect_text
 from tests.waiting import until
 
 HOLD = """
@@ -211,9 +212,9 @@ async def test_removing_the_data_removes_the_locks_of_ended_processes_only(docke
     lock_as(ended, lab="b")
     lock_as(remote_process())
     output = []
-    await lifecycle.down(docker.engine(), default_settings("pgha"), output.append, volumes=False)
+    await lifecycle.down(docker.engine(), default_settings("pgha"), collect_text(output), volumes=False)
     assert len(docker.vols) == 4
-    await lifecycle.down(docker.engine(), default_settings("pgha"), output.append, volumes=True)
+    await lifecycle.down(docker.engine(), default_settings("pgha"), collect_text(output), volumes=True)
     assert sorted(name.rpartition(".")[0] for name in docker.vols) == ["pghalab.b.driver", "pghalab.pgha.driver"]
 
 
@@ -340,7 +341,7 @@ async def test_lock_that_cannot_be_checked_is_reported_with_its_fix(docker, lock
     assert not finding.ok
     assert finding.command == UNLOCK
     output = []
-    await lifecycle.down(docker.engine(), default_settings("pgha"), output.append, volumes=True)
+    await lifecycle.down(docker.engine(), default_settings("pgha"), collect_text(output), volumes=True)
     assert UNLOCK in output[-1]
 
 
@@ -371,7 +372,7 @@ async def test_change_waits_for_another_and_reports_it(docker):
     task = asyncio.create_task(first())
     await inside.wait()
     # The same console changes the lab twice at once if it repairs the lab while the user starts a command.
-    async with lock.change(engine, "removes it", output.append):
+    async with lock.change(engine, "removes it", collect_text(output)):
         order.append("second")
     await task
     assert order == ["first", "second"] and docker.vols == {}
@@ -420,7 +421,7 @@ async def test_change_does_not_wait_for_another_machine(docker, lock_as):
     lock_as(remote_process(), "change")
     output = []
     with pytest.raises(LabError, match=r"far.*creates its nodes") as caught:
-        async with LabLock("pgha").change(docker.engine(), "stops its nodes", output.append):
+        async with LabLock("pgha").change(docker.engine(), "stops its nodes", collect_text(output)):
             pass
     assert caught.value.kind == "controlled" and output == []
     assert "docker volume rm $(docker volume ls -q -f label=pghalab.right=pgha/change)" in caught.value.todo

@@ -16,7 +16,7 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import default_settings, load_settings
 from pghalab.lab.types import Container, LabError, Output
 from tests.fake_lab.engine import FakeDocker, refusal
-from tests.reported import output_of
+from tests.reported import collect_text, output_of
 
 SETTINGS = replace(default_settings("pgha"), nodes=3, password="secret", origin="file")
 
@@ -92,7 +92,7 @@ async def test_failed_command_releases_the_lock(lab, docker):
     docker.fails["stop", "pgha2"] = refusal(500, "it does not want to")
     said = []
     with pytest.raises(LabError, match="it does not want to"):
-        await lab.stop(said.append)
+        await lab.stop(collect_text(said))
     assert sum(line != "" for line in said) == 2
     assert rights(docker) == []
 

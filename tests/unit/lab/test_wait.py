@@ -3,7 +3,7 @@
 import io
 
 from pghalab.course.running import activity
-from pghalab.lab.types import ProgressText
+from pghalab.lab.types import ProgressLine
 from pghalab.lab.wait import SLOW_PROBLEM, Wait
 from tests.waiting import until
 
@@ -13,10 +13,10 @@ def test_wait_shows_its_time_and_its_last_part():
     wait = Wait("Restore", lambda: now)
     assert not wait.is_long
     now = 102.0
-    wait.report(ProgressText("", 1, 2, "copying"))
+    wait.report(ProgressLine("", 1, 2, "copying"))
     wait.report("a line of the copy\n")
     assert wait.is_long and wait.describe() == "◐ Restore · 2 s · 1 of 2: copying"
-    wait.report(ProgressText("", 2, 2, "starting"))
+    wait.report(ProgressLine("", 2, 2, "starting"))
     wait.report("Waiting for \x1b[2Ja leader\n")
     wait.report("\n")
     wait.report(f"{SLOW_PROBLEM}\n")

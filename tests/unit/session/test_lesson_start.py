@@ -13,7 +13,7 @@ from pghalab.course.running import cause_watch
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.snapshots.store import require_name
-from pghalab.lab.types import CauseText, CommandResult, LabError, ProgressText
+from pghalab.lab.types import CauseLine, CommandResult, LabError, ProgressLine
 from pghalab.night import lab as night_lab
 from pghalab.night.night import list_nights
 from pghalab.session import lesson_start
@@ -202,19 +202,19 @@ async def test_cause_is_reported_while_a_start_waits(folder, lab, monkeypatch):
     lines = []
 
     async def wait_for_cause(*arguments):
-        await until(lambda: "The lock file is empty.\n" in lines)
+        await until(lambda: CauseLine("The lock file is empty.\n") in lines)
 
     monkeypatch.setattr(cause_watch, "STALL_SECONDS", 0.0)
     monkeypatch.setattr(Runner, "diagnose_lab", AsyncMock(return_value=LabDiagnosis((cause,))))
     monkeypatch.setattr(lesson_start, "run_prerequisites", wait_for_cause)
     await go(lab, load_start(folder), report=lines.append)
-    assert [line for line in lines if isinstance(line, CauseText)] == ["The lock file is empty.\n", ""]
+    assert [line.text for line in lines if isinstance(line, CauseLine)] == ["The lock file is empty.\n", ""]
 
 
 def test_bar_of_a_night_never_goes_back():
     lines = []
     progress = OverallProgress(lines.append, 15)
     for number, of in [(1, 7), (7, 7), (1, 20), (20, 20), (0, 1), (1, 4), (4, 4), (1, 4), (0, 0)]:
-        progress.report(ProgressText("", number, of, "words"))
+        progress.report(ProgressLine("", number, of, "words"))
     numbers = [line.number for line in lines]
     assert numbers == sorted(numbers) and 0 < numbers[0] < numbers[-1] < 100 and {line.of for line in lines} == {100}

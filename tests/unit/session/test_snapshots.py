@@ -16,7 +16,7 @@ from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.selection import use_course
 from pghalab.lab.host.paths import lab_folder
 from pghalab.lab.snapshots.store import CoursePosition, SnapshotInfo
-from pghalab.lab.types import CommandResult, LabError, ProgressText
+from pghalab.lab.types import CommandResult, LabError, ProgressLine
 from pghalab.session.snapshots import DISABLE_VARIABLE, plan_restart, restore_without_console, save_without_console
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.lab import FakeLab
@@ -350,7 +350,7 @@ async def test_snapshot_when_a_shell_is_entered(saving_bench):
 
 async def test_snapshot_in_the_background_is_shown_and_can_be_stopped(saving_bench, monkeypatch):
     async def slow(report, **_):
-        report(ProgressText("", 2, 4, "copying the volumes"))
+        report(ProgressLine("", 2, 4, "copying the volumes"))
         await asyncio.Event().wait()
 
     monkeypatch.setattr(saving_bench.lab, "snapshot", slow)

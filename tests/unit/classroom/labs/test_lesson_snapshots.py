@@ -24,9 +24,10 @@ from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.node_pool import NodePool
 from pghalab.lab.settings import NodeLimits, load_settings
 from pghalab.lab.snapshots.store import list_finished
-from pghalab.lab.types import LabError, ProgressText
+from pghalab.lab.types import LabError, ProgressLine
 from pghalab.session import lesson_start
 from pghalab.session.lesson_start import LessonStart
+from tests.reported import collect_text
 from tests.unit.classroom.labs.test_clones import disk, docker, nodes
 
 __all__ = ["disk", "docker"]
@@ -40,7 +41,7 @@ def ran(monkeypatch, disk):
 
     async def run(runner, lesson, report):
         found.append(lesson)
-        report(ProgressText("1/2  Start etcd\n", 1, 2, "Start etcd"))
+        report(ProgressLine("1/2  Start etcd\n", 1, 2, "Start etcd"))
         if fails:
             raise LabError("It does not start.", kind="reported")
 
@@ -60,17 +61,17 @@ def ran(monkeypatch, disk):
 async def test_lesson_is_prepared_once_and_is_the_start_of_later_ones(docker, disk, ran):
     said = []
     lab = "class-lesson-etcd-start"
-    snapshot = await prepare_lesson("etcd-start", said.append)
+    snapshot = await prepare_lesson("etcd-start", collect_text(said))
     assert (snapshot.name[:-9], snapshot.lab) == ("lesson-etcd-start", lab)
     assert "Preparing lesson 8: 1 of 2, Start etcd\n" in said
     assert not any("is ready" in line for line in said), "only the labs of participants are ever ready"
     assert not nodes(docker, lab), "its nodes are removed"
-    assert await prepare_lesson("etcd-start", said.append) == snapshot
+    assert await prepare_lesson("etcd-start", collect_text(said)) == snapshot
     assert ran[1:] == ["etcd-start"]
     disk.password = load_settings(lab).password
-    later = await prepare_lesson("failover", said.append)
+    later = await prepare_lesson("failover", collect_text(said))
     assert (later.name[:-9], later.lab) == ("lesson-replication", "class-lesson-replication")
-    shared = await prepare_lesson("backup", said.append)
+    shared = await prepare_lesson("backup", collect_text(said))
     assert (shared.name, shared.made) == (later.name, later.made), "it begins with the same cluster"
     assert [(one.before, one.place.last) for one in (later, shared)] == [
         ("failover", "failover-question"),
@@ -78,18 +79,18 @@ async def test_lesson_is_prepared_once_and_is_the_start_of_later_ones(docker, di
     ]
 
     labs = EngineLabs()
-    await labs.create(["class-a1"], snapshot, said.append, said.append)
+    await labs.create(["class-a1"], snapshot, collect_text(said), collect_text(said))
     assert said[-1] == "class-a1" and nodes(docker, "class-a1")
     with pytest.raises(LabError, match="was not moved yet"):
-        await labs.move_back("class-a1", 0.0, said.append)
-    await labs.move("class-a1", later, said.append)
-    await labs.move_back("class-a1", 0.0, said.append)
+        await labs.move_back("class-a1", 0.0, collect_text(said))
+    await labs.move("class-a1", later, collect_text(said))
+    await labs.move_back("class-a1", 0.0, collect_text(said))
     assert await labs.find_stopped(["class-a1", "class-a2"]) == {"class-a2"}
 
     everything = await list_class_labs(None)
     assert everything == ["class-a1", "class-lesson-etcd-start", "class-lesson-replication"]
     for name in everything:
-        await labs.remove(name, said.append)
+        await labs.remove(name, collect_text(said))
         assert not lab_folder(name).exists()
     assert await list_class_labs(None) == []
 

@@ -16,7 +16,7 @@ from pghalab.course.running.reporting import SilentReporter, StepReport, TextRep
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.service_start import ServiceError
 from pghalab.course.running.waiting import select_lasting, wait_for_condition
-from pghalab.lab.types import Output, ProgressText
+from pghalab.lab.types import Output, ProgressLine
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.sources import cluster_of_three
 from tests.shipped import shipped_course
@@ -115,7 +115,7 @@ async def test_silence_is_ended_without_a_terminal(monkeypatch):
             await until(lambda: " s: Waiting for the lab\n" in out.getvalue())
             reporter.on_event(StepStarted("build", "Build the image"))
             await until(lambda: " s: Build the image\n" in out.getvalue())
-            reporter.on_event(Printed("build", Output("stdout", ProgressText("", 2, 5, "installing Python"))))
+            reporter.on_event(Printed("build", Output("stdout", "", ProgressLine("", 2, 5, "installing Python"))))
             await until(lambda: " s: installing Python (2 of 5)\n" in out.getvalue())
 
 

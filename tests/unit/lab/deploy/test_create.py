@@ -9,8 +9,9 @@ import pytest
 from pghalab.lab.deploy import create, lifecycle, planning
 from pghalab.lab.deploy.planning import plan_deployment
 from pghalab.lab.settings import NodeLimits, default_settings
-from pghalab.lab.types import LabError, ProgressText
+from pghalab.lab.types import LabError, ProgressLine
 from tests.fake_lab.engine import FakeDocker, refusal
+from tests.reported import collect_text
 
 SETTINGS = replace(default_settings("pgha"), nodes=2, password="secret")
 KEY = "ssh-ed25519 AAAA console"
@@ -36,11 +37,11 @@ async def up(docker, output, settings=SETTINGS, can_log_in=reached, parts=None):
     engine = docker.engine()
     world = await planning.survey_engine(engine)
 
-    def report(text):
-        if parts is not None and isinstance(text, ProgressText):
-            parts.append(text)
+    def report(line):
+        if parts is not None and isinstance(line, ProgressLine):
+            parts.append(line)
         # That a part of the work begins need not be printed.
-        if text:
+        if text := str(line):
             output.append(text)
 
     return await create.create(engine, settings, plan_deployment(settings, KEY), world, report, can_log_in)
@@ -188,7 +189,7 @@ async def test_rollback_keeps_volumes_created_by_others(docker, output):
     docker.create_volume("pgha1-pgdata", labels={"of": "another"})
     docker.fails["start", "pgha1"] = refusal(500, "no")
     with pytest.raises(LabError):
-        await create.create(engine, SETTINGS, plan_deployment(SETTINGS, KEY), world, output.append, reached)
+        await create.create(engine, SETTINGS, plan_deployment(SETTINGS, KEY), world, collect_text(output), reached)
     assert docker.vols == {"pgha1-pgdata": {"of": "another"}}
 
 
@@ -331,7 +332,7 @@ async def test_network_name_taken_meanwhile_is_an_error(docker, output):
     world = await planning.survey_engine(engine)
     docker.create_network("pghanet", ipam={"Config": [{"Subnet": "10.1.1.0/24"}]}, labels={})
     with pytest.raises(LabError, match="network with name pghanet already exists"):
-        await create.create(engine, SETTINGS, plan_deployment(SETTINGS, KEY), world, output.append, reached)
+        await create.create(engine, SETTINGS, plan_deployment(SETTINGS, KEY), world, collect_text(output), reached)
     assert everything(docker) == (set(), {"pghanet"}, set())
     assert [net.labels for net in docker.nets.values()] == [{}]
 

@@ -11,6 +11,7 @@ from pghalab.lab.deploy.planning import plan_deployment
 from pghalab.lab.settings import default_settings
 from pghalab.lab.types import LabError
 from tests.fake_lab.engine import FakeDocker, refusal
+from tests.reported import collect_text
 
 SETTINGS = replace(default_settings("pgha"), nodes=3, password="secret")
 OTHER = replace(default_settings("b"), nodes=1, subnet="10.9.9")
@@ -75,7 +76,7 @@ async def test_start_starts_stopped_and_resumes_paused_nodes(docker, output):
     docker.named("pgha1").state = "exited"
     docker.named("pgha2").state = "paused"
     docker.named("b1").state = "exited"
-    await lifecycle.start(docker.engine(), SETTINGS, output.append, reached)
+    await lifecycle.start(docker.engine(), SETTINGS, collect_text(output), reached)
     assert states(docker) == {"pgha1": "running", "pgha2": "running", "pgha3": "running", "b1": "exited"} | {
         "web": "running"
     }
@@ -84,14 +85,14 @@ async def test_start_starts_stopped_and_resumes_paused_nodes(docker, output):
 
 async def test_start_reports_missing_nodes(docker, output):
     docker.remove_container(docker.named("pgha2").id, force=True, v=True)
-    await lifecycle.start(docker.engine(), SETTINGS, output.append, reached)
+    await lifecycle.start(docker.engine(), SETTINGS, collect_text(output), reached)
     assert output == ["pgha2 does not exist; create it with `pghalab up`\n"]
 
 
 @pytest.mark.parametrize("verb", [lifecycle.start, lifecycle.restart])
 async def test_lab_without_nodes_suggests_up(verb, output):
     with pytest.raises(LabError) as caught:
-        await verb(FakeDocker().engine(), SETTINGS, output.append, reached)
+        await verb(FakeDocker().engine(), SETTINGS, collect_text(output), reached)
     assert (caught.value.kind, caught.value.what) == ("no-lab", "Lab pgha has no nodes.")
     assert caught.value.todo == "Create them: pghalab up"
 
@@ -101,7 +102,7 @@ async def test_start_continues_after_a_failure(docker, output):
         docker.named(name).state = "exited"
     docker.fails["start", "pgha1"] = refusal(500, "no")
     with pytest.raises(LabError) as caught:
-        await lifecycle.start(docker.engine(), SETTINGS, output.append, reached)
+        await lifecycle.start(docker.engine(), SETTINGS, collect_text(output), reached)
     assert caught.value.node == "pgha1"
     assert (states(docker)["pgha2"], states(docker)["pgha3"]) == ("running", "running")
 
@@ -120,7 +121,7 @@ async def test_used_address_names_its_container(docker):
 async def test_renamed_node_gets_its_name_back(docker, output):
     docker.named("pgha2").name = "mine"
     docker.named("mine").state = "exited"
-    await lifecycle.start(docker.engine(), SETTINGS, output.append, reached)
+    await lifecycle.start(docker.engine(), SETTINGS, collect_text(output), reached)
     assert docker.named("pgha2").state == "running"
     assert output == ["mine renamed back to pgha2\n", "pgha2 started\n"]
 
@@ -208,7 +209,7 @@ async def test_wait_ready_fails_at_once_for_a_disconnected_node(docker, soon):
 async def test_stop_skips_nodes_that_are_not_running(docker, output):
     docker.named("pgha2").state = "paused"
     docker.named("pgha3").state = "created"
-    await lifecycle.stop(docker.engine(), SETTINGS, output.append)
+    await lifecycle.stop(docker.engine(), SETTINGS, collect_text(output))
     assert states(docker) == {"pgha1": "exited", "pgha2": "exited", "pgha3": "created", "b1": "running"} | {
         "web": "running"
     }
@@ -225,7 +226,7 @@ async def test_restart_restarts_every_node(docker, output):
         seen.append(name)
         return True
 
-    await lifecycle.restart(docker.engine(), SETTINGS, output.append, noted)
+    await lifecycle.restart(docker.engine(), SETTINGS, collect_text(output), noted)
     assert [name for name, port in before.items() if docker.named(name).port != port] == ["pgha1", "pgha2", "pgha3"]
     assert sorted(output) == [f"pgha{number} restarted\n" for number in (1, 2, 3)]
     assert sorted(seen) == ["pgha1", "pgha2", "pgha3"]
@@ -274,7 +275,7 @@ async def test_containers_leave_their_network_one_at_a_time(docker, monkeypatch,
 async def test_rm_removes_containers_of_this_lab_only(docker, output):
     docker.named("pgha2").name = "mine"
     volumes = set(docker.vols)
-    await lifecycle.remove(docker.engine(), SETTINGS, output.append)
+    await lifecycle.remove(docker.engine(), SETTINGS, collect_text(output))
     assert set(states(docker)) == {"b1", "web"}
     assert set(docker.vols) == volumes
     assert sorted(output) == ["mine removed\n", "pgha1 removed\n", "pgha3 removed\n"]
@@ -286,9 +287,9 @@ async def test_missing_objects_count_as_removed(docker, output):
     docker.fails["remove_volume", "pgha-keys"] = refusal(404, "no such volume")
     for each in ("pgha1", "pgha2", "pgha3"):
         docker.named(each).networks.clear()
-    await lifecycle.remove(docker.engine(), SETTINGS, output.append)
+    await lifecycle.remove(docker.engine(), SETTINGS, collect_text(output))
     docker.held = {id_: each for id_, each in docker.held.items() if each.name != "pgha1"}
-    await lifecycle.down(docker.engine(), SETTINGS, output.append, volumes=True)
+    await lifecycle.down(docker.engine(), SETTINGS, collect_text(output), volumes=True)
     assert (
         "pgha1 removed\n" in output and "network pghanet removed\n" in output and "volume pgha-keys removed\n" in output
     )
@@ -306,31 +307,31 @@ async def test_removing_a_container_is_retried(docker, output, monkeypatch):
         remove(container, **words)
 
     monkeypatch.setattr(docker, "remove_container", busy)
-    await lifecycle.remove(docker.engine(), SETTINGS, output.append)
+    await lifecycle.remove(docker.engine(), SETTINGS, collect_text(output))
     assert Counter(asked) == {"pgha1": 3, "pgha2": 1, "pgha3": 1} and set(states(docker)) == {"b1", "web"}
 
 
 async def test_volumes_in_use_are_not_removed(docker, output):
     with pytest.raises(LabError) as caught:
-        await lifecycle.remove_volumes(docker.engine(), SETTINGS, output.append)
+        await lifecycle.remove_volumes(docker.engine(), SETTINGS, collect_text(output))
     assert caught.value.kind == "in-use"
     assert caught.value.what == "The volumes are in use by pgha1, pgha2, pgha3."
     assert caught.value.todo == "Remove the containers first: pghalab rm"
     assert output == []
     await lifecycle.remove(docker.engine(), SETTINGS, quiet)
-    await lifecycle.remove_volumes(docker.engine(), SETTINGS, output.append)
+    await lifecycle.remove_volumes(docker.engine(), SETTINGS, collect_text(output))
     assert {name for name in docker.vols if not name.startswith("b")} == set()
     assert docker.vols and "volume pgha1-pgdata removed\n" in output
 
 
 async def test_down_removes_network_and_optionally_data(docker, output):
     volumes = set(docker.vols)
-    await lifecycle.down(docker.engine(), SETTINGS, output.append, volumes=False)
+    await lifecycle.down(docker.engine(), SETTINGS, collect_text(output), volumes=False)
     assert set(states(docker)) == {"b1", "web"}
     assert {net.name for net in docker.nets.values()} == {"bnet"}
     assert set(docker.vols) == volumes
     assert output[-1] == "network pghanet removed\n"
-    await lifecycle.down(docker.engine(), SETTINGS, output.append, volumes=True)
+    await lifecycle.down(docker.engine(), SETTINGS, collect_text(output), volumes=True)
     assert all(labels["pghalab.lab"] == "b" for labels in docker.vols.values())
 
 
@@ -361,7 +362,7 @@ async def test_node_is_connected_with_its_own_address(docker, output, networks, 
     docker.named("pgha2").networks = {"bridge": "172.17.0.9", **networks}
     spec = plan_deployment(SETTINGS, "").nodes[1]
     await lifecycle.connect_to_network(
-        docker.engine(), await one(docker, "pgha2"), spec, output.append, new_network=new
+        docker.engine(), await one(docker, "pgha2"), spec, collect_text(output), new_network=new
     )
     assert docker.named("pgha2").networks == {"bridge": "172.17.0.9", "pghanet": "192.168.50.11"}
     assert output == expected

@@ -11,6 +11,7 @@ from pghalab.lab.deploy import lifecycle, node_files
 from pghalab.lab.settings import default_settings
 from pghalab.lab.types import LabError
 from tests.fake_lab.engine import FakeDocker, refusal
+from tests.reported import collect_text
 
 SETTINGS = replace(default_settings("pgha"), nodes=2, password="secret")
 
@@ -66,7 +67,7 @@ async def test_files_are_deleted_with_the_data(docker):
 async def test_stopped_node_has_saved_files_for_a_snapshot(docker):
     docker.answers = lambda node, _: (2, "tar: No space left on device") if node == "pgha2" else (0, "")
     printed = []
-    await lifecycle.stop(docker.engine(), SETTINGS, printed.append)
+    await lifecycle.stop(docker.engine(), SETTINGS, collect_text(printed))
     assert scripts(docker) == [("save", "pgha1"), ("save", "pgha2")]
     assert "pgha2: the files outside its volumes were not saved" in "".join(printed)
     assert {one.state for one in docker.held.values()} == {"exited"}

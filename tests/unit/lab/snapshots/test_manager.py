@@ -26,7 +26,7 @@ from pghalab.lab.snapshots.store import (
     data_volume,
     restore_volume,
 )
-from pghalab.lab.types import LabError, ProgressText
+from pghalab.lab.types import LabError, ProgressLine
 from tests.fake_lab.engine import FakeDocker, refusal
 from tests.reported import output_of
 from tests.substitution import substitute
@@ -162,7 +162,7 @@ async def test_each_phase_is_reported_before_it_runs(lab, docker, disk):
 
     def answer(node, command):
         last = lines[-1]
-        activities[command[2]] = last.words if isinstance(last, ProgressText) else None
+        activities[command[2]] = last.words if isinstance(last, ProgressLine) else None
         return disk.answers(node, command)
 
     docker.answers = answer
