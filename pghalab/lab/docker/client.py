@@ -46,6 +46,15 @@ CHANGES = ("create", "start", "die", "pause", "unpause", "destroy", "remove", "r
 DOCTOR = "Run `pghalab doctor` to see how to install and start one on this system."
 
 
+class CommandFailed(LabError):
+    """A command in a container exited with a status other than 0."""
+
+    def __init__(self, program: str, status: int, output: str) -> None:
+        message = f"{program} exited with status {status} in the container: {output.strip()}"
+        super().__init__(message, kind="engine-refused")
+        self.status = status
+
+
 def explain_unreachable(error: BaseException, address: EngineAddress) -> LabError:
     """Convert an exception of the SDK or the socket to an error with the cause and a fix."""
     import docker.errors
@@ -265,10 +274,7 @@ class Engine:
             printed = bytes(api.exec_start(execution["Id"])).decode(errors="replace")
             status = api.exec_inspect(execution["Id"])["ExitCode"]
             if status != 0:
-                raise LabError(
-                    f"{command[0]} exited with status {status} in the container: {printed.strip()}",
-                    kind="engine-refused",
-                )
+                raise CommandFailed(command[0], status, printed)
             return printed
 
         return await self.call(f"Running {command[0]} in a container", run)
