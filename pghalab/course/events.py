@@ -85,6 +85,11 @@ def explain(result: CheckResult) -> str:
     return f"{where}{result.saw} (expected {result.check}: {result.wanted})"
 
 
+def cut_expectation(text: str) -> str:
+    """Return a text up to the first expectation that `explain` has added."""
+    return text.partition(" (expected")[0]
+
+
 @wire_name("StepStarted")
 @dataclass(frozen=True, slots=True)
 class StepStarted:

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Collection
 from pathlib import Path
 
-from pghalab.course.events import SUCCESSFUL, StepEnded
+from pghalab.course.events import SUCCESSFUL, StepEnded, cut_expectation
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import credit_own_steps, list_lasting_steps, restore_progress
 from pghalab.course.running.preparation import Preparation, find_goal, is_passive
@@ -68,7 +68,7 @@ class StepLines:
                 if isinstance(event, StepEnded):
                     ended = event
         if ended.outcome not in SUCCESSFUL:
-            reason = ended.reason.split(" (expected")[0].rstrip(".")
+            reason = cut_expectation(ended.reason).rstrip(".")
             self.failure = f"The step “{title}” failed: {reason}."
             self._write(f"    {title}: {ended.outcome}: {ended.reason}\n")
         return ended.outcome in SUCCESSFUL

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from textual.content import Content
 from textual.dom import DOMNode
 
+from pghalab.course.events import cut_expectation
 from pghalab.session.repair import find_early_build, find_repair
 from pghalab.session.state import SessionState
 from pghalab.theme import ACCENT, BAD, WARN
@@ -33,7 +34,7 @@ def describe_problem(node: DOMNode, state: SessionState, *, offers_recording: bo
     }
     key = link_keys(node, keys[repair.by])
     # The first problem is enough, without what was expected.
-    text = repair.problem.split(" (expected")[0].split("; ")[0].rstrip(".")
+    text = cut_expectation(repair.problem).split("; ")[0].rstrip(".")
     # Names of nodes and programs keep their case.
     if text.startswith("the "):
         text = f"T{text[1:]}"

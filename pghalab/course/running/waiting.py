@@ -11,6 +11,7 @@ from typing import Final
 from pghalab.advice import complete_commands
 from pghalab.course.diagnostics.base import Diagnosis
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis
+from pghalab.course.events import cut_expectation
 from pghalab.course.models import ClusterCondition
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.slow_machine import SLOW_ADVICE, describe_time_limit
@@ -145,7 +146,7 @@ async def wait_for_condition(
     with report_wait(report, CHECKING_CLUSTER):
         missing = await runner.find_missing(condition)
     while missing:
-        summary = missing.split(" (expected")[0].split("; ")[0]
+        summary = cut_expectation(missing).split("; ")[0]
         if summary not in stages:
             stages.add(summary)
             deadline.note_progress()
