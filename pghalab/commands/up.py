@@ -9,6 +9,7 @@ import sys
 
 from pghalab.commands.lab_access import open_lab, run_on_lab, with_options
 from pghalab.commands.parser import CommandParser
+from pghalab.lab.image.build import find_mismatch
 from pghalab.lab.types import LabError
 from pghalab.out import is_terminal, say
 
@@ -53,7 +54,7 @@ def run(arguments: argparse.Namespace) -> int:
 
 
 def wants_build(arguments: argparse.Namespace) -> bool:
-    """Ask whether to rebuild an image of another release before nodes are made from it; False without a terminal."""
+    """Ask whether to rebuild an image that does not fit before nodes are made from it; False without a terminal."""
     if not sys.stdin.isatty() or not is_terminal():
         return False
 
@@ -61,15 +62,17 @@ def wants_build(arguments: argparse.Namespace) -> bool:
         try:
             async with open_lab(arguments.lab, read_only=True, notify=lambda _: None) as lab:
                 await lab.configure(with_options(lab.settings, arguments))
-                return lab.settings.image if await lab.should_build() else ""
+                if not await lab.should_build():
+                    return ""
+                return await find_mismatch(await lab.engine(), lab.settings.image)
         except LabError:
             # `up` meets the same error and reports it.
             return ""
 
-    image = asyncio.run(check())
-    if not image:
+    mismatch = asyncio.run(check())
+    if not mismatch:
         return False
-    say(f"The image {image} was built by another release of pghalab. Rebuild it first? [Y/n] ", end="")
+    say(f"{mismatch} Rebuild it first? [Y/n] ", end="")
     # Ctrl-D gives an empty string.
     return sys.stdin.readline().lower() in ("\n", "y\n", "yes\n")
 

@@ -16,7 +16,7 @@ from pghalab.drill.output_file import OutputFile
 from pghalab.drill.program_spec import ProgramSpec
 from pghalab.lab.docker import drill_containers
 from pghalab.lab.docker.client import Engine
-from pghalab.lab.docker.engine_kind import is_docker_desktop, is_rootless
+from pghalab.lab.docker.engine_kind import is_rootless, runs_in_virtual_machine
 from pghalab.lab.docker.resources import LAB_LABEL, SSH_PORT
 from pghalab.lab.host.engine_address import find_client_command
 from pghalab.lab.image.base_image import find_image
@@ -48,7 +48,7 @@ async def check_program(spec: ProgramSpec, engine: Engine) -> None:
 
 def find_obstacle(platform: str, engine_url: str, info: Mapping[str, Any]) -> str:
     """Return why this machine cannot reach the engine's networks; empty if no reason is known."""
-    if is_docker_desktop(info) or platform != "linux":
+    if runs_in_virtual_machine(platform, info):
         return "the containers run in a virtual machine"
     if is_rootless(info):
         return "the container engine is rootless"

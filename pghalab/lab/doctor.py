@@ -19,7 +19,7 @@ from pghalab.lab.docker.client import Engine
 from pghalab.lab.host import disk_space, engine_address, install, paths
 from pghalab.lab.host.access import suggest_access, suggest_state_folder
 from pghalab.lab.host.environment import describe_withheld_keys
-from pghalab.lab.image.build import image_versions
+from pghalab.lab.image.build import find_mismatch, image_versions
 from pghalab.lab.lab_lock import UNLOCK_ADVICE, fetch_controller, format_unlock_command, may_be_stale
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import LabSettings, settings_file
@@ -174,6 +174,8 @@ async def _check_image(engine: Engine, settings: LabSettings) -> Finding:
     if versions is None:
         # An image of this name without the versions was not built by pghalab.
         return Finding("image", False, f"{settings.image} does not exist yet", "Build it.", "pghalab build")
+    if mismatch := await find_mismatch(engine, settings.image):
+        return Finding("image", False, mismatch, "Build it again, or load the right image file.", "pghalab build")
     text = ", ".join(f"{name} {version}" for name, version in versions.items())
     return Finding("image", True, f"{settings.image}: {text}")
 

@@ -227,7 +227,7 @@ class LocalLab:
         return await image_versions(await self.engine(), self._settings.image)
 
     async def should_build(self) -> bool:
-        """Whether `up` would create all nodes from the image of another release; raises LabError."""
+        """Whether `up` would create all nodes from an image of another release or architecture; raises LabError."""
         return await create.should_build(await self.engine(), self._settings)
 
     async def build(self, report: Report = report_nothing) -> None:

@@ -81,7 +81,11 @@ class FakeDocker:
 
     def __init__(self, *images: str) -> None:
         self.images: dict[str, dict[str, Any]] = {
-            name: {"Id": f"sha256:{number:064x}", "Config": {"Labels": {**LABEL, RELEASE_LABEL: current_release()}}}
+            name: {
+                "Id": f"sha256:{number:064x}",
+                "Architecture": "amd64",
+                "Config": {"Labels": {**LABEL, RELEASE_LABEL: current_release()}},
+            }
             for number, name in enumerate(images)
         }
         self.held: dict[str, FakeContainer] = {}
@@ -169,6 +173,10 @@ class FakeDocker:
         key, _, value = (filters or {}).get("label", "").partition("=")
         found: list[dict[str, Any]] = [{"Name": name, "Labels": labels} for name, labels in list(self.vols.items())]
         return {"Volumes": [one for one in found if not key or all_in(one["Labels"], [(key, value)])] or None}
+
+    def version(self) -> dict[str, Any]:
+        """The engine's architecture."""
+        return {"Arch": "amd64"}
 
     def inspect_image(self, name: str) -> dict[str, Any]:
         """One image."""

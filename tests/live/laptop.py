@@ -12,7 +12,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from pghalab.lab.image.base_image import KEYRING, debian_mirror, read_sources
+from pghalab.lab.image.apt_sources import debian_mirror, read_sources
+from pghalab.lab.image.base_image import KEYRING
 from pghalab.lab.image.build import ca_bundle
 
 USER = "learner"

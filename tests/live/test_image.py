@@ -6,6 +6,7 @@ import json
 import subprocess
 import sys
 import uuid
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -15,7 +16,7 @@ from pghalab.lab.docker.tasks import open_client, run_in_thread
 from pghalab.lab.image.build import build_image, image_versions
 from pghalab.lab.image.builder import BuildLog, pack
 from pghalab.lab.types import LabError
-from tests.reported import collect_text
+from tests.reported import output_of
 from tests.waiting import until
 
 ROOT = Path(__file__).parents[2]
@@ -54,16 +55,27 @@ async def run_in_image(engine, image, *commands):
     return [(int(status), output) for output, _, status in results]
 
 
-async def test_second_build_uses_the_cache(engine, image):
+async def test_current_image_is_not_built_again(engine, image):
     before = engine.api.inspect_image(image)["Id"]
-    lines = []
-    await build_image(engine, image, collect_text(lines))
-    steps = [line for line in lines if line.startswith("step ")]
+    output = await output_of(partial(build_image, engine, image))
+    assert "step " not in output and output.endswith(f"{image} is ready\n")
+    assert engine.api.inspect_image(image)["Id"] == before
+
+
+async def test_build_with_another_name_uses_the_cache(engine, image):
+    tag = f"pghalab-test-{uuid.uuid4().hex}:latest"
+    output = await output_of(partial(build_image, engine, tag))
+    engine.api.remove_image(tag)
+    steps = [line for line in output.splitlines() if line.startswith("step ")]
     total = int(steps[0].split(" of ")[1].split(":")[0])
     assert [int(line.split()[1]) for line in steps] == list(range(1, total + 1))
     # Neither FROM nor the versions step can be cached.
-    assert lines.count("  from the cache\n") == total - 2
-    assert engine.api.inspect_image(image)["Id"] == before
+    assert output.count("  from the cache\n") == total - 2
+
+
+async def test_image_has_the_sources_of_security_updates(engine, image):
+    ((_, suites),) = await run_in_image(engine, image, ("root", "apt-get update --print-uris"))
+    assert "/trixie-security/" in suites and "/trixie-updates/" in suites
 
 
 async def test_content(engine, image):

@@ -12,11 +12,10 @@ from typing import Any
 
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.tasks import Cancellation, open_client, run_in_thread
-from pghalab.lab.host.environment import proxies
 from pghalab.lab.host.litter import is_litter
 from pghalab.lab.image.base_image import find_image, labels_of, require_own
 from pghalab.lab.image.build import remove_replaced_image
-from pghalab.lab.image.builder import BuildLog, build, pack
+from pghalab.lab.image.builder import build_with_network, pack
 from pghalab.lab.types import Report
 
 IMAGE = "pghalab-class"
@@ -71,10 +70,7 @@ def _build(api: Any, nodes: str, course: Path | None, report: Report) -> str:
         if labels_of(image).get(CONTENT_LABEL) == content:
             return str(image["Id"])
     files["Dockerfile"] = _DOCKERFILE.format(nodes=nodes).encode()
-    log = BuildLog()
-    for chunk in build(api, files, forcerm=True, buildargs=proxies(), tag=IMAGE, labels={CONTENT_LABEL: content}):
-        for line in log.feed(chunk):
-            report(line)
+    build_with_network(api, files, report, tag=IMAGE, labels={CONTENT_LABEL: content})
     remove_replaced_image(api, str(image.get("Id", "")))
     return str(api.inspect_image(IMAGE)["Id"])
 

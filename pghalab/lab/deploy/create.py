@@ -21,9 +21,8 @@ from pghalab.lab.deploy.planning import (
 )
 from pghalab.lab.docker.client import Engine, finish_uncancelled
 from pghalab.lab.docker.engine_kind import is_podman
-from pghalab.lab.docker.resources import RELEASE_LABEL, SSH_PORT, FoundContainer
-from pghalab.lab.image.base_image import find_image, labels_of
-from pghalab.lab.image.build import is_current
+from pghalab.lab.docker.resources import SSH_PORT, FoundContainer
+from pghalab.lab.image.build import find_mismatch, is_current
 from pghalab.lab.settings import LabSettings
 from pghalab.lab.types import LabError, ProgressReporter, Report
 
@@ -59,6 +58,8 @@ async def create(
     """
     created = _Created()
     existing = survey.nodes(plan.lab)
+    if not existing and (mismatch := await find_mismatch(engine, settings.image)):
+        report(f"{mismatch}\n")
     progress = ProgressReporter(report, len(plan.nodes) + 2)
     progress.next("creating the network and the volumes")
     try:
@@ -101,7 +102,7 @@ async def _wait_ready(
     try:
         return await lifecycle.wait_ready(engine, settings, settings.node_names, can_log_in)
     except LabError as error:
-        if not created.containers:
+        if not created.containers or error.kind == "no-port":
             raise
         # The original advice is to read the logs of containers that are about to be removed.
         todo = "Rebuild the image: pghalab build, then pghalab up. `pghalab doctor` checks this machine."
@@ -253,9 +254,8 @@ async def _undo(engine: Engine, created: _Created, report: Report) -> None:
 
 
 async def should_build(engine: Engine, settings: LabSettings) -> bool:
-    """Whether `up` would create all nodes from an image of another release; raises LabError."""
-    image = await engine.query("Inspecting the image", find_image, engine.api, settings.image)
-    if not image or is_current(labels_of(image).get(RELEASE_LABEL, "")):
+    """Whether `up` would create all nodes from an image of another release or architecture; raises LabError."""
+    if not await find_mismatch(engine, settings.image):
         return False
     return not await lifecycle.fetch_nodes(engine, settings)
 

@@ -11,6 +11,7 @@ from typing import Any
 from pghalab.advice import complete_commands
 from pghalab.lab.deploy import node_dns, node_files
 from pghalab.lab.deploy.planning import NodeSpec, by_number
+from pghalab.lab.deploy.published_port import require_reachable
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.engine_kind import is_podman
 from pghalab.lab.docker.resources import SNAPSHOT_LABEL, FoundContainer
@@ -334,6 +335,8 @@ async def wait_ready(
         first = min(waiting)
         container = (await fetch_nodes(engine, settings)).get(first)
         last = await engine.last_log(container.id) if container else ""
+        if container and container.ssh_port:
+            await require_reachable(first, container.ssh_port, last)
         raise LabError(
             f"Could not log in to {late} within {limit:.0f} s. Last log lines of {first}: {last or '(none)'}",
             todo=f"Read the log: {find_client_command()} logs {container.name if container else first}",

@@ -22,6 +22,7 @@ from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.resources import LAB_LABEL, NODE_LABEL, PURPOSE_LABEL, FoundContainer, FoundNetwork, FoundVolume
 from pghalab.lab.host import disk_space
 from pghalab.lab.image.base_image import find_image, require_own
+from pghalab.lab.image.build import describe_other_architecture
 from pghalab.lab.settings import DEFAULT_IMAGE, FIRST_HOST, LabSettings, NodeLimits
 from pghalab.lab.types import LabError
 
@@ -194,16 +195,18 @@ async def check_plan(
 
 
 async def _require_image(engine: Engine, settings: LabSettings) -> None:
+    option = "" if settings.image == DEFAULT_IMAGE else f" -i {settings.image}"
     try:
         image = await engine.query("Looking for the image", engine.api.inspect_image, settings.image)
     except LabError as error:
         if error.kind != "not-found":
             raise
-        option = "" if settings.image == DEFAULT_IMAGE else f" -i {settings.image}"
         raise LabError(
             f"Image {settings.image} does not exist yet.", todo=f"Build it: pghalab build{option}", kind="no-image"
         ) from error
     require_own(settings.image, image)
+    if problem := await engine.query("Inspecting the image", describe_other_architecture, engine.api, settings.image):
+        raise LabError(problem, todo=f"Load the right image file, or build it: pghalab build{option}", kind="no-image")
 
 
 def _free_names(settings: LabSettings, survey: EngineSurvey, *, auto: bool) -> LabSettings:

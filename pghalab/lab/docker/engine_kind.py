@@ -16,6 +16,11 @@ def is_docker_desktop(info: Mapping[str, Any]) -> bool:
     return "Docker Desktop" in info.get("OperatingSystem", "")
 
 
+def runs_in_virtual_machine(platform: str, info: Mapping[str, Any]) -> bool:
+    """Whether the containers run in a virtual machine; `platform` is as in `sys.platform`."""
+    return platform != "linux" or is_docker_desktop(info)
+
+
 def is_rootless(info: Mapping[str, Any]) -> bool:
     """Whether the engine runs as an ordinary user."""
     options = info.get("SecurityOptions") or ()

@@ -5,22 +5,22 @@ from __future__ import annotations
 import json
 import logging
 import os
-import re
 import shlex
 import shutil
 import signal
 import subprocess
 import tempfile
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import IO, Any
-from urllib.parse import urlsplit
 
 from pghalab.lab.docker.tasks import Cancellation, open_client
 from pghalab.lab.host.engine_address import find_client_command
 from pghalab.lab.host.environment import for_tools, has_tool
 from pghalab.lab.host.install import detect_system
+from pghalab.lab.image.apt_sources import SUITE, debian_mirror, list_base_sources, read_sources
 from pghalab.lab.image.builder import BuildLog, build
+from pghalab.lab.image.download_errors import find_cause
 from pghalab.lab.types import LabError, Report
 from pghalab.text import one_line
 
@@ -28,12 +28,12 @@ log = logging.getLogger(__name__)
 
 BASE_TAG = "pghalab-base:trixie"
 REGISTRY_IMAGE = "debian:trixie-slim"
-SUITE = "trixie"
 LABEL = {"pghalab.image": "1"}
-BASE_LABELS = {**LABEL, "pghalab.base": "2"}
-"""A base image without these labels is recreated, because old ones lack the packages' copyright files."""
+BASE_LABELS = {**LABEL, "pghalab.base": "3"}
+"""A base image without these labels is recreated, because old ones lack the sources of security updates."""
 KEYRING = Path("/usr/share/keyrings/debian-archive-keyring.gpg")
 SCRATCH = Path("/var/tmp")
+SOURCES_FILE = "etc/apt/sources.list"
 EXCLUDED = (
     "var/cache/apt/*.bin",
     "var/cache/apt/archives/*.deb",
@@ -57,9 +57,6 @@ _GET_DEBOOTSTRAP: dict[str, str] = {
     "debian": "apt-get install debootstrap debian-archive-keyring",
     "fedora": "dnf install debootstrap debian-keyring",
 }
-
-_ONE_LINE = re.compile(r"deb\s+(?:\[[^\]]*\]\s*)?(\S+)\s+(\S+)\s+(.+)")
-_PLAIN_SUITE = re.compile(r"[a-z]+")
 
 
 def ensure_base(report: Report, cancel: Cancellation) -> None:
@@ -186,41 +183,44 @@ def relabel(api: Any, image: str, tag: str, labels: dict[str, str]) -> str:
 
 def bootstrap(api: Any, pull_error: str, report: Report, cancel: Cancellation) -> None:
     """Create a minimal Debian with debootstrap and import it; needs root, blocks, and raises LabError."""
-    mirror = debian_mirror(read_sources())
-    require_debootstrap(mirror, pull_error)
+    host_sources = read_sources()
+    require_debootstrap(host_sources, pull_error)
     remove_leftovers()
     # The process ID in the name shows `remove_leftovers` whether the folder is still in use.
     folder = Path(tempfile.mkdtemp(prefix=f"pghalab-base.{os.getpid()}.", dir=SCRATCH))
     target = folder / "root"
     try:
-        report(f"creating the base image with debootstrap from {mirror or 'its default mirror'}")
-        _run(debootstrap_command(target, mirror), report, cancel)
+        report(f"creating the base image with debootstrap from {debian_mirror(host_sources) or 'its default mirror'}")
+        _run(debootstrap_command(target, host_sources), report, cancel)
+        (target / SOURCES_FILE).write_text("".join(f"{line}\n" for line in list_base_sources(host_sources)))
         import_base(api, target, report, cancel)
     finally:
         remove_tree(folder)
 
 
-def debootstrap_command(target: Path, mirror: str | None) -> list[str]:
+def debootstrap_command(target: Path, host_sources: Sequence[str]) -> list[str]:
     """Return the command that installs a minimal Debian in `target`."""
     options = [f"--keyring={KEYRING}", "--variant=minbase", "--merged-usr"]
-    if mirror is not None and mirror.startswith("https:"):
+    if any(" https:" in line for line in list_base_sources(host_sources)):
         options.append("--include=ca-certificates")
     command = ["debootstrap", *options, SUITE, str(target)]
-    if mirror:
+    if mirror := debian_mirror(host_sources):
         command.append(mirror)
     return command
 
 
-def require_debootstrap(mirror: str | None, pull_error: str) -> None:
+def require_debootstrap(host_sources: Sequence[str], pull_error: str) -> None:
     """Raise LabError with the pull's error and the commands to run, unless this process can run debootstrap."""
     is_installed = has_tool("debootstrap") and KEYRING.exists()
     is_root = os.geteuid() == 0
     if is_installed and is_root:
         return
     client = find_client_command()
-    lines = [f"Fix the cause, pull the image, then build again: {client} pull {REGISTRY_IMAGE}"]
+    cause = find_cause([pull_error])
+    fix = f"{cause.problem} {cause.pull_fix}" if cause else "Fix the cause"
+    lines = [f"{fix}. Then pull the image, and build again: {client} pull {REGISTRY_IMAGE}"]
     if is_installed:
-        lines.append(f"Without a registry, run this instead: {_format_manual_bootstrap(mirror, client)}")
+        lines.append(f"Without a registry, run this instead: {_format_manual_bootstrap(host_sources, client)}")
     # In WSL, the distribution decides how packages are installed.
     elif install := _GET_DEBOOTSTRAP.get(detect_system(release="")):
         sudo = "" if is_root else "sudo "
@@ -228,13 +228,14 @@ def require_debootstrap(mirror: str | None, pull_error: str) -> None:
     raise LabError(f"Cannot pull the base image {REGISTRY_IMAGE}: {pull_error.rstrip('.')}.", todo="\n".join(lines))
 
 
-def _format_manual_bootstrap(mirror: str | None, client: str) -> str:
+def _format_manual_bootstrap(host_sources: Sequence[str], client: str) -> str:
     """Return the commands with which a user who is not root creates the base image."""
     target = Path("/var/tmp/pghalab-base")
     changes = " ".join(f"--change 'LABEL {name}={value}'" for name, value in BASE_LABELS.items())
     return (
-        f"sudo {shlex.join(debootstrap_command(target, mirror))} && sudo tar -C {target} -c . | "
-        f"{client} import {changes} - {BASE_TAG}"
+        f"sudo {shlex.join(debootstrap_command(target, host_sources))} && "
+        f"printf '%s\\n' {shlex.join(list_base_sources(host_sources))} | sudo tee {target / SOURCES_FILE} && "
+        f"sudo tar -C {target} -c . | {client} import {changes} - {BASE_TAG}"
     )
 
 
@@ -267,7 +268,7 @@ def _run(command: list[str], report: Report, cancel: Cancellation) -> None:
     if process.returncode != 0:
         raise LabError(
             f"debootstrap failed: {last}",
-            todo="Check its output above, the connection to the mirror and the free disk space.",
+            todo="Check its output above, your network and the free disk space. Behind a proxy, set http_proxy.",
         )
 
 
@@ -323,64 +324,3 @@ def mounts_below(folder: Path, mounts: str) -> list[str]:
     entries = (line.split() for line in mounts.splitlines())
     points = [fields[1] for fields in entries if len(fields) > 1]
     return sorted(point for point in points if point.startswith(f"{folder}/"))
-
-
-def read_sources(folder: Path = Path("/etc/apt")) -> list[str]:
-    """Return the contents of the apt sources files in `folder`, except unreadable ones."""
-    texts = []
-    for path in (folder / "sources.list", *sorted((folder / "sources.list.d").glob("*"))):
-        if path.suffix in (".list", ".sources"):
-            try:
-                texts.append(path.read_text(errors="replace"))
-            except OSError:
-                continue
-    return texts
-
-
-def debian_mirror(texts: Iterable[str]) -> str | None:
-    """Return the first mirror of Debian's main archive in these sources, or None.
-
-    Entries for security, updates, backports and other vendors do not contain the base system.
-    """
-    for text in texts:
-        for uri, suite, components in _parse_sources(text):
-            if "main" in components and _PLAIN_SUITE.fullmatch(suite) and _is_debian(uri):
-                return uri.rstrip("/")
-    return None
-
-
-def _is_debian(uri: str) -> bool:
-    try:
-        parts = urlsplit(uri)
-    except ValueError:
-        return False
-    last = parts.path.rstrip("/").rsplit("/", 1)[-1]
-    return parts.scheme in ("http", "https") and last.startswith("debian") and "security" not in last
-
-
-def _parse_sources(text: str) -> Iterable[tuple[str, str, list[str]]]:
-    for line in text.splitlines():
-        if match := _ONE_LINE.match(line.split("#", 1)[0].strip()):
-            yield match[1], match[2], match[3].split()
-    for stanza in re.split(r"\n\s*\n", text):
-        fields = _parse_stanza(stanza)
-        disabled = fields.get("enabled", "yes").lower() in ("no", "false", "0")
-        if "deb" in fields.get("types", "").split() and not disabled:
-            for uri in fields.get("uris", "").split():
-                for suite in fields.get("suites", "").split():
-                    yield uri, suite, fields.get("components", "").split()
-
-
-def _parse_stanza(stanza: str) -> dict[str, str]:
-    fields: dict[str, str] = {}
-    name = ""
-    for line in stanza.splitlines():
-        if line.startswith("#"):
-            continue
-        if line[:1] in (" ", "\t") and name:
-            fields[name] += " " + line.strip()
-        elif ":" in line:
-            name, value = line.split(":", 1)
-            name = name.strip().lower()
-            fields[name] = value.strip()
-    return fields

@@ -18,13 +18,13 @@ from pghalab.lab.docker import resources
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.resources import RELEASE_LABEL
 from pghalab.lab.docker.tasks import Cancellation, open_client, run_in_thread
-from pghalab.lab.host.environment import proxies
 from pghalab.lab.host.process import ProcessIdentity, this_process
 from pghalab.lab.image.base_image import LABEL, ensure_base, find_image, is_own, labels_of, relabel, require_own
-from pghalab.lab.image.builder import BuildLog, build, pack
+from pghalab.lab.image.builder import build_with_network, pack
 from pghalab.lab.image.sources import list_sources
 from pghalab.lab.lab_lock import HOLDER_LABEL
 from pghalab.lab.types import LabError, ProgressReporter, Report
+from pghalab.text import one_line
 
 log = logging.getLogger(__name__)
 
@@ -34,6 +34,7 @@ FIRST_BUILD_NOTICE = "the first build takes about 2 minutes on two cores, and do
 NO_CACHE = "PGHALAB_NO_CACHE"
 """The variable that disables the build cache, to install current packages."""
 VERSIONS_LABEL = "pghalab.versions"
+PACKAGES_LABEL = "pghalab.packages"
 VERSIONS_FILE = "/usr/share/pghalab/versions.json"
 PHASES = 5
 """The base image, and each `phase` of the script `install-node`."""
@@ -71,11 +72,38 @@ def is_current(release: str) -> bool:
     return release.partition("+")[2] == current_release().partition("+")[2]
 
 
+def describe_other_architecture(api: Any, tag: str) -> str:
+    """Return a sentence if the image is not for the engine's architecture, else an empty string; blocks."""
+    image = find_image(api, tag)
+    native = api.version()["Arch"]
+    if not image or image["Architecture"] == native:
+        return ""
+    return f"The image {tag} is for {image['Architecture']}, but this machine needs {native}."
+
+
+def describe_mismatch(api: Any, tag: str) -> str:
+    """Return a sentence if the image is of another architecture or release, else an empty string; blocks."""
+    if other_architecture := describe_other_architecture(api, tag):
+        return other_architecture
+    image = find_image(api, tag)
+    release = labels_of(image).get(RELEASE_LABEL, "")
+    if not image or is_current(release):
+        return ""
+    version = one_line(release.partition("+")[0])
+    versions = "" if version in ("", __version__) else f": {version}, not {__version__}"
+    return f"The image {tag} was built by another release of pghalab{versions}."
+
+
+async def find_mismatch(engine: Engine, tag: str) -> str:
+    """Return the result of `describe_mismatch`; raises LabError."""
+    return await engine.query("Inspecting the image", describe_mismatch, engine.api, tag)
+
+
 async def build_image(engine: Engine, tag: str, report: Report, packages: Sequence[str] = ()) -> None:
     """Build the nodes' image and its base image, and report the build log; raises LabError that names the failed step.
 
     `packages` are Debian packages to add in a layer of their own. A cancellation stops the build on the engine.
-    Unchanged steps come from the cache.
+    An image that is up to date is kept, because one from `docker load` comes without the base image and the cache.
     """
 
     progress = ProgressReporter(report, PHASES)
@@ -101,8 +129,22 @@ async def build_image(engine: Engine, tag: str, report: Report, packages: Sequen
 
     if not await engine.query("Looking for the image", _require_free, engine.api, tag):
         report(FIRST_BUILD_NOTICE)
-    progress.next("getting Debian")
-    await run_in_thread(work, report_line)
+    if mismatch := await find_mismatch(engine, tag):
+        report(f"{mismatch}\n")
+    is_built = await engine.query("Inspecting the image", _is_built_with, engine.api, tag, packages)
+    if mismatch or not is_built or os.environ.get(NO_CACHE):
+        progress.next("getting Debian")
+        try:
+            await run_in_thread(work, report_line)
+        except LabError as error:
+            # Without a network, the right image file is the only fix.
+            if mismatch:
+                error.todo += f"\n{mismatch} If it came from a file, you can load the right one instead."
+            raise
+    await engine.call("Removing the containers of interrupted builds", _remove_abandoned_containers, engine.api)
+    versions = await image_versions(engine, tag) or {}
+    report_line("  " + ", ".join(f"{name} {version}" for name, version in versions.items()))
+    report_line(f"{tag} is ready")
 
 
 async def image_versions(engine: Engine, tag: str) -> Mapping[str, str] | None:
@@ -144,37 +186,25 @@ def _build_nodes_image(tag: str, packages: Sequence[str], report: Report, cancel
         files[CA_PLACE] = bundle.read_bytes()
     api = open_client(cancel)
     # The labels are added in a separate step, because the versions are only known after the build.
-    build_log = BuildLog(extra=1)
-    for chunk in build(api, files, forcerm=True, buildargs=proxies(), nocache=bool(os.environ.get(NO_CACHE))):
-        for line in build_log.feed(chunk):
-            report(line)
+    build_log = build_with_network(api, files, report, extra=1, nocache=bool(os.environ.get(NO_CACHE)))
     cancel.check()
     if not build_log.image_id:
         raise build_log.failure("the engine ended the build without a result")
     last = build_log.steps + 1
     report(f"step {last} of {last}: record the versions")
-    if not _is_labelled(api, tag, build_log.image_id):
-        text = _read_file(api, build_log.image_id, VERSIONS_FILE).strip()
-        if parse_versions(text) is None:
-            raise LabError(f"{VERSIONS_FILE} in the image contains no versions: {text[:200]}")
-        before = _require_free(api, tag)
-        relabel(api, build_log.image_id, tag, {VERSIONS_LABEL: text, RELEASE_LABEL: current_release()})
-        remove_replaced_image(api, before)
-    _remove_abandoned_containers(api)
-    versions = _read_versions(api, tag) or {}
-    report("  " + ", ".join(f"{name} {version}" for name, version in versions.items()))
-    report(f"{tag} is ready")
+    text = _read_file(api, build_log.image_id, VERSIONS_FILE).strip()
+    if parse_versions(text) is None:
+        raise LabError(f"{VERSIONS_FILE} in the image contains no versions: {text[:200]}")
+    before = _require_free(api, tag)
+    labels = {VERSIONS_LABEL: text, RELEASE_LABEL: current_release(), PACKAGES_LABEL: " ".join(packages)}
+    relabel(api, build_log.image_id, tag, labels)
+    remove_replaced_image(api, before)
 
 
-def _is_labelled(api: Any, tag: str, built: str) -> bool:
-    """Whether the image `tag` is this build with its labels."""
-    image = find_image(api, tag)
-    labels = labels_of(image)
-    if VERSIONS_LABEL not in labels or not is_current(labels.get(RELEASE_LABEL, "")):
-        return False
-    # Podman leaves out "sha256:" here.
-    parent = str(image.get("Parent", "")).removeprefix("sha256:")
-    return bool(api.inspect_image(built)["Id"].removeprefix("sha256:") == parent)
+def _is_built_with(api: Any, tag: str, packages: Sequence[str]) -> bool:
+    """Whether the image is finished, and has exactly these extra packages."""
+    labels = labels_of(find_image(api, tag))
+    return VERSIONS_LABEL in labels and labels.get(PACKAGES_LABEL, "").split() == list(packages)
 
 
 def _require_free(api: Any, tag: str) -> str:

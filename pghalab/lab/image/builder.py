@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import io
 import re
+import sys
 import tarfile
 import tempfile
 from collections import deque
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import PurePosixPath
 from typing import Any
 
-from pghalab.lab.types import LabError
+from pghalab.lab.host.environment import proxies
+from pghalab.lab.image.build_network import plan_network
+from pghalab.lab.image.download_errors import find_cause
+from pghalab.lab.types import LabError, Report
 from pghalab.text import truncate
 
 NO_LOGIN = '{"auths": {"registry.invalid": {}}}'
@@ -66,10 +70,23 @@ def build(api: Any, files: Mapping[str, bytes], **options: Any) -> Iterator[dict
     yield from api.build(fileobj=pack(files), custom_context=True, rm=True, decode=True, **options)
 
 
+def build_with_network(
+    api: Any, files: Mapping[str, bytes], report: Report, extra: int = 0, **options: Any
+) -> BuildLog:
+    """Build with the host's proxies, and report each line; blocks, and raises LabError and the SDK's exceptions."""
+    network = plan_network(proxies(), sys.platform, api.info())
+    log = BuildLog(extra, network.proxy_hosts)
+    arguments = dict(network.variables)
+    for chunk in build(api, files, forcerm=True, buildargs=arguments, network_mode=network.mode, **options):
+        for line in log.feed(chunk):
+            report(line)
+    return log
+
+
 class BuildLog:
     """Convert the engine's build messages to lines for the user; `extra` is the number of steps after the build."""
 
-    def __init__(self, extra: int = 0) -> None:
+    def __init__(self, extra: int = 0, proxy_hosts: Sequence[str] = ()) -> None:
         self.step = 0
         self.steps = 0
         self.instruction = ""
@@ -78,6 +95,7 @@ class BuildLog:
         self.cached = 0
         """The number of cached steps."""
         self._extra = extra
+        self._proxy_hosts = proxy_hosts
         self._partial = ""
         self._tail: deque[str] = deque(maxlen=LAST_LINES)
 
@@ -95,17 +113,14 @@ class BuildLog:
         return [line for line in lines if line is not None]
 
     def failure(self, error: str) -> LabError:
-        """Return an error with the failed step and the last lines of its output."""
+        """Return an error with the failed step, the last lines of its output, and the cause if they show one."""
         where = f"step {self.step} of {self.steps + self._extra}" if self.step else "its first step"
-        last = "\n".join(f"  {line}" for line in self._tail)
-        cause = truncate(remove_overwritten_text(error), MAX_TEXT_CHARACTERS)
-        what = (
-            f"Building the image failed in {where}: {truncate(self.instruction, MAX_TEXT_CHARACTERS)}\n{last}\n{cause}"
-        )
-        return LabError(
-            what.replace("\n\n", "\n"),
-            todo="Fix the cause, then build again. The build resumes at this step.",
-        )
+        lines = [f"Building the image failed in {where}: {truncate(self.instruction, MAX_TEXT_CHARACTERS)}"]
+        lines += [f"  {line}" for line in self._tail]
+        lines.append(truncate(remove_overwritten_text(error), MAX_TEXT_CHARACTERS))
+        cause = find_cause(self._tail, self._proxy_hosts)
+        fix = f"{cause.problem} {cause.build_fix}" if cause else "Fix the cause"
+        return LabError("\n".join(lines), todo=f"{fix}. Then try again.")
 
     def _close(self) -> None:
         rest = self._partial

@@ -19,7 +19,7 @@ import pytest
 
 from pghalab.lab.docker.tasks import Cancellation
 from pghalab.lab.image import base_image
-from pghalab.lab.image.base_image import debian_mirror, read_sources
+from pghalab.lab.image.apt_sources import debian_mirror, list_base_sources, read_sources
 from pghalab.lab.types import LabError
 from tests.host_tools import install_tools
 from tests.processes import is_alive
@@ -146,6 +146,7 @@ def test_failed_pull_names_its_cause_and_the_fixes(monkeypatch, tmp_path, caplog
         base_image.ensure_base(lambda _: None, Cancellation())
     lines = caught.value.todo.splitlines()
     assert last_line in lines[-1]
+    assert "proxy in the engine's own settings" in lines[0]
     assert lines[0].endswith("docker pull debian:trixie-slim")
     assert caught.value.what.endswith("debian:trixie-slim: proxyconnect tcp: connection refused.")
     assert "proxyconnect" in caplog.text
@@ -190,6 +191,7 @@ def test_bootstrap_removes_its_private_folder(monkeypatch, tmp_path):
     def debootstrap(command, *_):
         target = next(Path(word) for word in command if word.startswith(str(tmp_path)))
         assert target.parent.stat().st_mode & 0o777 == 0o700
+        (target / "etc/apt").mkdir(parents=True)
         made.append(target)
 
     monkeypatch.setattr(base_image, "SCRATCH", tmp_path)
@@ -233,6 +235,14 @@ URIs: http://deb.example.org/debian-security
 Suites: bookworm-security
 Components: main
 """
+
+
+def test_base_gets_updates_from_the_mirrors_of_the_host():
+    assert list_base_sources(["deb http://archive.example/ubuntu noble-security main", DEB822]) == [
+        "deb http://deb.example.org/debian trixie main",
+        "deb http://deb.example.org/debian trixie-updates main",
+        "deb http://deb.example.org/debian-security trixie-security main",
+    ]
 
 
 def test_deb822():

@@ -85,8 +85,10 @@ def test_mounts_below_a_folder():
 
 
 def test_debootstrap_trusts_https_mirrors_only_with_certificates():
-    assert "--include=ca-certificates" in debootstrap_command(Path("/t"), "https://mirror.example/debian")
-    assert "--include=ca-certificates" not in debootstrap_command(Path("/t"), "http://mirror.example/debian")
+    assert "--include=ca-certificates" in debootstrap_command(
+        Path("/t"), ["deb https://mirror.example/debian trixie main"]
+    )
+    assert "--include=ca-certificates" not in debootstrap_command(Path("/t"), [])
 
 
 RECORDED = DATA

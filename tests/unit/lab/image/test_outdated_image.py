@@ -1,4 +1,4 @@
-"""Images and nodes of another release."""
+"""Images and nodes of another release or architecture."""
 
 import argparse
 import io
@@ -9,14 +9,16 @@ import pytest
 
 from pghalab.commands import up
 from pghalab.lab import doctor
-from pghalab.lab.deploy import create
+from pghalab.lab.deploy import create, planning
 from pghalab.lab.docker.client import Engine
 from pghalab.lab.docker.resources import RELEASE_LABEL
 from pghalab.lab.image import build
 from pghalab.lab.image.build import image_files
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import default_settings
+from pghalab.lab.types import LabError
 from tests.fake_lab.engine import FakeDocker
+from tests.reported import output_of
 
 SETTINGS = replace(default_settings("pgha"), nodes=3, password="secret")
 OLDER = "0.1.0+000000000000"
@@ -36,6 +38,45 @@ async def test_image_of_another_release_should_be_built(docker, built_by):
     # A new image beside nodes of an older one would divide the lab.
     docker.deploy(SETTINGS)
     assert not await create.should_build(engine, SETTINGS)
+
+
+@pytest.fixture
+def loaded_image(docker, monkeypatch):
+    """A finished image on a machine that cannot build."""
+
+    def fail(*_):
+        raise LabError("There is no network.")
+
+    monkeypatch.setattr(build, "ensure_base", fail)
+    monkeypatch.setattr(build, "_remove_abandoned_containers", lambda api: None)
+    image = docker.images[SETTINGS.image]
+    image["Config"]["Labels"][build.VERSIONS_LABEL] = '{"postgresql": "17.12"}'
+    return image
+
+
+async def test_loaded_image_is_built_only_for_other_or_newer_packages(docker, loaded_image, monkeypatch):
+    engine = docker.engine()
+    assert "is ready" in await output_of(build.build_image, engine, SETTINGS.image)
+    with pytest.raises(LabError, match="no network"):
+        await output_of(build.build_image, engine, SETTINGS.image, packages=["htop"])
+    monkeypatch.setenv(build.NO_CACHE, "1")
+    with pytest.raises(LabError, match="no network"):
+        await output_of(build.build_image, engine, SETTINGS.image)
+
+
+async def test_loaded_image_of_another_release_is_named(docker, loaded_image):
+    loaded_image["Config"]["Labels"][RELEASE_LABEL] = OLDER
+    with pytest.raises(LabError, match=r"another release of pghalab: 0\.1\.0, not"):
+        await output_of(build.build_image, docker.engine(), SETTINGS.image)
+
+
+async def test_loaded_image_of_another_architecture_is_refused(docker, loaded_image):
+    loaded_image["Architecture"] = "arm64"
+    message = "is for arm64, but this machine needs amd64"
+    with pytest.raises(LabError, match=message):
+        await planning.check_plan(docker.engine(), SETTINGS, auto=False)
+    finding = await doctor._check_image(docker.engine(), SETTINGS)
+    assert not finding.ok and message in finding.found
 
 
 async def test_nodes_of_another_release_are_named(docker):

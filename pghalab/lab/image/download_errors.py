@@ -1,0 +1,69 @@
+"""Recognize why a download has failed, from the messages of apt, pip and the engine."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class DownloadCause:
+    """A cause of failed downloads."""
+
+    pattern: str
+    problem: str
+    build_fix: str
+    pull_fix: str
+    """The engine pulls with its own settings, and ignores the user's variables."""
+
+
+PROXY = DownloadCause(
+    r"ProxyError|proxyconnect|Proxy Authentication Required|Unsupported proxy|Invalid response from proxy",
+    "The proxy cannot be reached, or refuses the request.",
+    "Check the address and the login in http_proxy and https_proxy",
+    "Check the proxy in the engine's own settings",
+)
+CERTIFICATE = DownloadCause(
+    r"certificate verif(y|ication) failed|x509: ",
+    "A server's certificate is not trusted. A proxy that re-signs TLS causes this.",
+    "Set PGHALAB_CA_BUNDLE to a PEM file with the proxy's certificate",
+    "Add the proxy's certificate to those that the engine trusts",
+)
+DAMAGE = DownloadCause(
+    r"Hash Sum mismatch|File has unexpected size|DO NOT MATCH THE HASHES|got 'NOSPLIT'|verification failed for digest",
+    "A download arrived damaged. A content filter, a proxy's cache or a network's login page can cause this.",
+    "Change to another network, if you can",
+    "Change to another network, if you can",
+)
+NAME = DownloadCause(
+    r"Temporary failure (resolving|in name resolution)|Could not resolve|Name or service not known"
+    r"|No address associated with hostname|dial tcp: lookup ",
+    "A server's name cannot be resolved.",
+    "Check your network and the engine's DNS. Behind a proxy, set both http_proxy and https_proxy",
+    "Check your network. Behind a proxy, set it in the engine's own settings",
+)
+CONNECTION = DownloadCause(
+    r"(Could not|Unable to) connect to|Cannot initiate the connection|Connection failed|NewConnectionError"
+    r"|ConnectTimeoutError|dial tcp ",
+    "A server cannot be reached.",
+    "Check your network. Behind a proxy, set both http_proxy and https_proxy",
+    "Check your network. Behind a proxy, set it in the engine's own settings",
+)
+CAUSES = (PROXY, CERTIFICATE, DAMAGE, NAME, CONNECTION)
+"""The more specific ones come first, because one line can match several."""
+
+
+def find_cause(lines: Sequence[str], proxy_hosts: Sequence[str] = ()) -> DownloadCause | None:
+    """Return the cause of the last download error in these lines; None if there is none."""
+    for line in reversed(lines):
+        for cause in CAUSES:
+            if re.search(cause.pattern, line, re.IGNORECASE):
+                # apt reports a missing proxy like any other server.
+                is_proxy = cause in (NAME, CONNECTION) and any(_names_host(line, host) for host in proxy_hosts)
+                return PROXY if is_proxy else cause
+    return None
+
+
+def _names_host(line: str, host: str) -> bool:
+    return re.search(rf"[ ']{re.escape(host)}[ ':]", line) is not None
