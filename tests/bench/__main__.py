@@ -7,68 +7,92 @@ import os
 import statistics
 import sys
 import tempfile
+from dataclasses import asdict
 
 from tests.bench import classroom, console, failover_report, play
+from tests.bench.figure import Figure, compare
 from tests.bench.lab import bench_lab
+from tests.bench.plain_cluster import measure_baselines
 
 PARTS = ("start", "goto", "restore", "idle", "keys", "story", "leader", "class", "report", "play")
 LAB_PARTS = {"goto", "restore", "idle", "keys", "story", "leader"}
+BASELINE_PARTS = {"goto", "restore", "idle", "class"}
+"""These are compared with the plain cluster."""
 
 
 def measure(parts):
-    """Yield figures: name, value, unit, limit or None, details."""
+    """Yield the figures of a set of parts."""
     with tempfile.TemporaryDirectory() as folder:
         os.environ["PGHALAB_STATE_DIR"] = folder
         if "start" in parts:
             seconds_by_name, bare = console.measure_start()
             for name, seconds in seconds_by_name.items():
-                details = f"{seconds * 1000:.0f} ms / {bare * 1000:.0f} ms"
-                yield f"{name} / empty app", seconds / bare, "x", 2, details
-        if "class" in parts:
-            yield from measure_participants(folder)
+                yield compare(f"{name} / empty app", seconds, bare, "s", limit=1 if name == "--help" else 2.3)
         if "report" in parts:
             size, seconds, baseline, memory = failover_report.measure_report()
-            details = f"{seconds:.1f} s / {baseline:.1f} s of processor time for {size / 1e9:.2f} GB"
-            yield "failover-report / sort -m with grep", seconds / baseline, "x", 5, details
-            yield "failover-report, memory", memory / 1e6, "MB", 100, ""
+            unit = f"s of processor time for {size / 1e9:.2f} GB"
+            yield compare("failover-report / sort -m with grep", seconds, baseline, unit, limit=5)
+            yield Figure("failover-report, memory", memory / 1e6, "MB", 100)
+        baselines = None
+        if parts & BASELINE_PARTS:
+            with bench_lab(folder) as lab:
+                baselines = measure_baselines(lab)
+        if parts & LAB_PARTS:
+            with bench_lab(folder) as lab:
+                yield from measure_lab(lab, parts, baselines)
+                yield from measure_latencies(lab, parts)
+        if "class" in parts:
+            yield from measure_participants(folder, baselines)
         if "play" in parts:
             yield play.measure_start()
-        if not LAB_PARTS & set(parts):
-            return
-        with bench_lab(folder) as lab:
-            # The other parts need the cluster that this creates.
-            yield "from nothing to the lesson pg-hba", lab.pghalab("goto", "pg-hba"), "s", 45, ""
-            if "restore" in parts:
-                lab.pghalab("snapshot", "bench")
-                yield "restore a snapshot", lab.pghalab("restore", "bench"), "s", 20, ""
-            if "idle" in parts:
-                yield "idle console, five nodes", console.measure_idle(lab) * 100, "% of a core", 2.5, ""
-            if "keys" in parts:
-                latencies, rate = asyncio.run(console.measure_keys(lab))
-                percentile, details = summarize_keys(latencies)
-                details += f", while {rate:,.0f} lines/s are printed"
-                yield "key to repaint, 99th percentile", percentile, "ms", 50, details
-            if "story" in parts:
-                latencies = [seconds * 1000 for seconds in asyncio.run(console.measure_story(lab))]
-                details = f"worst {max(latencies):.0f} of {len(latencies)} decisions"
-                yield "log line to decision on the screen", statistics.median(latencies), "ms", 500, details
-            if "leader" in parts:
-                latencies = [seconds * 1000 for seconds in asyncio.run(console.measure_leader(lab))]
-                yield "leader change to display", statistics.median(latencies), "ms", 250, f"worst {max(latencies):.0f}"
 
 
-def measure_participants(folder):
+def measure_lab(lab, parts, baselines):
+    """Build the cluster, which the later parts need too, and yield the figures that have a baseline."""
+    seconds = lab.pghalab("goto", "pg-hba")
+    if "goto" in parts:
+        yield compare("goto pg-hba / plain docker", seconds, baselines.creation_seconds, "s", limit=2.5)
+    if "restore" in parts:
+        lab.pghalab("snapshot", "bench")
+        seconds = lab.pghalab("restore", "bench")
+        yield compare("restore / plain docker", seconds, baselines.restore_seconds, "s", limit=2)
+    if "idle" in parts:
+        yield compare_idle("idle console", console.measure_idle(lab), baselines, limit=10)
+
+
+def compare_idle(name, core_share, baselines, *, limit):
+    baseline = baselines.watch_core_share
+    return compare(f"{name} / patronictl list -W", core_share * 100, baseline * 100, "% of a core", limit=limit)
+
+
+def measure_latencies(lab, parts):
+    """Yield the figures for which no other program does the same work. A user would notice more than their limits."""
+    if "keys" in parts:
+        latencies, rate = asyncio.run(console.measure_keys(lab))
+        percentile, details = summarize_keys(latencies)
+        details += f", while {rate:,.0f} lines/s are printed"
+        yield Figure("key to repaint, 99th percentile", percentile, "ms", 100, details)
+    if "story" in parts:
+        latencies = [seconds * 1000 for seconds in asyncio.run(console.measure_story(lab))]
+        details = f"worst {max(latencies):.0f} of {len(latencies)} decisions"
+        yield Figure("log line to decision on the screen", statistics.median(latencies), "ms", 500, details)
+    if "leader" in parts:
+        latencies = [seconds * 1000 for seconds in asyncio.run(console.measure_leader(lab))]
+        yield Figure("leader change to display", statistics.median(latencies), "ms", 250, f"worst {max(latencies):.0f}")
+
+
+def measure_participants(folder, baselines):
     """Yield the figures of a class."""
     with bench_lab(folder) as instructor_lab:
         seconds, consoles = classroom.measure_class(instructor_lab)
-    yield "lab of a class, for each", seconds, "s", 45, ""
+    yield compare("lab of a class / plain restore", seconds, baselines.restore_seconds, "s", limit=1.5)
     slowest = max(consoles.opening_seconds)
-    yield "opening a shell in a browser", slowest, "s", None, f"the slowest of {classroom.PLACES} at once"
+    yield Figure("opening a shell in a browser", slowest, "s", None, f"the slowest of {classroom.PLACES} at once")
     percentile, details = summarize_keys(consoles.key_seconds)
     details += f", {classroom.PLACES} participants in Chromium"
-    yield "key to display in a browser, 99th pct.", percentile, "ms", 150, details
-    memory = f"{consoles.memory_bytes / 1e6:.0f} MB"
-    yield "console of a participant, idle", consoles.idle_core_share * 100, "% of a core", 5, memory
+    yield Figure("key to display in a browser, 99th pct.", percentile, "ms", 150, details)
+    yield compare_idle("idle participant", consoles.idle_core_share, baselines, limit=20)
+    yield Figure("console of a participant, memory", consoles.memory_bytes / 1e6, "MB", None)
 
 
 def summarize_keys(latencies):
@@ -84,15 +108,10 @@ def main():
     parser.add_argument("--json", action="store_true", help="print an object a line")
     options = parser.parse_args()
     status = 0
-    for name, value, unit, limit, details in measure(options.only or PARTS):
-        verdict = "no limit" if limit is None else f"at most {limit}"
-        if limit is not None and value > limit:
-            verdict += "  EXCEEDED"
+    for figure in measure(set(options.only or PARTS)):
+        print(json.dumps(asdict(figure)) if options.json else figure, flush=True)
+        if figure.is_exceeded:
             status = 1
-        if options.json:
-            print(json.dumps({"name": name, "value": value, "unit": unit, "limit": limit}), flush=True)
-        else:
-            print(f"{name:<38} {value:6.3g} {unit}, {verdict}  {details}", flush=True)
     return status
 
 

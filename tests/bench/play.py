@@ -5,6 +5,7 @@ import signal
 import statistics
 
 from pghalab.session.scratch_lab import PLAY
+from tests.bench.figure import compare
 from tests.bench.lab import bench_lab
 from tests.play_lab import SHOP_IS_RUNNING, build_command
 from tests.terminal import Terminal
@@ -26,7 +27,7 @@ def measure_start():
             restores.append(_restore(lab))
     start = statistics.median(starts)
     restore = statistics.median(restores)
-    return "second start of play / restore", start / restore, "x", MAX_RATIO, f"{start:.1f} s / {restore:.1f} s"
+    return compare("second start of play / restore", start, restore, "s", limit=MAX_RATIO)
 
 
 def _start(lab):
