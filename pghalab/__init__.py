@@ -1,3 +1,3 @@
 """A terminal console in which a person learns PostgreSQL high availability by doing it."""
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
