@@ -16,6 +16,7 @@ from pghalab.cluster import etcd
 from pghalab.cluster.health import judge_health
 from pghalab.cluster.patroni import PREFIX
 from pghalab.course.reading.loader import load_course
+from pghalab.course.running.run_options import RunOptions
 from pghalab.lab.host.paths import state_dir
 from pghalab.widgets.cluster_map import MapView
 from pghalab.widgets.lesson.step import StepView
@@ -145,7 +146,7 @@ async def measure_keys(lab):
 async def _scroll_during_output(app):
     """Run the printing command once, and return the latencies of the keys and its lines per second."""
     runner = app.session.task_runner
-    assert runner.run_step("replicas-list-final", command=STREAM, again=True)
+    assert runner.run_step("replicas-list-final", RunOptions(command=STREAM, again=True))
     output = runner.active.buffer
     await until(lambda: output.total > 20_000, 60)
     began = time.perf_counter()
