@@ -194,6 +194,9 @@ def bootstrap(api: Any, pull_error: str, report: Report, cancel: Cancellation) -
         _run(debootstrap_command(target, host_sources), report, cancel)
         (target / SOURCES_FILE).write_text("".join(f"{line}\n" for line in list_base_sources(host_sources)))
         import_base(api, target, report, cancel)
+    except LabError as error:
+        # debootstrap does not report why a download has failed, but the engine does.
+        raise LabError(f"{_describe_failed_pull(pull_error)}\n{error.what}", todo=error.todo) from error
     finally:
         remove_tree(folder)
 
@@ -225,7 +228,11 @@ def require_debootstrap(host_sources: Sequence[str], pull_error: str) -> None:
     elif install := _GET_DEBOOTSTRAP.get(detect_system(release="")):
         sudo = "" if is_root else "sudo "
         lines.append(f"Without a registry, install debootstrap and Debian's keyring instead: {sudo}{install}")
-    raise LabError(f"Cannot pull the base image {REGISTRY_IMAGE}: {pull_error.rstrip('.')}.", todo="\n".join(lines))
+    raise LabError(_describe_failed_pull(pull_error), todo="\n".join(lines))
+
+
+def _describe_failed_pull(pull_error: str) -> str:
+    return f"Cannot pull the base image {REGISTRY_IMAGE}: {pull_error.rstrip('.')}."
 
 
 def _format_manual_bootstrap(host_sources: Sequence[str], client: str) -> str:

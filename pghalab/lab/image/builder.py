@@ -119,8 +119,11 @@ class BuildLog:
         lines += [f"  {line}" for line in self._tail]
         lines.append(truncate(remove_overwritten_text(error), MAX_TEXT_CHARACTERS))
         cause = find_cause(self._tail, self._proxy_hosts)
-        fix = f"{cause.problem} {cause.build_fix}" if cause else "Fix the cause"
-        return LabError("\n".join(lines), todo=f"{fix}. Then try again.")
+        if cause is None:
+            return LabError("\n".join(lines), todo="Fix the cause, then try again.")
+        # The console shows only the first line, and a terminal only the last ones.
+        advice = f"{cause.problem} {cause.build_fix}."
+        return LabError("\n".join([advice, *lines]), todo=f"{advice} Then try again.")
 
     def _close(self) -> None:
         rest = self._partial

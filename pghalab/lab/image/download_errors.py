@@ -26,13 +26,13 @@ PROXY = DownloadCause(
 )
 CERTIFICATE = DownloadCause(
     r"certificate verif(y|ication) failed|x509: ",
-    "A server's certificate is not trusted. A proxy that re-signs TLS causes this.",
-    "Set PGHALAB_CA_BUNDLE to a PEM file with the proxy's certificate",
-    "Add the proxy's certificate to those that the engine trusts",
+    "A server's certificate is not trusted.",
+    "If a proxy re-signs TLS, set PGHALAB_CA_BUNDLE to its certificate",
+    "If a proxy re-signs TLS, let the engine trust its certificate",
 )
 DAMAGE = DownloadCause(
     r"Hash Sum mismatch|File has unexpected size|DO NOT MATCH THE HASHES|got 'NOSPLIT'|verification failed for digest",
-    "A download arrived damaged. A content filter, a proxy's cache or a network's login page can cause this.",
+    "A download arrived damaged, perhaps through a content filter.",
     "Change to another network, if you can",
     "Change to another network, if you can",
 )

@@ -60,6 +60,6 @@ def test_cause_is_read_from_the_output(line, cause):
 def test_error_from_which_the_build_recovered_is_not_blamed():
     log = BuildLog()
     log.feed({"stream": f"{FETCH}Hash Sum mismatch\n"})
-    assert DAMAGE.problem in str(log.failure("non-zero code: 100"))
+    assert str(log.failure("non-zero code: 100")).startswith(DAMAGE.problem)
     log.feed({"stream": "Unpacking\n" * LAST_LINES})
     assert DAMAGE.problem not in str(log.failure("non-zero code: 100"))
