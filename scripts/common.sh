@@ -4,18 +4,24 @@
 # Debian's `su` leaves these out, but dockerd, debootstrap, service and the programs that dpkg needs are there.
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 
+# The lock files have wheels for these versions. A compiler cannot help on others: psycopg-binary has no source release.
+OLDEST_PYTHON=3.11
+NEWEST_PYTHON=3.15
+
 say() { printf '%s\n' "$*" >&2; }
 
-# Prints the first of these interpreters that is new enough, preferably one that can create virtual environments.
+# Prints the first of these interpreters that is supported, preferably one that can create virtual environments.
 find_python() {
   found=
   for candidate; do
     # With `set -e`, dash would end the search at the first command that fails.
     suitability=0
     "$candidate" -c 'import sys
-if sys.version_info < (3, 11): sys.exit(1)
+oldest, newest = (tuple(map(int, version.split("."))) for version in sys.argv[1:])
+if not oldest <= sys.version_info[:2] <= newest: sys.exit(1)
 from importlib.util import find_spec
-sys.exit(0 if find_spec("ensurepip") and find_spec("venv") else 3)' 2>/dev/null || suitability=$?
+sys.exit(0 if find_spec("ensurepip") and find_spec("venv") else 3)' \
+      $OLDEST_PYTHON $NEWEST_PYTHON 2>/dev/null || suitability=$?
     case $suitability in
       0) command -v "$candidate"; return ;;
       3) found=${found:-$candidate} ;;

@@ -19,7 +19,8 @@ has_venv() { "$1" -c 'import ensurepip, venv' 2>/dev/null; }
 
 # Prints a suitable Python that uv knows. Without --system, that could be the one in .venv.
 find_uv_python() {
-  uv_python=$(uv python find --system --no-project '>=3.11' 2>/dev/null) || return 1
+  too_new=3.$((${NEWEST_PYTHON#3.} + 1))
+  uv_python=$(uv python find --system --no-project ">=$OLDEST_PYTHON,<$too_new" 2>/dev/null) || return 1
   has_venv "$uv_python" || return 1
   printf '%s\n' "$uv_python"
 }
@@ -34,26 +35,40 @@ get_uv_python() {
   find_uv_python
 }
 
+# Prints the version of an interpreter, or nothing if it does not run.
+print_version() { "$1" -c 'import sys; print("%d.%d" % sys.version_info[:2])' 2>/dev/null || true; }
+
 explain_missing_python() {
+  requirement="pghalab needs Python $OLDEST_PYTHON to $NEWEST_PYTHON"
+  version=$(print_version "${PYTHON:-python3}")
   if [ -n "${PYTHON:-}" ]; then
-    say "PYTHON=$PYTHON is not Python 3.11 or newer, which pghalab needs. Correct or unset the variable."
+    if [ -n "$version" ]; then
+      say "$requirement, but PYTHON=$PYTHON is version $version."
+    else
+      say "$requirement, but PYTHON=$PYTHON does not start one."
+    fi
+    say "Correct the variable, or unset it to let make find a Python."
     return
   fi
-  say "pghalab needs Python 3.11 or newer, which was not found."
+  if [ -n "$version" ]; then
+    say "$requirement, but python3 is version $version."
+  else
+    say "$requirement, which was not found."
+  fi
   if [ "$(uname -s)" = Darwin ]; then
-    say "Install it, then run make again: brew install python"
+    say "Install a supported version, then run make again: brew install python@$DOWNLOAD_VERSION"
   elif command -v dnf >/dev/null; then
-    say "Install it, then run make again: ${sudo}dnf install python3.12"
+    say "Install a supported version, then run make again: ${sudo}dnf install python3.12"
   elif command -v apt-get >/dev/null && [ ! -x /usr/bin/python3 ]; then
-    # If the distribution's Python is installed but too old, this would not help.
-    say "Install it, then run make again: ${sudo}apt-get install python3 python3-venv"
+    # If the distribution's Python is installed but unsupported, this would not help.
+    say "Install a supported version, then run make again: ${sudo}apt-get install python3 python3-venv"
   fi
   if command -v uv >/dev/null; then
     say "To download it with uv: uv python install $DOWNLOAD_VERSION"
   else
-    say "If you install uv (https://docs.astral.sh/uv/), \`make lab\` and \`uv tool install .\` download Python for you."
+    say "If you install uv (https://docs.astral.sh/uv/), \`make lab\` downloads Python for you."
   fi
-  say "If you already have a newer Python, set its path: PYTHON=/path/to/python3 make lab"
+  say "If you already have a supported Python, set its path: PYTHON=/path/to/python3 make lab"
 }
 
 # Prefer the distribution's Python: those from version managers are up to 50 % slower.

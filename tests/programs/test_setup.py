@@ -10,8 +10,10 @@ import time
 from pathlib import Path
 
 import pytest
+from packaging.specifiers import SpecifierSet
 
 from tests.docker_context import write_context
+from tests.programs.test_wheels import NEXT_PYTHON, PYTHONS
 
 ROOT = Path(__file__).parents[2]
 TOOLS = (
@@ -214,7 +216,7 @@ def install_uv(place, download="touch downloaded"):
     place.program(
         "bin/uv",
         f"""case "$2" in
-  find) test -e downloaded && echo {place.folder}/new-python ;;
+  find) echo "$5" > requested; test -e downloaded && echo {place.folder}/new-python ;;
   install) echo download >> calls; {download} ;;
 esac""",
     )
@@ -235,7 +237,7 @@ def test_only_the_slow_tests_install_packages_as_root(laptop, target, installs):
 @pytest.mark.parametrize(
     ("program", "text", "command"),
     [
-        ("uname", "echo Darwin", "brew install python"),
+        ("uname", "echo Darwin", "brew install python@3.13"),
         ("dnf", "", "sudo dnf install python3.12"),
         ("apt-get", "", "install uv"),
     ],
@@ -245,16 +247,56 @@ def test_advice_for_an_old_python_fits_the_system(laptop, program, text, command
     done = laptop.run("setup.sh", PYTHON="")
     assert done.returncode == 1
     assert command in done.stderr
-    assert "uv tool install ." in done.stderr
+    assert "install uv" in done.stderr
     assert "apt-get" not in done.stderr
 
 
-@pytest.mark.parametrize("name", ["python3.11", "python3.15"])
-def test_newer_python_is_found_beside_an_old_one(laptop, name):
-    shutil.copy(laptop.folder / "new-python", laptop.bin / name)
+def install_python(place, path, version):
+    """Add a real interpreter that reports another version, and only pretends to create an environment."""
+    numbers = (*map(int, version.split(".")), 1)
+    place.program(
+        path,
+        f"""case "$1" in
+  -m) echo "venv {version}" >> calls ;;
+  -c) code=$2; shift 2; exec "{sys.executable}" -S -c "import sys; sys.version_info = {numbers}; $code" "$@" ;;
+esac""",
+    )
+
+
+@pytest.mark.parametrize("version", PYTHONS)
+def test_supported_python_is_found_beside_unsupported_ones(laptop, version):
+    install_python(laptop, "usr/bin/python3", "3.10")
+    install_python(laptop, "bin/python3", NEXT_PYTHON)
+    install_python(laptop, f"bin/python{version}", version)
     install_uv(laptop)
     assert laptop.run("setup.sh", PYTHON="").returncode == 0
-    assert laptop.called("") == ["venv"]
+    assert laptop.called("") == [f"venv {version}"]
+
+
+@pytest.mark.parametrize("version", ["3.9", NEXT_PYTHON])
+@pytest.mark.parametrize(("variable", "name"), [("", "python3"), ("python3", "PYTHON=python3")])
+def test_unsupported_python_is_refused_with_its_version(laptop, version, variable, name):
+    install_python(laptop, "bin/python3", version)
+    done = laptop.run("setup.sh", PYTHON=variable)
+    assert done.returncode == 1
+    assert f"needs Python {PYTHONS[0]} to {PYTHONS[-1]}, but {name} is version {version}." in done.stderr
+    assert laptop.called("") == []
+
+
+def test_mistyped_python_is_named(laptop):
+    done = laptop.run("setup.sh", PYTHON="pyhton")
+    assert done.returncode == 1
+    assert "PYTHON=pyhton does not start" in done.stderr
+
+
+def test_uv_replaces_a_python_that_is_too_new(laptop):
+    install_python(laptop, "usr/bin/python3", NEXT_PYTHON)
+    install_uv(laptop, download='echo "$3" > downloaded')
+    assert laptop.run("setup.sh", PYTHON="").returncode == 0
+    assert laptop.called("") == ["download", "venv"]
+    assert (laptop.folder / "downloaded").read_text().strip() in PYTHONS
+    requested = SpecifierSet((laptop.folder / "requested").read_text())
+    assert [version for version in ("3.10", *PYTHONS, NEXT_PYTHON) if f"{version}.1" in requested] == PYTHONS
 
 
 @pytest.mark.parametrize("system_python", ["exit 1", "exit 3"], ids=["too old", "without venv"])

@@ -1,5 +1,6 @@
 """Each locked package installs without a compiler on each machine that docs/install.md promises."""
 
+import re
 import tomllib
 from dataclasses import dataclass
 
@@ -11,8 +12,11 @@ from packaging.tags import compatible_tags, cpython_tags, mac_platforms, parse_t
 from scripts.wheel_tags import HOST_LOCKS, IMAGE_LOCKS, IMAGE_PYTHON, read_pins, read_record
 from tests.paths import ROOT
 
-PYTHONS = ["3.11", "3.12", "3.13", "3.14", "3.15"]
-"""Add each new release of Python."""
+MINOR_VERSIONS = dict(re.findall(r"(?m)^(\w+)_PYTHON=3\.(\d+)$", (ROOT / "scripts/common.sh").read_text()))
+*PYTHONS, NEXT_PYTHON = (
+    f"3.{minor}" for minor in range(int(MINOR_VERSIONS["OLDEST"]), int(MINOR_VERSIONS["NEWEST"]) + 2)
+)
+"""The versions that `make lab` accepts, and the first one that is too new."""
 GLIBC = 28
 MACOS = 13
 """The oldest systems that are checked: glibc 2.28, and the first macOS on which scripts/pins.py keeps pyghostty."""
@@ -67,11 +71,10 @@ def test_record_matches_the_lock_files():
     assert set(read_record()) == locked, "Record the wheels again: python3 scripts/wheel_tags.py"
 
 
-@pytest.mark.parametrize("lock", HOST_LOCKS + IMAGE_LOCKS, ids=lambda lock: lock.name)
-def test_locked_packages_have_wheels(lock):
+def list_missing_wheels(lock, machines):
     record = read_record()
-    accepted = {machine: machine.list_tags() for machine in (NODES if lock in IMAGE_LOCKS else HOSTS)}
-    missing = [
+    accepted = {machine: machine.list_tags() for machine in machines}
+    return [
         f"{pin.name} {pin.version}: {machine}"
         for pin in read_pins(lock)
         for machine, tags in accepted.items()
@@ -79,7 +82,23 @@ def test_locked_packages_have_wheels(lock):
         and machine.matches(pin.marker)
         and not any(parse_tag(text) & tags for text in record[pin.key])
     ]
+
+
+@pytest.mark.parametrize("lock", HOST_LOCKS + IMAGE_LOCKS, ids=lambda lock: lock.name)
+def test_locked_packages_have_wheels(lock):
+    missing = list_missing_wheels(lock, NODES if lock in IMAGE_LOCKS else HOSTS)
     assert not missing, "These have no wheel. Limit them with a marker in pyproject.toml:\n" + "\n".join(missing)
+
+
+def test_next_python_lacks_wheels():
+    machines = [Machine(*platform, NEXT_PYTHON) for platform in LINUX + MACS]
+    assert any(list_missing_wheels(lock, machines) for lock in HOST_LOCKS), "Raise NEWEST_PYTHON in scripts/common.sh."
+
+
+@pytest.mark.parametrize("page", ["README.md", "docs/install.md", "docs/troubleshooting.md"])
+def test_manual_names_the_supported_pythons(page):
+    text = (ROOT / page).read_text(encoding="utf-8")
+    assert set(re.findall(r"Python (3\.\d+) to (3\.\d+)", text)) == {(PYTHONS[0], PYTHONS[-1])}
 
 
 def test_source_only_packages_have_no_wheel():
