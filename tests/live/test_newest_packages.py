@@ -1,4 +1,4 @@
-"""pghalab with newer packages than those that its lock file pins: etcd3 is of 2020, and protobuf promises nothing."""
+"""pghalab with newer packages than those that its lock file pins: etcd3 is from 2020, and protobuf promises nothing."""
 
 import subprocess
 import sys
