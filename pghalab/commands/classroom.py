@@ -84,15 +84,20 @@ def add_arguments(parser: CommandParser) -> None:
         {
             "plan": "print a day's timetable with breaks",
             "prepare LESSON...": "prepare lessons, so that labs move there within seconds",
-            "start N": "create N labs, and print the address for participants",
-            "add N": "create N more labs",
-            "watch N": "open the console of participant N read-only",
+            "start COUNT": "create the labs, and print the address for participants",
+            "add COUNT": "create more labs",
+            "watch PARTICIPANT": "open a participant's console read-only",
             "stop": "end the class and delete its labs",
         },
         default="show the board",
         hidden=("serve", "serve-machine"),
     )
-    parser.add_argument("number", nargs="?", metavar="N", help="number of labs, of the participant, or of a lesson")
+    parser.add_argument(
+        "number",
+        nargs="?",
+        metavar="COUNT|PARTICIPANT|LESSON",
+        help="how many labs, a participant's number on the board, or a lesson",
+    )
     parser.add_argument("lessons", nargs="*", metavar="LESSON", help="more lessons to prepare")
     parser.add_argument("--lesson", metavar="LESSON", help="lesson to begin with (default: the first)")
     parser.add_argument("--start", metavar="TIME", help="start time for `plan` (default: 9:00)")

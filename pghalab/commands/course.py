@@ -65,7 +65,10 @@ def add_arguments(parser: CommandParser) -> None:
         default="list the courses",
     )
     parser.add_argument(
-        "folder", nargs="?", metavar="FOLDER|LESSON", help="folder of the course (default for `test`: the current one)"
+        "folder",
+        nargs="?",
+        metavar="FOLDER|LESSON",
+        help="folder of the course (default for `test`: the current one), or the lesson to try",
     )
     parser.add_argument("--lesson", nargs="+", default=[], metavar="ID", help="test only these lessons")
     parser.add_argument("--junit", metavar="FILE", help="write a JUnit report of the test")
