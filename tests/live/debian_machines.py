@@ -13,7 +13,8 @@ from pathlib import Path
 
 from pghalab.lab.docker.resources import LAB_LABEL
 from pghalab.lab.image.base_image import LABEL
-from pghalab.lab.image.build import CA_PLACE, build, ca_bundle
+from pghalab.lab.image.build import CA_PLACE, ca_bundle
+from pghalab.lab.image.builder import build
 from pghalab.lab.image.sources import IMAGE_FOLDER
 from tests.live.readme import Follower
 

@@ -18,7 +18,7 @@ from pghalab.drill.models import Limits, Outcome, Plan
 from pghalab.drill.program_spec import ProgramSpec
 from pghalab.drill.settings import read_user_settings
 from pghalab.lab.image.base_image import LABEL
-from pghalab.lab.image.build import build
+from pghalab.lab.image.builder import build
 from tests.live.drill_cases import BACK, CASES, CLIENTS, ENDED
 from tests.live.drill_run import Recorder, drill_on
 
