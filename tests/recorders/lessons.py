@@ -21,8 +21,8 @@ from pghalab.replay.runner import SETTLE_SECONDS
 from tests.recorders.faults import find_faults
 from tests.recorders.labs import Labs, RecordingFailed, run_pghalab
 
-LABS = 3
-"""Labs at the same time. More would lengthen the outages that the lessons measure on two cores."""
+LABS = int(os.environ.get("PGHALAB_RECORD_LABS", "3"))
+"""Labs at the same time. On a slow machine, they lengthen the outages that each other's lessons measure."""
 ATTEMPTS = 3
 READING_SECONDS = 16
 """A learner reads the next page once the shop is open, so the map shows orders before each failure."""
