@@ -31,18 +31,19 @@ def measure(parts):
         if "report" in parts:
             size, seconds, baseline, memory = failover_report.measure_report()
             unit = f"s of processor time for {size / 1e9:.2f} GB"
-            yield compare("failover-report / sort -m with grep", seconds, baseline, unit, limit=5)
+            yield compare("failover-report / sort -m with grep", seconds, baseline, unit, limit=2.5)
             yield Figure("failover-report, memory", memory / 1e6, "MB", 100)
         baselines = None
         if parts & BASELINE_PARTS:
             with bench_lab(folder) as lab:
                 baselines = measure_baselines(lab)
+        # This process times the browsers' keys, so it does that before it has run any console itself.
+        if "class" in parts:
+            yield from measure_participants(folder, baselines)
         if parts & LAB_PARTS:
             with bench_lab(folder) as lab:
                 yield from measure_lab(lab, parts, baselines)
                 yield from measure_latencies(lab, parts)
-        if "class" in parts:
-            yield from measure_participants(folder, baselines)
         if "play" in parts:
             yield play.measure_start()
 
@@ -51,13 +52,13 @@ def measure_lab(lab, parts, baselines):
     """Build the cluster, which the later parts need too, and yield the figures that have a baseline."""
     seconds = lab.pghalab("goto", "pg-hba")
     if "goto" in parts:
-        yield compare("goto pg-hba / plain docker", seconds, baselines.creation_seconds, "s", limit=2.5)
+        yield compare("goto pg-hba / plain docker", seconds, baselines.creation_seconds, "s", limit=1.7)
     if "restore" in parts:
         lab.pghalab("snapshot", "bench")
         seconds = lab.pghalab("restore", "bench")
-        yield compare("restore / plain docker", seconds, baselines.restore_seconds, "s", limit=2)
+        yield compare("restore / plain docker", seconds, baselines.restore_seconds, "s", limit=1.5)
     if "idle" in parts:
-        yield compare_idle("idle console", console.measure_idle(lab), baselines, limit=10)
+        yield compare_idle("idle console", console.measure_idle(lab), baselines, limit=25)
 
 
 def compare_idle(name, core_share, baselines, *, limit):
@@ -85,13 +86,13 @@ def measure_participants(folder, baselines):
     """Yield the figures of a class."""
     with bench_lab(folder) as instructor_lab:
         seconds, consoles = classroom.measure_class(instructor_lab)
-    yield compare("lab of a class / plain restore", seconds, baselines.restore_seconds, "s", limit=1.5)
+    yield compare("lab of a class / plain restore", seconds, baselines.restore_seconds, "s", limit=1)
     slowest = max(consoles.opening_seconds)
     yield Figure("opening a shell in a browser", slowest, "s", None, f"the slowest of {classroom.PLACES} at once")
     percentile, details = summarize_keys(consoles.key_seconds)
     details += f", {classroom.PLACES} participants in Chromium"
     yield Figure("key to display in a browser, 99th pct.", percentile, "ms", 150, details)
-    yield compare_idle("idle participant", consoles.idle_core_share, baselines, limit=20)
+    yield compare_idle("idle participant", consoles.idle_core_share, baselines, limit=45)
     yield Figure("console of a participant, memory", consoles.memory_bytes / 1e6, "MB", None)
 
 

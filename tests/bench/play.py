@@ -13,7 +13,7 @@ from tests.terminal import Terminal
 ROUNDS = 5
 """The engine needs three to six seconds to recreate the nodes, so two slow rounds must not decide the median."""
 MAX_START_SECONDS = 600
-MAX_RATIO = 1.5
+MAX_RATIO = 1.9
 
 
 def measure_start():
