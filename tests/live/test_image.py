@@ -6,7 +6,6 @@ import json
 import subprocess
 import sys
 import uuid
-from functools import partial
 from pathlib import Path
 
 import pytest
@@ -57,15 +56,17 @@ async def run_in_image(engine, image, *commands):
 
 async def test_current_image_is_not_built_again(engine, image):
     before = engine.api.inspect_image(image)["Id"]
-    output = await output_of(partial(build_image, engine, image))
+    output = await output_of(build_image, engine, image)
     assert "step " not in output and output.endswith(f"{image} is ready\n")
     assert engine.api.inspect_image(image)["Id"] == before
 
 
 async def test_build_with_another_name_uses_the_cache(engine, image):
-    tag = f"pghalab-test-{uuid.uuid4().hex}:latest"
-    output = await output_of(partial(build_image, engine, tag))
-    engine.api.remove_image(tag)
+    # The first build fills the cache: a loaded image has none, and a failed build can hide it.
+    tags = [f"pghalab-test-{uuid.uuid4().hex}:latest" for _ in range(2)]
+    _, output = [await output_of(build_image, engine, tag) for tag in tags]
+    for tag in tags:
+        engine.api.remove_image(tag)
     steps = [line for line in output.splitlines() if line.startswith("step ")]
     total = int(steps[0].split(" of ")[1].split(":")[0])
     assert [int(line.split()[1]) for line in steps] == list(range(1, total + 1))

@@ -4,7 +4,6 @@ import os
 import shutil
 import subprocess
 import time
-from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -82,7 +81,7 @@ def podman_engine(image, monkeypatch):
 
 async def test_lab_on_podman(podman_engine, image, monkeypatch):
     # The image was loaded from an archive, as from an instructor's file, so this engine has no cache for it.
-    assert "step " not in await output_of(partial(build.build_image, podman_engine, image))
+    assert "step " not in await output_of(build.build_image, podman_engine, image)
     # The base image has all packages, so this build is short.
     files = {name: content for name, content in image_files().items() if name.startswith("rootfs/")}
     files["Dockerfile"] = f"FROM {BASE_TAG}\nCOPY rootfs/ /\n".encode()
