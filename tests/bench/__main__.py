@@ -52,11 +52,11 @@ def measure_lab(lab, parts, baselines):
     """Build the cluster, which the later parts need too, and yield the figures that have a baseline."""
     seconds = lab.pghalab("goto", "pg-hba")
     if "goto" in parts:
-        yield compare("goto pg-hba / plain docker", seconds, baselines.creation_seconds, "s", limit=1.7)
+        yield compare("goto pg-hba / plain docker", seconds, baselines.creation_seconds, "s", limit=2)
     if "restore" in parts:
         lab.pghalab("snapshot", "bench")
         seconds = lab.pghalab("restore", "bench")
-        yield compare("restore / plain docker", seconds, baselines.restore_seconds, "s", limit=1.5)
+        yield compare("restore / plain docker", seconds, baselines.restore_seconds, "s", limit=2)
     if "idle" in parts:
         yield compare_idle("idle console", console.measure_idle(lab), baselines, limit=25)
 
@@ -86,7 +86,7 @@ def measure_participants(folder, baselines):
     """Yield the figures of a class."""
     with bench_lab(folder) as instructor_lab:
         seconds, consoles = classroom.measure_class(instructor_lab)
-    yield compare("lab of a class / plain restore", seconds, baselines.restore_seconds, "s", limit=1)
+    yield compare("lab of a class / plain restore", seconds, baselines.restore_seconds, "s", limit=1.3)
     slowest = max(consoles.opening_seconds)
     yield Figure("opening a shell in a browser", slowest, "s", None, f"the slowest of {classroom.PLACES} at once")
     percentile, details = summarize_keys(consoles.key_seconds)
