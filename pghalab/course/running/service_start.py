@@ -43,12 +43,13 @@ _START_PATRONI: Final = f"""
 {_DETACHED} patroni /pgha/config/patroni.yaml > /var/log/patroni/patroni.out 2>&1 < /dev/null &
 echo started Patroni"""
 
+_REMOVED: Final = "removed an incomplete database"
 # While Patroni creates a cluster, its key `initialize` in etcd is empty. Later, it has the id of the data.
 _REMOVE_INCOMPLETE: Final = f"""key=/pgha/{SCOPE}/initialize
 if [ ! -e {PATRONI_MARKER_PATH} ] && ! pgrep -x 'patroni|postgres|initdb' > /dev/null &&
   grep -qs 'trying to bootstrap a new cluster' /var/log/patroni/patroni.log &&
   [ "$(etcdctl --command-timeout=5s get "$key" 2> /dev/null)" = "$key" ]; then
-  rm -rf {PGDATA} && etcdctl --command-timeout=5s del "$key" > /dev/null && echo "removed an incomplete database"
+  rm -rf {PGDATA} && etcdctl --command-timeout=5s del "$key" > /dev/null && echo "{_REMOVED}"
 fi"""
 # Patroni refuses to start while the address in its member key answers, which may be that of another server.
 _STOP_REPLICA: Final = f"""leader=$(etcdctl --command-timeout=5s get --print-value-only /pgha/{SCOPE}/leader)
@@ -167,7 +168,7 @@ async def remove_incomplete_cluster(evaluator: StepEvaluator, report: ReportText
         await _run_on_all(nodes, _REMOVE_INCOMPLETE, removed.append)
     for line in removed:
         report(line)
-    return any(line.endswith("incomplete database") for line in removed)
+    return any(line.endswith(_REMOVED) for line in removed)
 
 
 async def undo_start(evaluator: StepEvaluator, step: Step, report: ReportText) -> None:
