@@ -123,7 +123,7 @@ class BuildLog:
             return LabError("\n".join(lines), todo="Fix the cause, then try again.")
         # The console shows only the first line, and a terminal only the last ones.
         advice = f"{cause.problem} {cause.build_fix}."
-        return LabError("\n".join([advice, *lines]), todo=f"{advice} Then try again.")
+        return LabError("\n".join([advice, *lines]), todo=advice)
 
     def _close(self) -> None:
         rest = self._partial

@@ -14,6 +14,7 @@ class DownloadCause:
     pattern: str
     problem: str
     build_fix: str
+    """It includes the next attempt, because an open console does not see a changed variable."""
     pull_fix: str
     """The engine pulls with its own settings, and ignores the user's variables."""
 
@@ -21,33 +22,33 @@ class DownloadCause:
 PROXY = DownloadCause(
     r"ProxyError|proxyconnect|Proxy Authentication Required|Unsupported proxy|Invalid response from proxy",
     "The proxy cannot be reached, or refuses the request.",
-    "Check the address and the login in http_proxy and https_proxy",
+    "Check the address and the login in http_proxy and https_proxy, and start pghalab again",
     "Check the proxy in the engine's own settings",
 )
 CERTIFICATE = DownloadCause(
     r"certificate verif(y|ication) failed|x509: ",
     "A server's certificate is not trusted.",
-    "If a proxy re-signs TLS, set PGHALAB_CA_BUNDLE to its certificate",
+    "If a proxy re-signs TLS, set PGHALAB_CA_BUNDLE to its certificate, and start pghalab again",
     "If a proxy re-signs TLS, let the engine trust its certificate",
 )
 DAMAGE = DownloadCause(
     r"Hash Sum mismatch|File has unexpected size|DO NOT MATCH THE HASHES|got 'NOSPLIT'|verification failed for digest",
     "A download arrived damaged, perhaps through a content filter.",
-    "Change to another network, if you can",
+    "Try again, on another network if you can",
     "Change to another network, if you can",
 )
 NAME = DownloadCause(
     r"Temporary failure (resolving|in name resolution)|Could not resolve|Name or service not known"
     r"|No address associated with hostname|dial tcp: lookup ",
     "A server's name cannot be resolved.",
-    "Check your network and the engine's DNS. Behind a proxy, set both http_proxy and https_proxy",
+    "Check your network and the engine's DNS. Behind a proxy, set http_proxy and https_proxy, and start pghalab again",
     "Check your network. Behind a proxy, set it in the engine's own settings",
 )
 CONNECTION = DownloadCause(
     r"(Could not|Unable to) connect to|Cannot initiate the connection|Connection failed|NewConnectionError"
     r"|ConnectTimeoutError|dial tcp ",
     "A server cannot be reached.",
-    "Check your network. Behind a proxy, set both http_proxy and https_proxy",
+    "Check your network. Behind a proxy, set http_proxy and https_proxy, and start pghalab again",
     "Check your network. Behind a proxy, set it in the engine's own settings",
 )
 CAUSES = (PROXY, CERTIFICATE, DAMAGE, NAME, CONNECTION)

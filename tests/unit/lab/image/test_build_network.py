@@ -57,6 +57,15 @@ def test_cause_is_read_from_the_output(line, cause):
     assert find_cause([line, "E: Some index files failed to download."], ["proxy"]) is cause
 
 
+def test_advice_to_set_a_variable_asks_for_a_new_start():
+    log = BuildLog()
+    log.feed({"stream": f"{FETCH}407  Proxy Authentication Required\n"})
+    error = log.failure("non-zero code: 100")
+    line_in_console = error.what.splitlines()[0]
+    assert line_in_console.endswith("https_proxy, and start pghalab again.")
+    assert error.todo == line_in_console
+
+
 def test_error_from_which_the_build_recovered_is_not_blamed():
     log = BuildLog()
     log.feed({"stream": f"{FETCH}Hash Sum mismatch\n"})
