@@ -30,7 +30,20 @@ class TextField(Input):
         self._signal.unsubscribe(self)
 
 
-class StableStatic(Static):
+class Remeasured(Widget):
+    """A widget whose height is measured again after each change. Use it if `on_resize` changes the content.
+
+    Textual keeps a height that it has measured while the widget was waiting for a layout, as happens when the terminal
+    is resized. Later content would be cut off. List this class after the widget's main base class.
+    """
+
+    def clear_cached_dimensions(self) -> None:
+        """Also forget the sizes of earlier layouts, for which Textual has no public method."""
+        super().clear_cached_dimensions()
+        self._box_model_cache.clear()
+
+
+class StableStatic(Static, Remeasured):
     """A Static that requests a new layout only when its number of rows changes.
 
     The layout of a lesson takes several times as long as repainting one line.

@@ -10,12 +10,13 @@ from textual.widgets import Static
 
 from pghalab import theme
 from pghalab.cluster.tables import Column, TableView
+from pghalab.widgets.common import Remeasured
 
 MIN_FREE_CELLS = 10
 """A table shows only its first column unless more cells than this are free beside it."""
 
 
-class Table(Static):
+class Table(Static, Remeasured):
     """A table of cells with a header row; its text can be selected and copied."""
 
     DEFAULT_CSS = """

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import pytest
+from textual.app import App
+from textual.content import Content
 from textual.geometry import Offset
 from textual.selection import Selection
 from textual.widgets import Static
@@ -10,6 +12,7 @@ from textual.widgets import Static
 from pghalab.screens.cluster import ClusterScreen
 from pghalab.screens.lesson.shells import ShellArea
 from pghalab.widgets.cluster_map import MapView
+from pghalab.widgets.common import StableStatic
 from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.step import StepView
 from pghalab.widgets.live_pane import LivePane, PaneColumn
@@ -83,6 +86,20 @@ async def test_visible_areas_follow_the_size(folder):
         await until(pilot, lambda: not outline.size.width and screen.query_one(StepView).has_focus)
         await pilot.press("3")
         await until(pilot, lambda: outline.size.width and outline.has_focus)
+
+
+async def test_text_that_grows_during_a_resize_is_not_cut_off():
+    app = App()
+    async with app.run_test(size=SMALL) as pilot:
+        text = StableStatic("one")
+        await app.mount(text)
+        await until(pilot, lambda: text.size.height == 1)
+        # A real terminal causes this order: a request for a layout, a layout at once, and then the new text.
+        text.refresh(layout=True)
+        app.screen._clear_arrangement_cache()
+        app.screen._refresh_layout()
+        text.set_text(Content("one\ntwo\nthree"))
+        await until(pilot, lambda: text.size.height == 3)
 
 
 async def test_hidden_panes_return_with_their_key_and_are_saved(folder):

@@ -15,7 +15,7 @@ from textual.selection import Selection
 from textual.strip import Strip
 
 from pghalab.course.output_diff.models import Comparison, Row, RowVerdict, summarize
-from pghalab.widgets.common import ScrollKeys
+from pghalab.widgets.common import Remeasured, ScrollKeys
 from pghalab.widgets.keys import bindings, key
 from pghalab.widgets.lesson.output_layout import Mention, OutputRow, OutputWords, lay_out
 
@@ -74,7 +74,7 @@ UNLIMITED_ROWS = 10_000
 END = -1
 
 
-class OutputView(ScrollView, ScrollKeys, can_focus=True):
+class OutputView(ScrollView, ScrollKeys, Remeasured, can_focus=True):
     """Shows the lines of an OutputBuffer, and scrolls with new output while the user is at the end."""
 
     DEFAULT_CSS = """
