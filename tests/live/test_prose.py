@@ -61,8 +61,9 @@ async def _read_cluster(reader):
         assert re.search(pattern, await reader.run("pgha1", command)), command
     status = find_command(COURSE.step("leader-list").notes, "curl http://pgha1:8008")
     assert '"role"' in await reader.run("pgha1", status)
-    position = find_command(read_lesson("gocardless"), "pg_last_wal")
-    assert "/" in await reader.run("pgha2", f"psql -Atc 'select {position}'")
+    for start in ("pg_last_wal_receive", "pg_last_wal_replay"):
+        position = find_command(read_lesson("gocardless"), start)
+        assert "/" in await reader.run("pgha2", f"psql -Atc 'select {position}'")
     reinit = find_command(read_lesson("gitlab"), "patronictl reinit CLUSTER")
     reinit = reinit.replace("CLUSTER MEMBER", "pgha_patroni_cluster pgha1")
     assert "No replica among provided members" in await reader.run("pgha1", f"exec 2>&1; ! {reinit}")
@@ -123,7 +124,8 @@ async def _lose_synchronous_replicas(reader):
 async def _answer_switchover(reader):
     """Enter accepts each value except the candidate, as lesson 14 shows."""
     await reader.wait("pgha1", "test $(patronictl list | grep -c streaming) = 2")
-    await reader.run("pgha1", find_command(read_lesson("gocardless"), "patronictl switchover"), "\npgha2\n\ny\n")
+    hint = COURSE.step("switchover-pgha1").hints[-1]
+    await reader.run("pgha1", find_command(hint, "patronictl switchover"), "\npgha2\n\ny\n")
     await reader.wait("pgha2", STREAMING)
 
 
