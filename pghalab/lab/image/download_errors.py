@@ -14,7 +14,7 @@ class DownloadCause:
     pattern: str
     problem: str
     build_fix: str
-    """It includes the next attempt, because an open console does not see a changed variable."""
+    """Advice to set a variable also asks for a new start, because an open console does not see the change."""
     pull_fix: str
     """The engine pulls with its own settings, and ignores the user's variables."""
 
