@@ -67,6 +67,8 @@ def run(arguments: argparse.Namespace) -> int:
         _show_exact(course, results)
     elif can_read_key():
         _offer_closest(course, results)
+    elif results.has_unknown_error:
+        _list_closest(results)
     else:
         _show_closest(course, results)
     return 0 if results.answers else 1
@@ -132,6 +134,12 @@ def _offer_closest(course: Course, results: Results) -> None:
     if key is not None:
         say()
         _show_page(course, by_key[key])
+
+
+def _list_closest(results: Results) -> None:
+    """Print only titles: a page that shares words with an error is usually about another problem."""
+    heading = "These answers only share words with it. Open one with `pghalab ask NAME`:"
+    say("\n\n".join([*results.notes, f"{heading}\n{_format_questions(results.answers)}"]))
 
 
 def _show_closest(course: Course, results: Results) -> None:

@@ -39,6 +39,8 @@ class Results:
     """The known messages of the text, which belong to the first answers."""
     notes: tuple[str, ...] = ()
     """Sentences about the parts of the text that no answer covers."""
+    has_unknown_error: bool = False
+    """The text has an error that no answer explains, and one of the notes quotes it."""
 
     @property
     def is_exact(self) -> bool:
@@ -104,6 +106,7 @@ class CourseSearch:
             guesses=answers[len(exact) :],
             messages=() if named else messages,
             notes=(*notes, *_describe_unknown_lines(lines)),
+            has_unknown_error=lines.has_unknown_alarm,
         )
 
     def _find_named(self, text: str) -> Answer | None:

@@ -17,8 +17,15 @@ MAX_WRAPPED_LINES: Final = 4
 _WORD: Final = re.compile(r"\w+")
 _ALARM: Final = re.compile(
     r"""\b(?:PANIC|FATAL|CRITICAL|ERROR|WARNING|Traceback)\b|"level":"(?:warn|error|panic|fatal)\""""
-    r"|(?:Error|Exception|\berror): "
+    r"|(?:Error|Exception|\berror): |\[(?:ALERT|EMERG)]"
 )
+_FAILURE: Final = re.compile(
+    r"\b(?:fail(?:ed|ure)|cannot|could not|unable to|refused|denied|invalid|fatal|not found|no such|timed out)\b"
+    r"| is DOWN|\bstatus=[1-9]",
+    re.IGNORECASE,
+)
+_MESSAGE_SYNTAX: Final = re.compile(r'\S[:=] ?\S|["\[{]')
+"""Many errors have no severity. Their punctuation tells them from a question with the same words."""
 
 
 class KnownMessage(NamedTuple):
@@ -65,9 +72,14 @@ def recognize(answers: Sequence[Answer], text: str) -> Recognition:
             explained.update(lines)
     unknown = [line for line in lines if line not in explained and line not in normal]
     error_numbers = {line: number for number, line in enumerate(errors, 1)}
-    unknown.sort(key=lambda line: (-error_numbers.get(line, 0), not _ALARM.search(line)))
-    has_alarm = any(line in error_numbers or _ALARM.search(line) for line in unknown[:1])
+    unknown.sort(key=lambda line: (-error_numbers.get(line, 0), not _ALARM.search(line), not _is_error(line)))
+    has_alarm = any(line in error_numbers or _is_error(line) for line in unknown[:1])
     return Recognition(tuple(faults.values()), tuple(normal.values()), tuple(unknown), has_alarm)
+
+
+def _is_error(line: str) -> bool:
+    is_pasted = bool(_MESSAGE_SYNTAX.search(line)) and not line.endswith("?") and "INFO: " not in line
+    return bool(_ALARM.search(line) or (is_pasted and _FAILURE.search(line)))
 
 
 def _sort_messages(answers: Sequence[Answer]) -> list[tuple[Answer, str]]:

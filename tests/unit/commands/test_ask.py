@@ -112,3 +112,22 @@ def test_answer_with_a_mistake_is_named(capsys, tmp_path):
 def test_word_that_only_a_lesson_has_is_not_unknown(capsys):
     assert cli.main(["ask", "--json", "foobar citus"]) == 1
     assert json.loads(capsys.readouterr().out)["unknown_words"] == ["citus"]
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "patroni.service: Main process exited, code=exited, status=203/EXEC",
+        "port 5000 failed: server closed the connection unexpectedly",
+        "wal_keep_size=2G failed validation",
+        "cannot do SCRAM authentication: wrong password type",
+        "[ALERT] (71) : proxy 'writes' has no bind directive",
+    ],
+)
+def test_unknown_error_is_quoted_and_opens_no_page(capsys, line):
+    assert cli.main(["ask", line]) == 0
+    printed = capsys.readouterr().out
+    assert printed.startswith(f"No answer explains this line: {line}\n") and "**" not in printed
+    assert cli.main(["ask", "--json", line]) == 0
+    printed = json.loads(capsys.readouterr().out)
+    assert printed["answers"] and not printed["exact"]
