@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from bisect import bisect_right
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from functools import cache
 from typing import Any
 from urllib.parse import quote
@@ -35,7 +35,7 @@ _MIN_SECRET_CHARACTERS = 4
 _QUOTED = r""" "(?:[^"\\\r\n]|\\.)*(?:"|(?=[\r\n]|\Z)) | '(?:[^'\\\r\n]|\\.|'')*(?:'|(?=[\r\n]|\Z)) """
 _VALUE = rf"(?P<secret>(?:{_QUOTED} | (?:(?!&\w+=)[^\s'\"\\]|\\.)+)+)"
 """A value in shell, connection string, YAML or JSON syntax: quoted, or up to a blank."""
-_NAMES = r"(?:password|passwd|passphrase|secret|(?:api|access|secret|private)[-_]?key)"
+_NAMES = r"(?:password|passwd|passphrase|cipher[-_]pass|secret|(?:api|access|secret|private)[-_]?key)"
 
 
 @cache
@@ -47,14 +47,21 @@ def _pattern(text: str) -> re.Pattern[str]:
 # Pairs of lower-case words and a pattern. Every match contains one of the words, and searching for those is faster.
 _PATTERNS: tuple[tuple[tuple[str, ...], str], ...] = (
     (
-        ("passw", "passphrase", "secret", "key"),
+        ("passw", "passphrase", "cipher", "secret", "key"),
         rf"{_NAMES}(?: \\*[\"']?[^\S\r\n]*=>?[^\S\r\n]* | \\*[\"']?:[^\S\r\n]* ){_VALUE}",
     ),
     # SQL: `alter role shop password 'abc'`.
     (("passw",), r"\bpassword[^\S\r\n]+(?P<secret>(?:E|U&)?'(?:[^'\\\r\n]|\\.|'')*(?:'|(?=[\r\n]|\Z)))"),
     (
-        ("passw", "passphrase", "token", "secret", "key"),
-        rf"--(?:password|passwd|passphrase|token|secret|api-key|access-key)[^\S\r\n]+(?!-){_VALUE}",
+        ("passw", "passphrase", "cipher", "token", "secret", "key"),
+        rf"--(?:password|passwd|passphrase|[\w-]{{0,20}}cipher-pass|token|secret|api-key|access-key)[^\S\r\n]+(?!-){_VALUE}",
+    ),
+    # Patroni's `restapi.auth: user:password`.
+    (("auth",), r"\bauth[\"']?:[^\S\r\n]+['\"]?[\w.@-]+:(?P<secret>[^\s'\"]+)"),
+    # A YAML parser takes a password that begins with `!`, `*` or `&` for a tag, an alias or an anchor, and quotes it.
+    (
+        ("the tag", "undefined ", "duplicate anchor"),
+        r"(?:for\ the\ tag|undefined\ alias|undefined\ tag\ handle|duplicate\ anchor)\ (?P<secret>['\"]\S+['\"])",
     ),
     (("-u",), r"(?<!\S)(?:-u|--user)[\s=]?[^\S\r\n]*['\"]?[\w.@-]+:(?!\d+(?!\S))(?P<secret>[^\s'\"]+)"),
     (("://",), r"\b[a-z][a-z0-9+.-]{0,30}://[^\s/:@'\"]*:(?P<secret>[^\s/'\"]+)@"),
@@ -99,6 +106,26 @@ _PLACEHOLDERS = re.compile(
 _TRAILING = ",;)]}>"
 _ENDS = re.compile(r"\r\n|\r|\n")
 _BLANK = re.compile(r"\s")
+
+
+def is_secret_key(key: object) -> bool:
+    """Return whether the value of a key in a configuration file is a secret."""
+    return bool(_pattern(rf"(?:{_NAMES}|^auth)$").search(str(key)))
+
+
+def list_secrets(config: Any) -> list[str]:
+    """Return the secrets among the values of a parsed file, however the file spells them."""
+    if isinstance(config, list):
+        return [secret for entry in config for secret in list_secrets(entry)]
+    if not isinstance(config, Mapping):
+        return []
+    secrets = []
+    for key, value in config.items():
+        if is_secret_key(key) and isinstance(value, (str, int, float)):
+            secrets.append(str(value).strip())
+        else:
+            secrets += list_secrets(value)
+    return secrets
 
 
 class Secrets:

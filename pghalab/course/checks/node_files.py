@@ -11,9 +11,14 @@ from typing import Any
 import yaml
 
 from pghalab.course.yaml_lines import YamlError
+from pghalab.redact import MARK, list_secrets
 
 MAX_VALUES = 100_000
 """The most values in a file, with its aliases expanded. A small text with aliases can fill the memory."""
+UNDECODED = "\ufffd"
+"""Stands for a byte of a node's file that is not UTF-8."""
+_QUOTED_TOKEN = re.compile(r"""(?<!\S)(?!'<[a-z ]+>'|'\\?.')(?:'\S+'|"\S+")""")
+"""A part of the file in a parser's error, which may be a password. Single characters and token types stay."""
 
 
 def parse_node_yaml(path: str, text: str) -> Any:
@@ -25,6 +30,14 @@ def parse_node_yaml(path: str, text: str) -> Any:
     return content
 
 
+def list_file_secrets(path: str, text: str) -> list[str]:
+    """Return the passwords in a YAML file; none if it is invalid."""
+    try:
+        return list_secrets(parse_node_yaml(path, text))
+    except YamlError:
+        return []
+
+
 def compose_node_yaml(path: str, text: str) -> yaml.Node | None:
     """Return the tree of a YAML file, which has the line of each value. Otherwise as `parse_node_yaml`."""
     root, _ = _parse(path, text)
@@ -33,12 +46,14 @@ def compose_node_yaml(path: str, text: str) -> yaml.Node | None:
 
 @lru_cache(maxsize=32)
 def _parse(path: str, text: str) -> tuple[yaml.Node | None, Any]:
+    if UNDECODED in text:
+        raise YamlError("the file is not saved as UTF-8", text.partition(UNDECODED)[0].count("\n") + 1)
     of_etcd = PurePosixPath(path).name.startswith("etcd")
     # Patroni uses this parser. That of etcd also accepts tabs within a line, and ignores later documents.
     if of_etcd:
         text = re.sub(r"(?<=\S)[ \t]+", lambda spaces: " " * len(spaces[0]), text)
     try:
-        loader = yaml.SafeLoader(text)
+        loader = _Loader(text)
         if not of_etcd:
             root = loader.get_single_node()
         elif loader.check_node():
@@ -50,13 +65,26 @@ def _parse(path: str, text: str) -> tuple[yaml.Node | None, Any]:
         _limit_values(root)
         return root, loader.construct_document(root)
     except yaml.MarkedYAMLError as error:
-        problem = str(error.problem)
+        problem = _QUOTED_TOKEN.sub(f"'{MARK}'", str(error.problem))
         # An open quote is only noticed at the end of the file.
         mark = error.context_mark if "quoted" in str(error.context) else error.problem_mark
         line = mark.line + 1 if mark else 1
         raise YamlError("a tab instead of spaces" if "'\\t'" in problem else problem, line) from error
+    except yaml.reader.ReaderError as error:
+        raise YamlError(str(error).partition("\n")[0], text.count("\n", 0, error.position) + 1) from error
     except (yaml.YAMLError, ValueError, RecursionError) as error:
         raise YamlError(str(error).partition("\n")[0], 1) from error
+
+
+class _Loader(yaml.SafeLoader):
+    """Reports the line of a value that does not fit its tag. PyYAML raises built-in errors that quote the value."""
+
+    def construct_object(self, node: yaml.Node, deep: bool = False) -> Any:
+        try:
+            return super().construct_object(node, deep)
+        except (ValueError, LookupError, AttributeError) as error:
+            kind = node.tag.rpartition(":")[2]
+            raise YamlError(f"the value is not a valid {kind}", node.start_mark.line + 1) from error
 
 
 def _limit_values(root: Any) -> None:

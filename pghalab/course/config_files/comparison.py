@@ -40,6 +40,10 @@ class Difference:
     is_invalid: bool = False
     """The file is not valid YAML because of it."""
 
+    def concerns(self, sections: Sequence[Key]) -> bool:
+        """Return whether it is within one of these sections, or is a heading above one."""
+        return bool(self.key) and any(self.key[: len(section)] == section[: len(self.key)] for section in sections)
+
 
 @dataclass(frozen=True, slots=True)
 class _Line:
@@ -107,7 +111,8 @@ class _Comparison:
             if trial is None:
                 break
             own = tuple(line.text for line in lines[trial.start : trial.stop])
-            yield Difference(trial.key, trial.get_number(lines), own, trial.texts, distance.unread_lines > 0)
+            key = trial.key if trial.key or distance.unread_lines else self._find_key(lines, trial.start)
+            yield Difference(key, trial.get_number(lines), own, trial.texts, distance.unread_lines > 0)
             lines = trial.apply(lines)
         if unread := self._measure(lines).unread_lines:
             yield Difference((), lines[-unread].number, (lines[-unread].text,), (), is_invalid=True)
@@ -116,6 +121,9 @@ class _Comparison:
 
     def _read(self, lines: Sequence[_Line]) -> dict[Key, Value]:
         return read_values(self._path, "\n".join(line.text for line in lines))
+
+    def _find_key(self, lines: Sequence[_Line], index: int) -> Key:
+        return next((key for key, value in self._read(lines).items() if value.lines.start == index), ())
 
     def _list_differing(self, values: Mapping[Key, Value]) -> list[Key]:
         common = values.keys() & self._values.keys()
@@ -180,7 +188,7 @@ class _Comparison:
             expected = self._texts[closest]
             # The file may be indented by another number of spaces than the reference.
             models = [expected, *texts[max(0, index - 1) : index + 2]]
-            for indentation in dict.fromkeys(map(_get_indentation, models)):
+            for indentation in dict.fromkeys(map(get_indentation, models)):
                 yield _Trial(index, index + 1, (indentation + expected.strip(),), self._keys_by_index[closest])
         if content not in contents.values():
             yield _Trial(index, index + 1, ())
@@ -217,8 +225,8 @@ class _Comparison:
 
 def _list_unmatched(texts: Sequence[str], others: Sequence[str]) -> list[int]:
     """Return the indexes of the lines that the other file has less often, in whichever place."""
-    lines = [_get_indentation(text) + _get_content(text) for text in texts]
-    surplus = Counter(lines) - Counter(_get_indentation(text) + _get_content(text) for text in others)
+    lines = [get_indentation(text) + _get_content(text) for text in texts]
+    surplus = Counter(lines) - Counter(get_indentation(text) + _get_content(text) for text in others)
     return [index for index, line in enumerate(lines) if line.strip() and line in surplus]
 
 
@@ -226,10 +234,11 @@ def _get_content(text: str) -> str:
     return _COMMENT.sub("", text).strip()
 
 
-def _get_indentation(text: str) -> str:
+def get_indentation(text: str) -> str:
+    """Return the white space with which a line begins."""
     return text[: len(text) - len(text.lstrip())]
 
 
 def _indent_like(model: str, texts: Sequence[str]) -> tuple[str, ...]:
     """Return lines moved so that the first one begins where `model` does."""
-    return tuple(_get_indentation(model) + text.removeprefix(_get_indentation(texts[0])) for text in texts)
+    return tuple(get_indentation(model) + text.removeprefix(get_indentation(texts[0])) for text in texts)

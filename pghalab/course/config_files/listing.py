@@ -6,9 +6,11 @@ import re
 from collections.abc import Sequence
 from difflib import get_close_matches
 
-from pghalab.course.config_files.comparison import Difference
+from pghalab.course.checks.node_files import list_file_secrets
+from pghalab.course.config_files.comparison import Difference, get_indentation
 from pghalab.course.config_files.reference import ConfigFile
-from pghalab.redact import MARK, Secrets
+from pghalab.course.config_files.values import Key
+from pghalab.redact import MARK, Secrets, is_secret_key
 from pghalab.text import clean, format_count, shorten
 
 MAX_DIFFERENCES = 5
@@ -17,6 +19,8 @@ MAX_LINES = 8
 MAX_LINE_CHARACTERS = 240
 _LONG_LINE_CHARACTERS = 60
 _PARTS = re.compile(r"(?P<head>[\s#-]*(?P<key>[\w-]*):?\s*)(?P<value>.*)", re.DOTALL)
+_KEY = re.compile(r"\s*[a-z_]+:(?:\s|$)")
+_AROUND_VALUE = "'\" \t"
 _MIN_WORD_CHARACTERS = 4
 
 
@@ -37,26 +41,32 @@ def _list_words(lines: Sequence[str]) -> set[str]:
     return {word for word in words if len(word) >= _MIN_WORD_CHARACTERS}
 
 
-def rank(differences: Sequence[Difference], error: str) -> list[Difference]:
-    """Return the likeliest difference first. Added keys, and sections that rarely stop a program, come last."""
+def rank(differences: Sequence[Difference], error: str, sections: Sequence[Key] = ()) -> list[Difference]:
+    """Return the likeliest difference first: one that the error names, then one in a section that can cause it.
 
-    def weigh(difference: Difference) -> tuple[bool, bool, bool]:
+    Added keys, and sections that rarely stop a program, come last.
+    """
+
+    def weigh(difference: Difference) -> tuple[bool, bool, bool, bool]:
         is_minor = difference.key[:1] in (("bootstrap",), ("log",), ("tags",))
-        return not is_named(difference, error), is_minor, not difference.expected
+        return not is_named(difference, error), not difference.concerns(sections), is_minor, not difference.expected
 
     return sorted(differences, key=weigh)
 
 
 def format_differences(file: ConfigFile, differences: Sequence[Difference], password: str) -> list[str]:
     """Return the lines that show each difference with its place and both versions, without passwords."""
-    texts = f"{file.text}\n{file.reference}".splitlines()
-    secrets = Secrets([password, *(_split(line)["value"].strip("'\" ") for line in texts if _is_password(line))])
+    versions = (file.text or "", file.reference or "")
+    parsed = [secret for text in versions for secret in list_file_secrets(file.path, text)]
+    # An invalid file has no parsed values, and a key may be misspelt.
+    written = [secret for text in versions for secret in _list_written_secrets(text.splitlines())]
+    secrets = Secrets([password, *parsed, *written])
     label = "last working" if file.saved else "the lesson's"
     lines = []
     for difference in differences[:MAX_DIFFERENCES]:
         is_secret = _may_have_password(difference, differences)
-        own = [_hide(line, secrets, is_secret=is_secret) for line in difference.own]
-        expected = [_hide(line, secrets, is_secret=False) for line in difference.expected]
+        own = [_hide(line, secrets, written, is_secret=is_secret) for line in difference.own]
+        expected = [_hide(line, secrets, written, is_secret=False) for line in difference.expected]
         if len(own) == len(expected) == 1:
             own[0], expected[0] = _shorten(own[0], expected[0])
         width = max(min(len(version[0]), _LONG_LINE_CHARACTERS) for version in (own, expected) if version)
@@ -94,7 +104,24 @@ def _split(line: str) -> re.Match[str]:
 
 def _is_password(line: str) -> bool:
     """Return whether a line has a password, also under a misspelt key."""
-    return bool(get_close_matches(_split(line)["key"].lower(), ("password",), cutoff=0.65))
+    key = _split(line)["key"]
+    return is_secret_key(key) or bool(get_close_matches(key.lower(), ("password",), cutoff=0.65))
+
+
+def _list_written_secrets(lines: Sequence[str]) -> list[str]:
+    """Return the text after each password's key, and the lines in which its value continues."""
+    secrets = []
+    key_column = None
+    for line in filter(str.strip, lines):
+        column = len(get_indentation(line))
+        if key_column is not None and column > key_column and not _KEY.match(line):
+            secrets.append(line)
+        elif _is_password(line):
+            key_column = column
+            secrets.append(_split(line)["value"])
+        else:
+            key_column = None
+    return [value for secret in secrets if (value := secret.strip(_AROUND_VALUE))]
 
 
 def _may_have_password(difference: Difference, differences: Sequence[Difference]) -> bool:
@@ -105,10 +132,12 @@ def _may_have_password(difference: Difference, differences: Sequence[Difference]
     return lacks_password or "authentication" in difference.key
 
 
-def _hide(line: str, secrets: Secrets, *, is_secret: bool) -> str:
+def _hide(line: str, secrets: Secrets, written: Sequence[str], *, is_secret: bool) -> str:
     parts = _split(line)
     has_key = ":" in parts["head"] or _is_password(line)
-    if is_secret and not has_key:
+    if line.strip(_AROUND_VALUE) in written:
+        line = get_indentation(line) + MARK
+    elif is_secret and not has_key:
         line = line[: parts.start("key")] + MARK
     elif (is_secret or _is_password(line)) and parts["value"]:
         line = parts["head"] + MARK

@@ -1,4 +1,4 @@
-"""The values of a YAML file with their lines, in a form in which order, quotes and comments do not matter."""
+"""The values of a YAML file with their lines, in a form in which order, style and comments do not matter."""
 
 from __future__ import annotations
 
@@ -6,8 +6,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 import yaml
+from yaml.constructor import SafeConstructor
 
 from pghalab.course.checks.node_files import compose_node_yaml
+from pghalab.redact import is_secret_key
 
 Key = tuple[str, ...]
 """The names from the top of a file down to a value. An entry of a list is named by its text: `- basebackup`."""
@@ -17,6 +19,8 @@ _SYNONYMS = {
     **dict.fromkeys(("false", "False", "FALSE", "no", "off"), "false"),
     **dict.fromkeys(("null", "~"), ""),
 }
+_SWITCH_TAGS = ("nofailover", "noloadbalance", "clonefrom", "nosync")
+"""Patroni takes any text for true, also `'false'`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,7 +46,7 @@ def _walk(node: yaml.Node, parent: Key) -> Iterator[tuple[Key, Value]]:
         key = (*parent, name)
         below = list(_walk(child, key))
         if isinstance(child, yaml.ScalarNode):
-            text = _SYNONYMS.get(child.value, str(child.value))
+            text = _normalise(key, child)
             # A text in a block ends at the start of the next line.
             end = child.end_mark.line + bool(child.end_mark.column)
         else:
@@ -50,6 +54,16 @@ def _walk(node: yaml.Node, parent: Key) -> Iterator[tuple[Key, Value]]:
             end = max((value.lines.stop for _, value in below), default=0)
         yield key, Value(text, range(first, max(end, first + 1)))
         yield from below
+
+
+def _normalise(key: Key, node: yaml.ScalarNode) -> str:
+    """Return a value in a form that is equal for all spellings with the same effect."""
+    if is_secret_key(key[-1]):
+        # Without quotes, 012345 is an octal number.
+        return str(SafeConstructor().construct_object(node))
+    if key[0] == "tags" and key[-1] in _SWITCH_TAGS:
+        return str(bool(SafeConstructor().construct_object(node)))
+    return _SYNONYMS.get(node.value, str(node.value))
 
 
 def _list_children(node: yaml.Node) -> Iterator[tuple[str, int, yaml.Node]]:

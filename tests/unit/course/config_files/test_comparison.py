@@ -87,3 +87,17 @@ def test_any_other_content_differs(reference, text):
 def test_large_file_and_broken_reference_are_not_compared(reference):
     assert compare("patroni.yaml", "a: b\n" * MAX_FILE_CHARACTERS, reference) == ()
     assert compare("patroni.yaml", reference, "a: [") == ()
+
+
+@pytest.mark.parametrize(
+    ("own", "reference", "differs"),
+    [
+        ("tags: {nofailover: 'false'}", "tags: {nofailover: false}", True),
+        ("tags: {nofailover: no}", "tags: {nofailover: false}", False),
+        ("password: 012345", "password: '012345'", True),
+        ("password: 12345", "password: '12345'", False),
+        ("ttl: !!bool x", "ttl: 30", True),
+    ],
+)
+def test_quotes_count_where_they_change_the_value(own, reference, differs):
+    assert bool(compare("patroni.yaml", own, reference)) is differs
