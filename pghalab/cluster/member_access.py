@@ -74,7 +74,10 @@ class MemberAccessProbe:
         self._addresses = AccessCheck(self._get_etcd_state, self._try_etcd)
 
     def get_logins(self, name: str) -> Access | None:
-        """Return whether a Patroni can log in to its server, and to each that may lead; None without a Patroni."""
+        """Return whether a Patroni can log in to its server, and to each that may lead.
+
+        None without a Patroni, and if its passwords are not known, unless another login has failed.
+        """
         if not self._is_working(name):
             return None
         if name not in self._configs.listeners:
@@ -82,7 +85,8 @@ class MemberAccessProbe:
         results = list(map(self._logins.get, self._list_logins(name)))
         if self._get_failsafe_state(name) is not None:
             results.append(self._failsafe.get(name))
-        return _select_worst(results)
+        worst = _select_worst(results)
+        return None if worst == OPEN and self._configs.get(name).superuser is None else worst
 
     def get_rewind(self, name: str) -> Access | None:
         """Return whether pg_rewind on a node can log in to each successor; None if there is nothing to try."""

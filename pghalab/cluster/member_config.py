@@ -14,6 +14,7 @@ import yaml
 
 from pghalab.cluster.curl import Identity
 from pghalab.cluster.data_dirs import PATRONI_CONFIG
+from pghalab.cluster.file_load import FileLoad, build_load_command, parse_load
 from pghalab.cluster.login import Target
 from pghalab.cluster.postgres import DEFAULT_LISTENER, LOOPBACK_HOSTS, Listener
 from pghalab.image.node_programs.paths import PGDATA
@@ -25,37 +26,13 @@ PID_FILE: Final = f"{PGDATA}/postmaster.pid"
 TIMEOUT_SECONDS: Final = 10.0
 MAX_CONFIG_BYTES: Final = 65536
 _SEPARATOR: Final = "--- patroni.yaml"
-_RELOADED: Final = "reloaded"
-_CLOCK_ERROR_SECONDS: Final = 0.05
 _SWITCHES: Final = ("use_pg_rewind", "use_unix_socket", "use_unix_socket_repl")
 _LIBPQ_OPTIONS: Final = ("sslmode", "sslcert", "sslkey", "sslrootcert", "sslcrl", "gssencmode", "channel_binding")
-
-
-def build_start_command(program: str, path: str) -> str:
-    """Return the command for `has_started_with_file`."""
-    # The ages that `ps` prints have only whole seconds. /proc has the start in hundredths of a second since boot.
-    return (
-        f"pid=$(pgrep -o -x {program}) && "
-        f"echo $(cut -d' ' -f22 /proc/$pid/stat) $(cut -d' ' -f1 /proc/uptime) $(date +%s.%N) $(stat -c %.3Y {path})"
-    )
-
-
-def has_started_with_file(output: str) -> bool:
-    """Return whether a program is running, and was started after the last change of its file."""
-    if not re.fullmatch(r"(?:[0-9]+(?:\.[0-9]+)?\s){4}", output):
-        return False
-    ticks, uptime, now, changed = map(float, output.split())
-    return changed <= now - uptime + ticks / 100 + _CLOCK_ERROR_SECONDS
-
 
 COMMAND: Final = f"""cat {PID_FILE}
 config=$(head -c {MAX_CONFIG_BYTES} {PATRONI_CONFIG})
 echo '--- loaded'
-if [ {PGDATA}/postgresql.conf -nt {PATRONI_CONFIG} ] && [ {PGDATA}/pg_hba.conf -nt {PATRONI_CONFIG} ]; then
-    echo {_RELOADED}
-else
-    {build_start_command("patroni", PATRONI_CONFIG)}
-fi
+{build_load_command("patroni", PATRONI_CONFIG)}
 echo '--- source'
 if [ -e {PGDATA}/standby.signal ] && source=$(grep -m1 ^primary_conninfo {PGDATA}/postgresql.conf); then
     passfile=${{source#* passfile=}}
@@ -63,7 +40,7 @@ if [ -e {PGDATA}/standby.signal ] && source=$(grep -m1 ^primary_conninfo {PGDATA
 fi
 printf '%s\\n' '{_SEPARATOR}' "$config"
 """
-"""Its output has passwords. Patroni does not report a reload, but writes both files of the server at each one."""
+"""Its output has passwords."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,20 +59,35 @@ class MemberConfig:
     etcd_identity: Identity = field(default_factory=Identity)
     switches: Mapping[str, bool] = field(default_factory=dict)
     """Those keys under `postgresql` that decide which connections Patroni opens."""
+    load: FileLoad | None = None
+    """None if Patroni is not running."""
+
+    @property
+    def has_unloaded_edit(self) -> bool:
+        """Whether the file has changed since the running Patroni read it."""
+        return self.load is not None and not self.load.is_current
 
 
 _UNREAD: Final = MemberConfig()
 
 
-async def fetch_config(node: Node) -> tuple[MemberConfig, Listener | None]:
-    """Return the settings of a node's Patroni, and where its server listens if it is running; raises LabError."""
+async def fetch_config(node: Node, earlier: MemberConfig = _UNREAD) -> tuple[MemberConfig, Listener | None]:
+    """Return the settings of a node's Patroni, and where its server listens if it is running; raises LabError.
+
+    The `earlier` settings stay in force while Patroni has not loaded an edit.
+    """
     output = await node.run(COMMAND, timeout=TIMEOUT_SECONDS)
     rest, _, text = output.stdout.partition(f"{_SEPARATOR}\n")
     rest, _, source = rest.partition("--- source\n")
     pid_file, _, loaded = rest.partition("--- loaded\n")
-    config = parse_config(text)
-    if loaded.strip() != _RELOADED and not has_started_with_file(loaded):
-        config = replace(config, superuser=None, replication=None, rewind=None, api_identity=None)
+    load = parse_load(node, loaded)
+    if load is not None and load.is_current:
+        config = parse_config(text)
+    elif load is not None and earlier.load is not None and earlier.load.loaded_at == load.loaded_at:
+        config = earlier
+    else:
+        config = replace(parse_config(text), superuser=None, replication=None, rewind=None, api_identity=None)
+    config = replace(config, load=load)
     if account := _parse_source(source):
         config = replace(config, replication=account, replication_user=account.user)
     return config, parse_listener(pid_file)
@@ -182,7 +174,7 @@ class MemberConfigReader:
     async def poll(self, name: str) -> bool:
         """Read the files of a node; return whether it answered."""
         try:
-            config, listener = await fetch_config(self._nodes[name])
+            config, listener = await fetch_config(self._nodes[name], self.get(name))
         except LabError as error:
             log.debug("%s: its settings are unknown: %s", name, error.what)
             return False

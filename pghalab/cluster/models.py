@@ -122,6 +122,8 @@ class NodeHealth:
     """Whether its Patroni can log in to its own server and to the other members."""
     rewind_logins: Access | None = None
     """Whether its pg_rewind can log in to each replica that may take over."""
+    has_unloaded_edit: bool = False
+    """Its patroni.yaml has changed since Patroni read it."""
     etcd_access: Access | None = None
     """Whether its etcd is at the addresses that it advertises. These three are None if there is nothing to try."""
 

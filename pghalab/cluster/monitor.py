@@ -390,6 +390,7 @@ class Monitor:
             client_access=self._access.clients.get(name),
             api_access=self._access.api.get(name),
             replication_access=self._access.replication.get(name),
+            has_unloaded_edit=self._patroni.answers(name) and self._configs.get(name).has_unloaded_edit,
             has_pre_promote=self._configs.get(name).has_pre_promote or self._patroni.has_server_setting("pre_promote"),
             replay_hold="" if role is None else role.replay_hold,
             patroni_logins=self._member_access.get_logins(name),
@@ -472,6 +473,7 @@ class Monitor:
             self._access_poller.refresh(*due)
 
     def _config_polled(self) -> None:
+        self._nodes_changed()
         self._refresh_access()
         view = self._cluster.etcd.value
         if view is not None and view.configured != self._list_configured_etcd():

@@ -112,5 +112,5 @@ class Wired:
         host = urlsplit(url).hostname
         return curl.Response(self._lab.nodes[host].address if host in self._lab.nodes else host, 200)
 
-    async def fetch_config(self, node):
+    async def fetch_config(self, node, earlier):
         return member_config.MemberConfig(tuple(self._lab.nodes), "replicator"), postgres.Listener()

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from pghalab.cluster.health.replicas import assess_replica, list_replicas
 from pghalab.cluster.health.verdict import Verdict, assess_connections, combine, get_current_view, warn
-from pghalab.cluster.models import Access, ClusterState, NodeHealth, PatroniMember
+from pghalab.cluster.models import Access, ClusterAlert, ClusterState, NodeHealth, PatroniMember
 from pghalab.text import join_words
 
 _UNKNOWN = Verdict(unknown=("whether a replica could take over",))
@@ -40,7 +40,19 @@ def assess_failover(cluster: ClusterState) -> Verdict:
     # A server that admits no member also fails each of their logins.
     if all(alert.kind != "successor" for alert in combine(verdicts).alerts):
         verdicts.append(_assess_logins(cluster.nodes.value or ()))
+    verdicts.append(_note_unloaded_edits(cluster.nodes.value or ()))
     return combine(verdicts)
+
+
+def _note_unloaded_edits(rows: Sequence[NodeHealth]) -> Verdict:
+    edited = [row for row in rows if row.has_unloaded_edit]
+    if not edited:
+        return Verdict()
+    names = tuple(row.name for row in edited)
+    text = f"patroni.yaml on {join_words(names)} has changed since Patroni loaded it"
+    if any(row.patroni_logins is None for row in edited):
+        text += ", so its logins were not tried"
+    return Verdict([ClusterAlert("unloaded", "notice", text, names)])
 
 
 def _assess_logins(rows: Sequence[NodeHealth]) -> Verdict:

@@ -13,7 +13,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
-from pghalab.cluster.member_config import build_start_command, has_started_with_file
+from pghalab.cluster.file_load import FileLoad, build_load_command, parse_load
 from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.program_logs import PROGRAMS, Program
 from pghalab.course.config_files.setup_scripts import render_etcd_yaml, render_patroni_yaml
@@ -80,7 +80,13 @@ async def _read_node(probe: ClusterProbe, node: Node) -> list[ConfigFile]:
     ]
 
 
+async def read_load(probe: ClusterProbe, node: Node, program: Program) -> FileLoad | None:
+    """Return when a program has loaded its file; None if it is not running. Raises LabError."""
+    _, output = await probe.command(node, build_load_command(program, PATHS[program]))
+    return parse_load(node, output)
+
+
 async def is_running_with(probe: ClusterProbe, file: ConfigFile) -> bool:
-    """Return whether the program is running, and was started after the last change of its file; raises LabError."""
-    _, output = await probe.command(file.node, build_start_command(file.program, file.path))
-    return has_started_with_file(output)
+    """Return whether the program is running, and has loaded the present file; raises LabError."""
+    load = await read_load(probe, file.node, file.program)
+    return load is not None and load.is_current

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-import re
 from contextlib import aclosing
 
 from pghalab.cluster.health import assess_cluster, judge_health
@@ -24,7 +23,6 @@ from pghalab.course.progress.lesson_progress import list_needed_steps
 from pghalab.course.running.evaluator import StepEvaluator
 from pghalab.lab.types import LabError
 
-_RELOAD = re.compile(r"patronictl.* reload|reload patroni|-HUP")
 _WRITE_SECONDS = 5.0
 _log = logging.getLogger(__name__)
 
@@ -38,19 +36,19 @@ async def update_references(evaluator: StepEvaluator, step: Step) -> None:
         return
     try:
         async with aclosing(evaluator.new_probe()) as probe:
-            await _update(probe, step, is_end=step.id == lesson.end)
+            await _update(probe, is_end=step.id == lesson.end)
     except LabError as error:
         _log.warning("cannot update the references after %s: %s", step.id, error)
 
 
-async def _update(probe: ClusterProbe, step: Step, *, is_end: bool) -> None:
+async def _update(probe: ClusterProbe, *, is_end: bool) -> None:
     in_use = []
     for file in await read_config_files(probe):
         if file.text == file.reference:
             continue
         if file.text in (None, file.scripted) and is_end:
             await _forget(file)
-        elif file.text is not None and await _is_in_use(probe, file, step, is_end=is_end):
+        elif file.text is not None and await _is_in_use(probe, file):
             in_use.append(file)
     if not in_use:
         return
@@ -62,14 +60,11 @@ async def _update(probe: ClusterProbe, step: Step, *, is_end: bool) -> None:
             await _save(file)
 
 
-async def _is_in_use(probe: ClusterProbe, file: ConfigFile, step: Step, *, is_end: bool) -> bool:
-    """Return whether the program works, and either it has read the file, or the lab itself has edited it."""
+async def _is_in_use(probe: ClusterProbe, file: ConfigFile) -> bool:
+    """Return whether the program works, and has loaded the file."""
     if not await is_working(probe, file.node, file.program) or await config_unreadable(probe, file.node, file.path):
         return False
-    is_reloaded = file.program == "patroni" and bool(_RELOAD.search(step.kind.target.command))
-    is_edited = bool(re.search(rf"sed -i .*{re.escape(file.path)}", step.kind.target.command))
-    is_own_edit = is_edited and (step.kind.stage_work or is_end)
-    return is_reloaded or is_own_edit or await is_running_with(probe, file)
+    return await is_running_with(probe, file)
 
 
 async def _serves_others(probe: ClusterProbe, file: ConfigFile, cluster: ClusterState) -> bool:

@@ -25,6 +25,7 @@ def hide_causes(cluster: ClusterState) -> ClusterState:
                 replication_access=_hide_reason(row.replication_access),
                 patroni_logins=_hide_reason(row.patroni_logins),
                 rewind_logins=None,
+                has_unloaded_edit=False,
                 etcd_access=_hide_reason(row.etcd_access),
                 archive_problem="",
                 replay_hold="",

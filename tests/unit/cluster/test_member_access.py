@@ -18,8 +18,9 @@ from pghalab.lab.types import CommandOutput
 from tests.fake_lab.lab import FakeLab
 
 SERVERS = ("pgha1", "pgha2", "pgha3")
-STARTED_WITH_FILE = "100 2 1000 900"
-EDITED_LATER = "100 2 1000 1000"
+STARTED_WITH_FILE = "100 2 1000 1000 900"
+EDITED_LATER = "100 2 1000 1000 1000"
+RELOADED = f"{EDITED_LATER}\nwritten 1001 1001"
 SOURCE = "primary_conninfo = 'user=replicator passfile=/p sslmode=require'\npgha1:5432:*:replicator:se\\:cret\n"
 
 
@@ -61,7 +62,7 @@ class Cluster:
         for reader in (self._members, self._roles, self.configs, self.probe):
             for name in SERVERS:
                 await reader.poll(name)
-        return " ".join(self.probe.get_logins(name).state for name in SERVERS)
+        return " ".join(access.state if access else "untried" for access in map(self.probe.get_logins, SERVERS))
 
     async def _fetch_role(self, lab, name, **options):
         return ServerRole(name == "pgha1", "7", access_version=str(self.passwords))
@@ -88,22 +89,32 @@ async def test_logins_are_repeated_only_when_a_role_changes(cluster, role):
 
 @pytest.mark.parametrize("account", ["superuser", "replication"])
 @pytest.mark.parametrize(
-    ("loaded", "state"), [(STARTED_WITH_FILE, "closed"), ("reloaded", "closed"), (EDITED_LATER, "open")]
+    ("loaded", "state"), [(STARTED_WITH_FILE, "closed"), (RELOADED, "closed"), (EDITED_LATER, "untried")]
 )
 async def test_file_counts_once_patroni_has_read_it(cluster, account, loaded, state):
     cluster.write_file("pgha1", loaded, **{account: "rotated"})
     assert await cluster.poll() == f"{state} open open"
 
 
+async def test_failed_login_stays_until_the_corrected_file_is_loaded(cluster):
+    cluster.write_file("pgha1", STARTED_WITH_FILE, replication="wrong")
+    assert await cluster.poll() == "closed open open"
+    cluster.write_file("pgha1", EDITED_LATER)
+    assert await cluster.poll() == "closed open open"
+    assert cluster.configs.get("pgha1").has_unloaded_edit
+    cluster.write_file("pgha1", RELOADED)
+    assert await cluster.poll() == "open open open"
+
+
 async def test_replica_uses_its_password_file_until_the_reload(cluster):
     cluster.passwords["replicator"] = "rotated"
-    cluster.write_file("pgha1", "reloaded", replication="rotated")
+    cluster.write_file("pgha1", RELOADED, replication="rotated")
     cluster.write_file("pgha2", EDITED_LATER, replication="rotated")
     assert await cluster.poll() == "open closed closed"
 
 
 async def test_rewind_is_tried_only_if_it_is_enabled(cluster):
-    cluster.write_file("pgha1", "reloaded", rewind="wrong")
+    cluster.write_file("pgha1", RELOADED, rewind="wrong")
     assert await cluster.poll() == "open open open"
     assert cluster.probe.get_rewind("pgha1").state == "closed"
     cluster.config = {}

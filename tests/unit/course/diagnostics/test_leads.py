@@ -121,6 +121,6 @@ async def test_cluster_is_created_again_only_if_the_file_made_it_and_no_server_j
     edit_patroni_yaml(lab, "pgha1", "username: replicator", "username: copier")
     node = lab.nodes["pgha1"]
     put_file(node, "/pgdata/17/data/PG_VERSION", "17")
-    node.answers |= {"/proc/uptime": "100 2 1000 900\n", "-newer": "/pgdata/17/data/PG_VERSION" * is_newer}
+    node.answers |= {"/proc/uptime": "100 2 1000 1000 900\n", "-newer": "/pgdata/17/data/PG_VERSION" * is_newer}
     (lead,) = (await examine(lab, sources)).leads
     assert ("etcdctl del" in lead.todo) is starts_over and "rm " not in lead.todo
