@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
-from pghalab.codec import wire_name
+from pghalab.codec import TRANSIENT, wire_name
 from pghalab.course.figures import Figures
 from pghalab.course.models import StepState
 from pghalab.lab.types import CommandResult, Output
@@ -52,6 +52,10 @@ class CheckResult:
     """The service was started a moment ago, so the check may still pass by itself."""
     number: int = 0
     """The position of the check in its step, from 1; 0 outside a step, and in the files of earlier releases."""
+    observed: str = ""
+    """The error or the value to show below the lesson's own words in `saw`."""
+    error: str = field(default="", metadata={TRANSIENT: True})
+    """The error of a program or a parser. `FailureWording` decides whether the learner gets it."""
 
     @property
     def verdict(self) -> Verdict:
@@ -76,6 +80,9 @@ def explain(result: CheckResult) -> str:
     where = f"{result.node}: " if result.node and result.node not in result.saw else ""
     if not result.known:
         return f"“{result.check}” cannot be checked: {where}{result.saw}"
+    if result.is_reworded and result.observed:
+        node = f" on {result.node}" if result.node and result.node not in result.observed else ""
+        return f"{result.saw} Observed{node}: {result.observed}"
     if not result.wanted:
         return result.saw
     if result.names_expectation:

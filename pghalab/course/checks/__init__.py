@@ -36,7 +36,7 @@ async def evaluate(spec: CheckSpec, ctx: CheckContext) -> tuple[CheckResult, ...
     try:
         results = tuple(await check.run(ctx, params))
     except LabError as error:
-        return (CheckResult(title, False, error.what, expected, error.node, is_conclusive(error)),)
+        return (CheckResult(title, False, error.what, expected, error.node, is_conclusive(error), error=error.what),)
     except Exception as error:
         _log.exception("check %s in line %d", spec.name, spec.line)
         return (CheckResult(title, False, f"the check failed to run: {error}", expected, known=False),)

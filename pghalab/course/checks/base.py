@@ -64,9 +64,8 @@ class CheckContext:
             try:
                 ok, finding = await check_node(node)
             except LabError as error:
-                return CheckResult(
-                    check, False, describe_error(error, node.name), expected, node.name, is_conclusive(error)
-                )
+                finding = describe_error(error, node.name)
+                return CheckResult(check, False, finding, expected, node.name, is_conclusive(error), error=finding)
             return CheckResult(check, ok, finding, expected, node.name)
 
         return list(await asyncio.gather(*(run(node) for node in await self.targets(on))))

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any, cast
 
 from pghalab.course.checks.base import FLAG, ON, TEXT, CheckContext, CheckType, Param
 from pghalab.course.checks.probe import TIMEOUT_SECONDS
+from pghalab.course.checks.program_logs import to_quote
 from pghalab.course.events import CheckResult
 from pghalab.course.templating import fill_placeholders
 from pghalab.lab.types import LabError, Node, User
@@ -18,6 +21,12 @@ MAX_SHOWN_CHARACTERS = 100
 """Characters of a command or an output that are shown."""
 _NO_ANSWERS = ("null", "false", "f", "None")
 """Outputs that only repeat that the check fails."""
+_ERROR = re.compile(r"error:|\b(?:fatal|panic|alert|failed)\b|^curl: \(", re.IGNORECASE)
+_OF_SCRIPT = re.compile(
+    r"(?:\S*/|-)?(?:bash|sh|awk|cat|cmp|cut|find|grep|head|jq|ls|sed|tail|test|xargs): |LINE \d|[{+\s]"
+)
+"""Errors of the shell and its text tools, quoted source lines, and structured log lines."""
+_PSQL_PREFIX = re.compile(r"^psql: error: (?:connection to server .* failed: (?=FATAL|ERROR))?")
 
 
 async def command(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
@@ -33,10 +42,15 @@ async def command(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
         expected = f"prints `{one_line(prints)}`"
     else:
         expected = "the command succeeds"
+    errors: dict[str | None, str] = {}
+    values: dict[str | None, str] = {}
 
     async def check_node(node: Node) -> tuple[bool, str]:
         node_command = fill_placeholders(text, {"node": node.name, "address": node.address})
-        status, out = await ctx.probe.command(node, node_command, user=user, timeout=timeout)
+        result = await ctx.probe.run(node, node_command, user=user, timeout=timeout)
+        status = result.exit_status
+        out = result.stdout
+        errors[node.name] = to_quote(ctx.probe, _find_program_error(f"{result.stderr}\n{out}"))
         excerpt = truncate(one_line(out.strip()), MAX_SHOWN_CHARACTERS)
         detail = "" if excerpt in _NO_ANSWERS else excerpt
         if status and params.get("must_run"):
@@ -45,11 +59,24 @@ async def command(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
             return False, f"the check fails with `{detail}`" if detail else "the check fails"
         if prints and prints not in out:
             printed = f"`{excerpt}`" if excerpt else "nothing"
+            if detail:
+                values[node.name] = f"{detail}; expected: {one_line(prints)}"
             return False, f"the check printed {printed}, not `{one_line(prints)}`"
         return True, f"printed `{excerpt}`" if excerpt else "the command succeeds"
 
     title = words or truncate(one_line(text.strip()), MAX_SHOWN_CHARACTERS)
-    return await ctx.per_node(params.get("on"), title, expected, check_node)
+
+    def add_observation(result: CheckResult) -> CheckResult:
+        return replace(result, observed=values.get(result.node, ""), error=errors.get(result.node, result.error))
+
+    results = await ctx.per_node(params.get("on"), title, expected, check_node)
+    return [result if result.ok else add_observation(result) for result in results]
+
+
+def _find_program_error(output: str) -> str:
+    """Return the first error of a program that the command has called; empty if there is none."""
+    errors = (line for line in output.splitlines() if _ERROR.search(line) and not _OF_SCRIPT.match(line))
+    return _PSQL_PREFIX.sub("", next(errors, ""))
 
 
 CHECKS = {

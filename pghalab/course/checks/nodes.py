@@ -16,6 +16,7 @@ from pghalab.course.checks.probe import LABELS, File
 from pghalab.course.events import NO_EXPECTATION, CheckResult
 from pghalab.course.yaml_lines import YamlError
 from pghalab.lab.types import LabError, Node
+from pghalab.redact import Secrets, list_secrets
 from pghalab.text import join_words
 
 
@@ -178,19 +179,22 @@ async def yaml(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRe
     file_path = str(params["path"])
     values: Mapping[str, Any] = params["values"]
     wrong: dict[str, list[str]] = {}
+    errors: dict[str | None, str] = {}
 
     async def check_node(node: Node) -> tuple[bool, str]:
         file = await ctx.probe.file(node, file_path)
         if file is None:
-            return False, f"{file_path} does not exist"
+            errors[node.name] = f"{file_path} does not exist"
+            return False, errors[node.name]
         try:
             data = await asyncio.to_thread(parse_node_yaml, file_path, file.text)
-        except YamlError:
+        except YamlError as error:
+            errors[node.name] = f"{file_path} is not valid YAML: line {error.line}: {error.message}"
             return False, f"{file_path} is not valid YAML"
         expected = {key: _insert_node(value, node) for key, value in values.items()}
         differences = describe_value_differences(data, expected)
         wrong[node.name] = [key for key, value in expected.items() if describe_value_differences(data, {key: value})]
-        return not differences, differences or "correct"
+        return not differences, Secrets(list_secrets(data)).redact(differences) or "correct"
 
     def describe_expected(name: str) -> str:
         if name not in wrong:
@@ -200,7 +204,10 @@ async def yaml(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRe
         return str(_insert_node(text, ctx.probe.lab.nodes[name]))
 
     results = await ctx.per_node(params.get("on"), file_path, "", check_node)
-    return [replace(result, wanted=describe_expected(result.node or "")) for result in results]
+    return [
+        replace(result, wanted=describe_expected(result.node or ""), error=errors.get(result.node, result.error))
+        for result in results
+    ]
 
 
 def format_value(value: Any) -> str:

@@ -69,7 +69,7 @@ async def _describe_copied_address(ctx: CheckContext, nodes: Sequence[Node]) -> 
         hosts = _list_published_hosts(keys.get(f"members/{node.name}", "{}"))
         for other in ctx.probe.data_nodes():
             if other.name != node.name and hosts & {other.name, other.address}:
-                return f"Patroni on {node.name} was started with an address of {other.name}"
+                return f"Patroni on {node.name} announces an address of {other.name}, until it reloads a corrected file"
     return ""
 
 

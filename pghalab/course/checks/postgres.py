@@ -131,7 +131,8 @@ async def login(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckR
     check = f"{to.name} {verb} {user} from {via.name}"
     if wrong:
         check += " with a wrong password"
-    return [CheckResult(check, ok, finding, expected, to.name)]
+    error = "" if ok or was_accepted else refusal
+    return [CheckResult(check, ok, finding, expected, to.name, error=error)]
 
 
 def _make_wrong_password(lab: Lab) -> str:

@@ -19,7 +19,7 @@ from pghalab.cluster.patroni import PREFIX
 from pghalab.course.checks.sources import ProbeSources
 from pghalab.lab.settings import DATA_NODES
 from pghalab.lab.speed import MAX_LIMIT_FACTOR, Deadline, SpeedMeter
-from pghalab.lab.types import Container, ErrorKind, Lab, LabError, Node, User
+from pghalab.lab.types import CommandOutput, Container, ErrorKind, Lab, LabError, Node, User
 
 INCONCLUSIVE: frozenset[ErrorKind] = frozenset(
     (
@@ -303,16 +303,22 @@ class ClusterProbe:
         self, node: Node, command: str, *, user: User = "root", timeout: float = TIMEOUT_SECONDS
     ) -> tuple[int, str]:
         """Run a read-only command and return its exit status and output."""
+        result = await self.run(node, command, user=user, timeout=timeout)
+        return result.exit_status, result.stdout
 
-        async def ask() -> tuple[int, str]:
+    async def run(
+        self, node: Node, command: str, *, user: User = "root", timeout: float = TIMEOUT_SECONDS
+    ) -> CommandOutput:
+        """Run a read-only command and return its whole result."""
+
+        async def ask() -> CommandOutput:
             await self.processes(node)
             # Waiting for a free session does not count toward the timeout.
             async with self._sessions[node.name]:
                 deadline = self._create_deadline(self._extend_timeout(node, timeout))
                 with self._record_failure(node, "shell"):
                     answer = node.run(command, user=user, timeout=MAX_LIMIT_FACTOR * deadline.seconds)
-                    result = await _ask_node(node, answer, deadline)
-            return result.exit_status, result.stdout
+                    return await _ask_node(node, answer, deadline)
 
         return await self._cached(("command", node.name, command, user), ask)
 

@@ -26,6 +26,8 @@ LOGS = {
     "postgres": (),
 }
 """The logs of each service, with the output of nohup; without a path, that is in the home of postgres."""
+PATRONI_STARTED = "Patroni global thread_pool_size"
+"""The first line of each start."""
 GAVE_UP = "Failed to bootstrap cluster"
 """Patroni's last words after any error in creating a cluster."""
 MAX_LOG_BYTES = 50_000
@@ -41,11 +43,11 @@ _MAX_START_SECONDS = 60
 _MARK = "==> pghalab "
 _SERVER_LOGS = f"{SERVER_LOGS} {SERVER_LOGS.replace(PGDATA, f'{PGDATA}.failed')}"
 """Patroni renames the data directory if it fails to create the cluster."""
-_FIRST_LINE = re.compile(r"Running: $|Patroni global thread_pool_size")
+_FIRST_LINE = re.compile(f"Running: $|{PATRONI_STARTED}")
 _PATRONI_LINE = re.compile(r"(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}) ([A-Z]+): (.*)")
 _OUTERMOST_FRAME = re.compile(r'File "[^"]*bin/patroni", line')
 _CANNOT_RUN = re.compile(
-    r"(?:nohup|bash|sh|panic|\S*etcd): |patroni: error: |Config is empty|.* does not contain a dict"
+    r"(?:nohup|sudo|bash|sh|panic|\S*etcd): |patroni: error: |Config is empty|.* does not contain a dict"
 )
 _TOOL_ERROR = re.compile(r"(?:\S*/)?(?:initdb|pg_\w+|psql): (?!hint|warning|detail|removing)")
 _NOHUP_NOTICES = ("nohup: ignoring input", "nohup: appending output", "nohup: redirecting")

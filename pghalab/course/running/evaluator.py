@@ -19,10 +19,12 @@ from pghalab.course.kept_values import collect_values, describe_unknown_value, f
 from pghalab.course.models import CheckSpec, Course, Step
 from pghalab.course.progress.progress import Progress
 from pghalab.course.running.hand_work import HandWork, Results
+from pghalab.course.running.observations import FailureWording, decide_disclosure
 from pghalab.course.templating import LabNames, find_placeholders
 from pghalab.lab.polling import rest_after
 from pghalab.lab.speed import Deadline
 from pghalab.lab.types import Lab, LabError, LinkState
+from pghalab.redact import Secrets
 
 CONNECT_TIMEOUT_SECONDS = 15.0
 """Seconds to wait for a connection to a node, or for a slow answer."""
@@ -112,11 +114,14 @@ class StepEvaluator:
 
     def _label_results(self, step: Step, groups: Results) -> Results:
         """Return the results of a step's checks with their numbers, and the lesson's own words for those that fail."""
+        wording = FailureWording(decide_disclosure(self.course.lesson_of(step.id), step, self.progress.record))
+        secrets = Secrets([self.lab.password])
 
         def reword(spec: CheckSpec, result: CheckResult) -> CheckResult:
-            if not (spec.otherwise and result.verdict == "fails" and result.wanted):
+            if result.ok:
                 return result
-            return replace(result, saw=self.names.adapt_prose(spec.otherwise, self.values), wanted="")
+            worded = wording.apply(spec, result, self.names.adapt_prose(spec.otherwise, self.values))
+            return replace(worded, observed=secrets.redact(worded.observed))
 
         return tuple(
             tuple(self._keep_finding(step, replace(reword(spec, result), number=number)) for result in group)
@@ -128,7 +133,7 @@ class StepEvaluator:
         findings = self._findings_by_step.setdefault(step.id, {})
         key = (result.number, result.node)
         if result.verdict == "fails":
-            findings[key] = result.saw
+            findings[key] = f"{result.saw} {result.observed}".strip()
         elif key in findings and is_node_slow([result], self.links()):
             return replace(result, saw=f"last seen: {findings[key].removesuffix('.')}; now: {result.saw}")
         else:

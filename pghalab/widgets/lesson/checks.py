@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from textual.content import Content
 
@@ -11,6 +11,7 @@ from pghalab.course.events import CheckResult
 from pghalab.course.goals import Goal, list_goals, list_other_failures
 from pghalab.course.models import Step
 from pghalab.course.progress.step_status import StepStatus
+from pghalab.course.running.observations import MAX_EXPECTED_CHARACTERS
 from pghalab.text import shorten
 from pghalab.theme import BAD, OK, QUIET, WARN
 from pghalab.widgets.common import StableStatic
@@ -18,8 +19,8 @@ from pghalab.widgets.text import format_node_names, paragraph, plain, wrap_after
 
 MAX_REASONS = 3
 """The most reasons below a goal. The list of checks has all."""
-MAX_EXPECTED_CHARACTERS = 70
-"""Below a goal, the expectation is left out if it or the finding is longer. The list of checks has it."""
+MAX_OBSERVATIONS = 2
+"""The most observations below one of the lesson's sentences."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -178,12 +179,21 @@ def _describe_failure(same: Sequence[CheckResult], *, brief: bool = False) -> Co
     """
     result = same[0]
     if result.is_reworded:
-        return paragraph(result.saw)
+        return Content("\n").join([paragraph(result.saw), *_list_observations(same)])
     finding = Content.assemble((_name_nodes(same), "bold"), plain(shorten(result.saw)))
     is_long = brief and max(len(result.saw), len(result.wanted)) > MAX_EXPECTED_CHARACTERS
     if not result.known or result.names_expectation or is_long:
         return finding
     return Content.assemble(finding, ("; expected: ", QUIET), plain(shorten(result.wanted)))
+
+
+def _list_observations(same: Sequence[CheckResult]) -> list[Content]:
+    """Return what the checks have observed, once for all nodes on which it is the same."""
+    groups = _group_alike([replace(result, saw=result.observed) for result in same if result.observed])
+    return [
+        Content.assemble((_name_nodes(group), "bold"), plain(shorten(group[0].saw)))
+        for group in groups[:MAX_OBSERVATIONS]
+    ]
 
 
 def _list_own_words(status: StepStatus) -> list[Content]:

@@ -706,8 +706,14 @@ async def test_etcd_read_accepts_any_stored_value(lab, sources, printed, passes)
 @pytest.mark.parametrize(
     ("member", "problem"),
     [
-        ('{"conn_url": "postgres://pgha1:5432/postgres"}', "Patroni on pgha3 was started with an address of pgha1"),
-        ('{"api_url": "http://pgha2:8008/patroni"}', "Patroni on pgha3 was started with an address of pgha2"),
+        (
+            '{"conn_url": "postgres://pgha1:5432/postgres"}',
+            "Patroni on pgha3 announces an address of pgha1, until it reloads a corrected file",
+        ),
+        (
+            '{"api_url": "http://pgha2:8008/patroni"}',
+            "Patroni on pgha3 announces an address of pgha2, until it reloads a corrected file",
+        ),
         ('{"api_url": "http://pgha3:8008/patroni"}', ""),
         ("[]", ""),
         ("not JSON", ""),

@@ -1,0 +1,98 @@
+"""Decide what an exercise conceals from the learner. Screens, checks and diagnoses all ask here.
+
+An exercise conceals its solution until its last hint. If pghalab has caused a fault for it, the cause is part of that
+solution. Directly after a disruption, the views of the cluster also leave the fault out until it is repaired.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from dataclasses import dataclass
+
+from pghalab.course.definition import BUILTIN, get_course_id
+from pghalab.course.models import Lesson, Step
+from pghalab.course.progress.progress import Record
+
+GetRecord = Callable[[str], Record]
+
+
+@dataclass(frozen=True, slots=True)
+class Concealment:
+    """What is concealed now."""
+
+    solution: bool = False
+    """The command, the fixes, the expected values, and the differences in the file that the learner is to write."""
+    cause: bool = False
+    """The findings of the checks, and the differences in all files and settings."""
+    fault: bool = False
+    """The reasons in the map, the panes, the story and the doctor, and the checks of the disruption."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Exercise:
+    step: Step
+    previous: Step
+    """The command before it, or else the exercise itself."""
+
+    @property
+    def has_hidden_cause(self) -> bool:
+        """Whether the previous command causes a fault. Only the built-in course is known to mark each as a `drill`."""
+        may_be_unmarked = self.previous.kind.stage_work and get_course_id(self.step.id) != BUILTIN
+        return self.previous.disrupts or may_be_unmarked
+
+
+def get_concealment(lesson: Lesson, step: Step, get_record: GetRecord) -> Concealment:
+    """Return what an exercise conceals; nothing for any other step."""
+    exercise = next((exercise for exercise in _list_exercises(lesson) if exercise.step.id == step.id), None)
+    record = get_record(step.id)
+    if exercise is None or record.done:
+        return Concealment()
+    solution = record.hints < len(step.hints) and record.solved != "solution"
+    # The lesson's last step repairs what the learner has left out.
+    if lesson.end and get_record(lesson.end).done and not get_record(lesson.end).is_due_again:
+        return Concealment(solution)
+    is_adjacent = lesson.steps.index(exercise.previous) + 1 == lesson.steps.index(exercise.step)
+    return Concealment(solution, solution and exercise.has_hidden_cause, is_adjacent and exercise.previous.disrupts)
+
+
+def get_setup_concealment(lesson: Lesson, step: Step, get_record: GetRecord) -> Concealment:
+    """Return what the exercise conceals whose fault a step causes; nothing for any other step."""
+    for exercise in _list_exercises(lesson):
+        if exercise.previous.id == step.id != exercise.step.id and exercise.has_hidden_cause:
+            return get_concealment(lesson, exercise.step, get_record)
+    return Concealment()
+
+
+def has_concealed_fault(lesson: Lesson, get_record: GetRecord, running: Collection[str] = ()) -> bool:
+    """Return whether a lesson has caused a concealed fault, or one of the `running` steps is causing it."""
+    return any(
+        get_concealment(lesson, exercise.step, get_record).fault
+        for exercise in _list_exercises(lesson)
+        if get_record(exercise.previous.id).done or exercise.previous.id in running
+    )
+
+
+def list_concealing_exercises(lesson: Lesson, current: str, get_record: GetRecord) -> list[tuple[Step, Concealment]]:
+    """Return the exercises whose solution a diagnosis must not show; `current` is the id of the learner's step.
+
+    Once the solution of the current exercise is open, an abandoned one no longer holds back the evidence.
+    """
+    concealing = []
+    for exercise in _list_exercises(lesson):
+        concealment = get_concealment(lesson, exercise.step, get_record)
+        record = get_record(exercise.step.id)
+        previous = get_record(exercise.previous.id)
+        is_current = exercise.step.id == current
+        # A preparation runs the solution without showing it, and must be able to explain its failure.
+        is_concealed = concealment.solution and not record.ran
+        if is_current and not record.done and not is_concealed:
+            return []
+        if is_concealed and not record.skipped and (is_current or previous.done or previous.ran):
+            concealing.append((exercise.step, concealment))
+    return concealing
+
+
+def _list_exercises(lesson: Lesson) -> list[_Exercise]:
+    commands = [step for step in lesson.steps if step.kind.acts]
+    pairs = zip(commands, [*commands[:1], *commands], strict=False)
+    return [_Exercise(step, previous) for step, previous in pairs if step.kind.exercise]

@@ -1,0 +1,74 @@
+"""Word a failed check for the learner: the lesson's `otherwise`, and below it what the check has observed."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from typing import Final, Literal
+
+from pghalab.course.events import NO_EXPECTATION, CheckResult
+from pghalab.course.models import CheckSpec, Lesson, Step
+from pghalab.course.progress.concealment import GetRecord, get_concealment, get_setup_concealment, has_concealed_fault
+
+Disclosure = Literal["nothing", "errors", "values"]
+"""How much of an observation may be shown. `values` includes the errors."""
+MAX_EXPECTED_CHARACTERS: Final = 70
+"""Below a goal, the expectation is left out if it or the finding is longer. The list of checks has it."""
+_SCRIPT_CHECKS: Final = ("command", "job", "output")
+"""Their findings describe the lesson's own scripts and patterns."""
+_WORD: Final = re.compile(r"\w+")
+_FILLERS: Final = frozenset({"a", "the", "is", "has", "on", "not", "no", "does", "exist", "exists"})
+
+
+def decide_disclosure(lesson: Lesson, step: Step, get_record: GetRecord) -> Disclosure:
+    """Return how much the failed checks of a step may show without giving an exercise away."""
+    own = get_concealment(lesson, step, get_record)
+    following = get_setup_concealment(lesson, step, get_record)
+    if own.cause or own.fault or following.cause or following.fault or has_concealed_fault(lesson, get_record):
+        return "nothing"
+    return "errors" if own.solution else "values"
+
+
+class FailureWording:
+    """Words the results of one run of a step's checks, in their order."""
+
+    def __init__(self, disclosure: Disclosure) -> None:
+        self._disclosure = disclosure
+        self._errors: set[tuple[str | None, str]] = set()
+
+    def apply(self, spec: CheckSpec, result: CheckResult, otherwise: str) -> CheckResult:
+        """Return a result as the learner gets it; `otherwise` has the lab's names, and can be empty."""
+        if result.verdict != "fails" or not result.wanted:
+            return result
+        error = "" if self._disclosure == "nothing" else result.error
+        # One error, such as invalid YAML, fails many checks. It proves nothing about their subjects.
+        is_repeated = bool(error) and (result.node, error) in self._errors
+        self._errors.add((result.node, error))
+        if is_repeated and otherwise:
+            return replace(result, saw=error, wanted=NO_EXPECTATION, observed="", error="")
+        if not otherwise:
+            return replace(result, saw=error or result.saw, observed="", error="")
+        if error:
+            observed = error if _adds_words(error, otherwise) else ""
+        elif self._disclosure == "values":
+            observed = _describe_values(spec, result, otherwise)
+        else:
+            observed = ""
+        return replace(result, saw=otherwise, wanted="", observed=observed, error="")
+
+
+def _describe_values(spec: CheckSpec, result: CheckResult, otherwise: str) -> str:
+    """Return the actual value beside the expected one; empty if `otherwise` already has it."""
+    if spec.name in _SCRIPT_CHECKS:
+        return result.observed
+    if not _adds_words(result.saw, otherwise):
+        return ""
+    if result.names_expectation or max(len(result.saw), len(result.wanted)) > MAX_EXPECTED_CHARACTERS:
+        return result.saw
+    subject = result.saw.partition(" ")[0]
+    return f"{result.saw}; expected: {result.wanted.removeprefix(f'{subject}: ')}"
+
+
+def _adds_words(finding: str, sentence: str) -> bool:
+    # Letter case counts: `160mb` is not `160MB`.
+    return bool(set(_WORD.findall(finding)) - set(_WORD.findall(sentence)) - _FILLERS)
