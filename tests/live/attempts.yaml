@@ -81,11 +81,11 @@ replication-look-again:
   solution: ssh pgha3 "psql -c 'select datname, pg_is_in_recovery() from pg_database'"
 replication-row:
   mistake: psql foobar -c "create table notes (note text)"
-  names: no row in notes
+  names: no row from notes
   solution: psql foobar -c "insert into notes values ('mine')"
 replication-prove:
   mistake: psql -h {{leader}} foobar -c "table notes"
-  names: has not been asked
+  names: reports a read of the row
   solution: |
     psql -h pgha2 foobar -c "table notes"
     ssh pgha3 "psql foobar -c 'select * from notes'"
@@ -94,7 +94,7 @@ replication-senders: {mistake: patronictl list, names: has not printed}
 
 switchover-replicas:
   mistake: patronictl restart pgha_patroni_cluster {{replica}} --force
-  names: has not restarted
+  names: reports a restart
   solution: for n in pgha1 pgha2 pgha3; do [ $n = {{leader}} ] || ssh $n sudo systemctl restart patroni; done
 switchover-pgha2: {mistake: "patronictl switchover --candidate {{leader}} --force", names: is not a replica yet}
 switchover-pgha1:
@@ -144,7 +144,7 @@ lost-crash: {mistake: "iptables -I OUTPUT -p tcp --sport 5432 -d pgha1,pgha2,pgh
 lost-return: {mistake: iptables -F OUTPUT, names: The firewall rule is still}
 lost-sync:
   mistake: [" -s ", " -p "]
-  names: It needs `-s`, not `-p`
+  names: have no `synchronous_mode`
   undo: patronictl edit-config -p synchronous_mode=null --force
 lost-crash-sync:
   mistake: sudo iptables -I OUTPUT -p tcp --dport 5432 -d pgha1,pgha2,pgha3 -j DROP
@@ -171,7 +171,7 @@ two-rescue:
       -c 'copy saved from stdin' -c 'insert into writes table saved on conflict do nothing'
 two-return:
   mistake: sudo systemctl start patroni
-  names: If your fence is a firewall rule
+  names: does not answer
   solution: sudo iptables -D INPUT -p tcp --dport 5432 -s pgha4 -j DROP
 two-log: {mistake: [diverged, diverted], names: has not printed}
 two-stop: {mistake: ["sudo ", ""], names: Patroni is still running}
@@ -205,11 +205,11 @@ trap-login:
   solution: psql -h {{leader}} -U bubba postgres -c '\conninfo'
 trap-repair:
   mistake: echo 'host replication all samenet scram-sha-256' >> $PGDATA/pg_hba.conf; pg_ctl reload
-  names: not from the shared configuration
+  names: rules from the shared configuration
   solution: |
     patronictl show-config | sed 's|^  - local all all peer|&\n  - host replication all samenet scram-sha-256|' |
       patronictl edit-config --replace - --force
-trap-test: {mistake: ["{{replica}}", "{{leader}}"], names: No replica has restarted}
+trap-test: {mistake: ["{{replica}}", "{{leader}}"], names: No replica reports a restart}
 
 clients-haproxy: {mistake: [GET /primary, GET /health], names: does not lead to the leader alone, undo: pkill -9 haproxy}
 clients-ports:
@@ -219,7 +219,7 @@ clients-ports:
 clients-pool: {mistake: [port=5000, port=5432], names: port=5000}
 clients-pgbouncer:
   mistake: pgbouncer -d -q /pgha/config/pgbouncer.ini
-  names: users.txt needs the name
+  names: FATAL
   undo: pkill -9 pgbouncer; rm /tmp/pgbouncer.pid
 clients-switchover: {mistake: [candidate, canditate], names: No such option}
 clients-pause:
@@ -231,7 +231,7 @@ clients-timeout: {mistake: 'timeout -v 2 psql -h {{silent_replica}}', names: has
 
 backup-archive:
   mistake: ['-p "archive', '-s "archive']
-  names: needs `-p`, not `-s`
+  names: Not every server uses
   solution: patronictl edit-config --force -s archive_command=null --pg 'archive_command=pgbackrest archive-push --stanza pgha "%p"'
 backup-full: {mistake: [" --reset-repo1-host", ""], names: cannot both be configured as remote}
 backup-drop: {mistake: 'psql -h {{replica}} -c "drop table writes"', names: read-only transaction}
@@ -340,7 +340,7 @@ own-replica: {mistake: ["sudo ", ""], names: PostgreSQL is still running}
 own-alarm: {mistake: alert, names: command not found}
 own-limit:
   mistake: sudo systemctl start patroni
-  names: may keep more than 8 GB
+  names: a limit of at most 8 GB
   solution: |
     until patronictl list | grep -c streaming | grep 2; do sleep 1; done
     patronictl edit-config -s postgresql.parameters.max_slot_wal_keep_size=5000 --force
@@ -386,10 +386,10 @@ rewind-copy:
   mistake: cp -aT /pgdata/17/data /pgdata/17/rescue
   names: is not a copy of the stopped server
   undo: rm -r /pgdata/17/rescue
-rewind-open: {mistake: ["rm -f /pgdata/17/rescue/standby.signal\n", ""], names: is standby.signal still in the copy}
+rewind-open: {mistake: ["rm -f /pgdata/17/rescue/standby.signal\n", ""], names: No server on port 5433}
 rewind-rescue:
   mistake: pg_dump -p 5433 -t orders --data-only --inserts --on-conflict-do-nothing | psql -h {{leader}} -q -1
-  names: also skips orders
+  names: lacks confirmed orders
   solution: |
     psql -p 5433 -Atc "select format('insert into orders (receipt) select %L except select receipt from orders;', receipt) from orders where id > 1000" | psql -h {{leader}} -q -1
 rewind-reinit: {mistake: "patronictl reinit pgha_patroni_cluster {{leader}} --force", names: No replica among}
@@ -474,7 +474,7 @@ sites-promote:
   names: No server of the second site accepts
   solution: patronictl edit-config -s standby_cluster=null --force
 sites-compare: {mistake: [pgha5, pgha4], names: has not printed}
-sites-role: {mistake: ["etcdctl del /pgha/pgha_patroni_cluster/initialize\n", ""], names: Patroni only waits}
+sites-role: {mistake: ["etcdctl del /pgha/pgha_patroni_cluster/initialize\n", ""], names: is not the standby leader}
 sites-demote: {mistake: [" --host pgha1,pgha2,pgha3 --port 5432", ""], names: has no standby leader}
 sites-positions:
   mistake: for n in pgha1 pgha1 pgha2; do psql -h $n -Atc "select inet_server_addr(), pg_is_in_recovery(), pg_last_wal_replay_lsn()"; done
@@ -482,7 +482,7 @@ sites-positions:
   solution: psql -h pgha5 -c "select inet_server_addr(), pg_is_in_recovery(), pg_last_wal_replay_lsn()"
 sites-back: {mistake: [promote-cluster, promote], names: No such command}
 
-lost-all-script: {mistake: ["<<'END'", "<<END"], names: Without quotes around}
+lost-all-script: {mistake: ["<<'END'", "<<END"], names: does not contain}
 lost-all-method:
   mistake: ["\n    no_params: true", ""]
   names: no_params
@@ -520,7 +520,7 @@ hang-kill: {mistake: ["-9 ", ""], names: can wake up as a primary}
 hang-return: {mistake: ["sudo ", ""], names: Patroni is not running}
 hang-switchover: {mistake: [switchover, switch], names: is not shutting down}
 hang-tree: {mistake: psql -c "table pg_stat_activity", names: the database system is shutting down}
-hang-finish: {mistake: ["-9 ", ""], names: ignores a plain `kill`, solution: pg_ctl stop -m immediate}
+hang-finish: {mistake: ["-9 ", ""], names: is still waiting for the session, solution: pg_ctl stop -m immediate}
 
 subscribers-settings: {mistake: ["\n  - host postgres replicator 192.168.50.0/24 scram-sha-256", ""], names: a rule for replicator}
 subscribers-create:
@@ -538,11 +538,11 @@ subscribers-crash: {mistake: [patroni postgres, patronictl], names: no former le
 
 answers-priority:
   mistake: ['"  failover', '"failover']
-  names: begins with two spaces
+  names: tags.failover_priority is not set
   undo: sed -i /^failover/d /pgha/config/patroni.yaml
 answers-kill: {mistake: [patroni postgres, patroni], names: PostgreSQL is still running}
 answers-return: {mistake: ["sudo ", ""], names: Patroni is not running}
-answers-reload: {mistake: ["\npatronictl reload pgha_patroni_cluster --force | grep Reload", ""], names: Was its Patroni reloaded}
+answers-reload: {mistake: ["\npatronictl reload pgha_patroni_cluster --force | grep Reload", ""], names: with the old password}
 answers-reconnect: {mistake: [pg_stat_replication, pg_stat_wal_receiver], names: does not exist}
 answers-report: {mistake: [pg_sleep(8), pg_sleep(0)], names: has not printed}
 answers-feedback:
@@ -554,7 +554,7 @@ answers-feedback:
 answers-mismatch: {mistake: [patroni/patroni.log, etcd/etcd-standalone.log], names: has not printed}
 answers-copy:
   mistake: sudo systemctl start patroni; while pgrep -x patroni; do sleep 1; done
-  names: stops again while the data is foreign
+  names: Patroni is not running
   solution: mv /pgdata/17/data /tmp/foreign; sudo systemctl start patroni
 answers-no-space:
   mistake: [receipts, receipt]
