@@ -109,6 +109,18 @@ VALID = {
         ("A replica is streaming again",),
         still_broken=("password of `replicator`", "pgha1 has a `trust` line"),
     ),
+    "password-only-on-replicas": Plan(
+        """
+        psql -h pgha1 -c "alter role replicator password 'spring'"
+        for n in pgha2 pgha3; do
+            ssh $n "sed -i '/username: replicator/{n;s/: .*/: spring/}' /pgha/config/patroni.yaml"
+            ssh $n sudo systemctl reload patroni
+        done
+        until [ $(psql -h pgha1 -Atc 'table pg_stat_replication' | grep -c streaming) = 2 ]; do sleep 1; done
+        """,
+        ("A replica is streaming again",),
+        still_broken=("pgha1 cannot be expected to rejoin",),
+    ),
     "wrong-data-lead": Plan(
         f"""{copy_by_hand("pgha3")}; patronictl switchover --candidate pgha3 --force; writer report --wait
         {wait_for_replica("pgha1")}; {wait_for_replica("pgha2")}""",
