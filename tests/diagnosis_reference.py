@@ -7,13 +7,16 @@ from pathlib import Path
 from pghalab.course.diagnostics import (
     dynamic_config,
     etcd,
+    hba,
     machine,
     nodes,
     patroni,
     patroni_yaml,
     postgres,
     programs,
+    server_start,
     settings,
+    unapplied,
     writes,
 )
 
@@ -27,9 +30,12 @@ MODULES = {
     "etcd": etcd,
     "patroni.yaml": patroni_yaml,
     "Patroni": patroni,
+    "The start of PostgreSQL": server_start,
     "PostgreSQL": postgres,
+    "pg_hba": hba,
     "Writes": writes,
     "Dynamic configuration": dynamic_config,
+    "Settings that are not in force": unapplied,
     "Settings of unfinished lessons": settings,
 }
 VALUES = {"nodes": "pgha2", "detail": "…", "command": "…", "members": "pgha2", "meant": "pgha3"}

@@ -4,19 +4,11 @@ from __future__ import annotations
 
 from difflib import get_close_matches
 
-from pghalab.course.diagnostics.dynamic_config import PATRONI_SETTINGS
+from pghalab.course.diagnostics.config_keys import KEYS_BY_SECTION
 
 _PARAMETERS = "postgresql.parameters"
 _KEYS_BY_SECTION = {
-    "": {
-        *PATRONI_SETTINGS,
-        "master_start_timeout",
-        "master_stop_timeout",
-        "postgresql",
-        "standby_cluster",
-        "slots",
-        "ignore_slots",
-    },
+    "": {*KEYS_BY_SECTION[()], "postgresql"},
     "postgresql": {"use_pg_rewind", "use_slots", "parameters", "pg_hba", "pg_ident", "recovery_conf"},
     _PARAMETERS: {
         "synchronous_commit",

@@ -394,8 +394,9 @@ class Session:
         """
         if (backend := self.state.backend) is None:
             return ()
-        typed = (*self.command_tracker.find_misplaced(step_id), *self.command_tracker.find_mistyped(step_id))
-        return (*typed, *await find_causes(backend.runner, step_id))
+        # This takes seconds, in which the user may type the command again.
+        causes = await find_causes(backend.runner, step_id)
+        return (*self.command_tracker.find_misplaced(step_id), *self.command_tracker.find_mistyped(step_id), *causes)
 
     async def run_doctor(self, *, with_machine: bool = True) -> list[Finding]:
         """Return the doctor's findings about the open lab and, if wanted, this machine; raises LabError.

@@ -14,9 +14,10 @@ from pghalab.course.failures import MeasuredFailure, list_failures
 from pghalab.course.figures import Figures
 from pghalab.course.kept_values import describe_unknown_value, fill_without_lab, name_unknown_values
 from pghalab.course.models import Course, Lesson, Step, StepState
+from pghalab.course.progress.concealment import Concealment, get_concealment, get_setup_concealment, has_concealed_fault
 from pghalab.course.progress.course_progress import find_own_states, next_step
 from pghalab.course.progress.exercises import describe_effort, find_effort
-from pghalab.course.progress.lesson_progress import find_cause, find_exercise
+from pghalab.course.progress.lesson_progress import find_cause
 from pghalab.course.progress.progress import Record
 from pghalab.course.progress.step_status import StepStatuses
 from pghalab.course.steps import CommandTarget
@@ -122,8 +123,10 @@ class SessionState:
         return find_own_states(self.course, self.statuses.states, self.statuses.prepared)
 
     def get_record(self, step_id: str) -> Record:
-        """Return the saved progress of a step, for reading. It is empty until the lab is open."""
-        return Record() if self.backend is None else self.backend.runner.progress.record(step_id)
+        """Return the saved progress of a step, for reading. It has only the status until the lab is open."""
+        if self.backend is None:
+            return Record(done=self.is_done(step_id))
+        return self.backend.runner.progress.record(step_id)
 
     def is_done(self, step_id: str) -> bool:
         """Return whether a step is done, by the user or by a preparation."""
@@ -176,18 +179,15 @@ class SessionState:
         if not self.current_step:
             return False
         running = self.backend.runner.running if self.backend is not None else ()
-        return any(
-            self.hides_checks(step) and (self.is_done(step.id) or step.id in running)
-            for step in self.course.lesson_of(self.current_step).steps
-        )
+        return has_concealed_fault(self.course.lesson_of(self.current_step), self.get_record, running)
+
+    def get_concealment(self, step: Step) -> Concealment:
+        """Return what an exercise conceals now."""
+        return get_concealment(self.course.lesson_of(step.id), step, self.get_record)
 
     def hides_checks(self, step: Step) -> bool:
         """Return whether the checks of a step name a fault that the user has not repaired yet."""
-        exercise = find_exercise(self.course, step) if step.disrupts else None
-        if exercise is None or self.is_done(exercise.id):
-            return False
-        # The lesson's last step repairs what the user has left out.
-        return self.is_due(self.course.lesson_of(step.id).end)
+        return get_setup_concealment(self.course.lesson_of(step.id), step, self.get_record).fault
 
     def find_missing_cause(self, step: Step) -> Step | None:
         """Return the disruption or stage work that a step waits for; None if that is done, or a check fails anyway."""
@@ -195,11 +195,6 @@ class SessionState:
         if cause is None or self.is_done(cause.id):
             return None
         return None if any(result.verdict == "fails" for result in self.statuses[step.id].results) else cause
-
-    def repairs_hidden_fault(self, step: Step) -> bool:
-        """Return whether a step is the exercise for a fault whose cause its checks would give away."""
-        lesson = self.course.lesson_of(step.id)
-        return any(find_exercise(self.course, cause) is step and self.hides_checks(cause) for cause in lesson.steps)
 
     @property
     def is_disrupted(self) -> bool:

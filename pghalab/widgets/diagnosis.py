@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from textual.content import Content
 
-from pghalab.theme import ACCENT, BAD, OK
+from pghalab.theme import ACCENT, BAD, OK, WARN
 from pghalab.widgets.text import paragraph, plain
 
+PROBLEM_SIGN = Content.styled("✗ ", BAD)
+NOTICE_SIGN = Content.styled("· ", WARN)
 _STYLES_BY_START = {"- ": BAD, "+ ": OK, "  ": ACCENT}
 """A line of the user's file, one of the reference, and a command. They keep every character."""
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 from dataclasses import dataclass
 
-from pghalab.course.diagnostics.etcd import FREE_SPACE
 from tests.live.cluster import START_ETCD, START_PATRONI
 
 CTL = "patronictl -c /pgha/config/patroni.yaml"
@@ -15,7 +15,30 @@ END_ETCD = "pkill -x etcd; while pgrep -x etcd; do sleep 0.1; done; true"
 END_PATRONI = "pkill -f [b]in/patroni; while pgrep -f [b]in/patroni || pgrep -x postgres; do sleep 0.1; done; true"
 LATER = "true"
 """The undo command of a mistake that the next one builds on."""
-AS_POSTGRES = "chown -R postgres:postgres /pgha/data/etcd /var/log/etcd"
+FIX = "<the printed fix>"
+_PRINTED = re.compile(r"[Rr]un this as (root|postgres) on ([^:,]+)[^:]*:(.*(?:\n  .*)*)")
+STREAMS = '$ until curl -s localhost:8008/patroni | grep -q \'"replication_state": "streaming\'; do sleep 0.3; done'
+LEADS = "$ until curl -sf localhost:8008/primary; do sleep 0.3; done"
+IS_MEMBER = "$ until etcdctl endpoint health --cluster; do sleep 0.3; done"
+EDITOR = "/tmp/editor"
+"""Stands in for the user, if a printed command opens an editor."""
+
+
+def list_printed_commands(fix):
+    """Return the user, the node and the text of each command in a fix."""
+    blocks = _PRINTED.findall(fix)
+    return [(user, node, line.strip()) for user, node, lines in blocks for line in lines.splitlines() if line]
+
+
+def in_editor(script):
+    """Return a command that makes the editor apply a script of sed."""
+    program = f'#!/bin/sh\nsed -i {shlex.quote(script)} "$1"'
+    return f"printf '%s\\n' {shlex.quote(program)} > {EDITOR}; chmod 755 {EDITOR}"
+
+
+def shows(name, value):
+    """Return a command that waits until the server is using a value."""
+    return f"$ until psql -Atc 'show {name}' | grep -x '{value}'; do sleep 0.3; done"
 
 
 def move(path):
@@ -42,11 +65,13 @@ class Mistake:
     """Part of the diagnosis."""
     make: str
     undo: str
-    """`LATER` if the next mistake builds on this one."""
+    """`LATER` if the next mistake builds on this one. `FIX` stands for the commands that the diagnosis prints."""
     other: tuple[str, ...] = ()
     """Mistakes that must not be reported instead."""
     cause: str = ""
     """The mistake from which this one follows, if the one before it was not undone."""
+    beside: tuple[str, ...] = ()
+    """The problems that it causes on the other nodes."""
 
 
 ETCD_YAML = "/pgha/config/etcd.yaml"
@@ -56,6 +81,7 @@ HOSTS = "/etc/hosts"
 PROFILE = "/var/lib/postgresql/.profile"
 ETCD_DB = "/pgha/data/etcd/member/snap/db"
 ROLES = "/pgha/config/createRoles.sh"
+VOLUMES = (ETCD_YAML, "/pgha/data/etcd/member", "/pgdata/17/data")
 FILES = (
     Mistake("folders-missing", "Missing directories on {third}: /var/log/patroni", *move("/var/log/patroni")),
     Mistake("folders-owner", "/var/log/patroni (root)", "chown root /var/log/patroni",
@@ -70,7 +96,7 @@ FILES = (
     Mistake("endpoints-port", "uses port 2380", *edit(PROFILE, "s/2379/2380/g")),
     Mistake("etcd-plain-only", "ran without -y", f"touch /pgha/config/etcd.conf; {move(ETCD_YAML)[0]}",
             f"rm /pgha/config/etcd.conf; {move(ETCD_YAML)[1]}"),
-    Mistake("etcd-yaml-missing", "/etcdSetup.sh has not run there", *move(ETCD_YAML)),
+    Mistake("etcd-yaml-missing", "etcd.yaml is missing", *move(ETCD_YAML)),
     Mistake("etcd-yaml-broken", "line 2: a tab", *edit(ETCD_YAML, r"2s/^/\t/")),
     Mistake("etcd-yaml-short", "lists only 1 of 3", *edit(ETCD_YAML, r's/^\(initial-cluster: "[^,]*\),.*"/\1"/')),
     Mistake("etcd-yaml-other", "is the file of {first}", *edit(ETCD_YAML, "s/^name: .*/name: {first}/")),
@@ -81,11 +107,8 @@ FILES = (
     Mistake("patroni-yaml-missing", "patroni.yaml is missing", *move(YAML)),
     Mistake("patroni-yaml-other", "is the file of {first}", *edit(YAML, "s/^name: .*/name: {first}/")),
     Mistake("patroni-yaml-broken", "line 2: a tab", *edit(YAML, r"2s/^/\t/")),
-    Mistake("patroni-yaml-cluster", "has scope other instead of",
-            *edit(YAML, r"s/^scope: .*/scope: other/; s/^tags:/tags: \&tags/")),
     Mistake("patroni-yaml-address", "postgresql.connect_address is 127.0.0.1:5432",
             *edit(YAML, "s/connect_address: .*:5432/connect_address: 127.0.0.1:5432/")),
-    Mistake("watchdog-missing", "cannot use /dev/watchdog", *edit(YAML, "$a watchdog: {mode: required}")),
     Mistake("packets-blocked", "OUTPUT -d 192.0.2.1/32 -j DROP", "iptables -A OUTPUT -d 192.0.2.1 -j DROP",
             "firewall-rules remove"),
     Mistake("filter-broken", "`iptables` does not work on {third}", *move("/usr/sbin/iptables")),
@@ -97,7 +120,7 @@ ETCD = (
     Mistake("etcd-twice", "was started twice", f"$ {START_ETCD}", f"{END_ETCD}; $ {START_ETCD}"),
     Mistake("etcd-ended", "etcd is not running on", END_ETCD, f"$ {START_ETCD}"),
     Mistake("etcd-file-name", "there is no file /pgha/config/etcd.yml",
-            f"{END_ETCD}; $ {START_ETCD.replace('etcd.yaml', 'etcd.yml')}", f"$ {START_ETCD}"),
+            f"{END_ETCD}; $ {START_ETCD.replace('etcd.yaml', 'etcd.yml')}", FIX + IS_MEMBER),
     Mistake("etcd-exited", 'unexpected clusterState "newer"',
             f"{END_ETCD}; {edit(ETCD_YAML, 's/: new$/: newer/')[0]}; $ {START_ETCD}",
             f"{edit(ETCD_YAML, '')[1]}; $ {START_ETCD}"),
@@ -107,27 +130,25 @@ ETCD = (
     Mistake("port-taken", "port 2379 of etcd is used by python3",
             f"{END_ETCD}; $ nohup python3 -m http.server 2379 > /dev/null 2>&1 &",
             f"pkill -f [h]ttp.server; $ {START_ETCD}"),
-    Mistake("etcd-root", "etcd is running as root", f"{END_ETCD}; {START_ETCD}",
-            f"{END_ETCD}; {AS_POSTGRES}; $ {START_ETCD}"),
-    Mistake("etcd-log-owner", "cannot write etcd's log", f"{END_ETCD}; chown root {LOG}",
-            f"{AS_POSTGRES}; $ {START_ETCD}"),
+    Mistake("etcd-root", "etcd is running as root", f"{END_ETCD}; {START_ETCD}", FIX + IS_MEMBER),
+    Mistake("etcd-log-owner", "cannot write etcd's log", f"{END_ETCD}; chown root {LOG}", FIX + IS_MEMBER),
     Mistake("etcd-member-owner", "member belongs to root", f"{END_ETCD}; chown root /pgha/data/etcd/member",
-            f"{AS_POSTGRES}; $ {START_ETCD}"),
+            FIX + IS_MEMBER),
     Mistake("etcd-bootstrapped", "has lost its data",
-            f"{END_ETCD}; {move('/pgha/data/etcd/member')[0]}; $ {START_ETCD}",
-            f"{END_ETCD}; rm -rf /pgha/data/etcd/member; {move('/pgha/data/etcd/member')[1]}; $ {START_ETCD}"),
+            f"{END_ETCD}; rm -r /pgha/data/etcd/member; $ {START_ETCD}", FIX + IS_MEMBER),
+    Mistake("node-empty", "The data and the configuration are gone on {third}",
+            f"{END_ETCD}; {END_PATRONI}; " + "; ".join(move(path)[0] for path in VOLUMES),
+            "; ".join(move(path)[1] for path in VOLUMES) + f"; $ {START_ETCD} {START_PATRONI} {IS_MEMBER}{STREAMS}"),
     Mistake("etcd-damaged", "its data is damaged (invalid database)",
-            f"{END_ETCD}; cp -p {ETCD_DB} /tmp/db; dd if=/dev/zero of={ETCD_DB} bs=4096 count=2 conv=notrunc;"
+            f"{END_ETCD}; dd if=/dev/zero of={ETCD_DB} bs=4096 count=2 conv=notrunc;"
             f" $ {START_ETCD}",
-            f"{END_ETCD}; cp -p /tmp/db {ETCD_DB}; $ {START_ETCD}"),
+            FIX + IS_MEMBER),
     # Right after a start etcd refuses to change the list of its members: it is not yet sure of them.
     Mistake("etcd-removed", "was removed from the cluster",
             "$ until etcdctl --endpoints={first}:2379 member remove"
             " $(etcdctl member list | awk -F', ' '$3 == \"{third}\" { print $1 }'); do sleep 0.3; done;"
             " while pgrep -x etcd; do sleep 0.1; done; true",
-            "rm -rf /pgha/data/etcd/member; sed -i 's/^initial-cluster-state: .*/initial-cluster-state: existing/' "
-            f"{ETCD_YAML}; $ until etcdctl --endpoints={{first}}:2379 member add {{third}}"
-            f" --peer-urls=http://{{address}}:2380; do sleep 0.3; done; {START_ETCD}"),
+            FIX + IS_MEMBER),
     Mistake("etcd-not-joined", "is waiting for members that do not answer",
             f"{END_ETCD}; {move('/pgha/data/etcd/member')[0]}; "
             + edit(ETCD_YAML, 's|^initial-cluster-state: .*|initial-cluster-state: new|; s|^initial-cluster: .*|'
@@ -140,27 +161,32 @@ ETCD = (
             f"{END_ETCD}; cp -p {ETCD_YAML} {ETCD_YAML}.kept; echo 'quota-backend-bytes: 10000' >> {ETCD_YAML};"
             f" $ {START_ETCD} until etcdctl put full x 2>&1 | grep 'space exceeded'; do sleep 0.3; done",
             f"{END_ETCD}; mv {ETCD_YAML}.kept {ETCD_YAML}; $ {START_ETCD} until etcdctl endpoint status; do sleep 0.3;"
-            f" done; {FREE_SPACE}"),
+            f" done; {FIX}$ etcdctl put full x"),
     Mistake("etcd-stranger", "in a separate cluster",
             f"{END_ETCD}; $ nohup etcd --name stranger --data-dir /tmp/stranger --listen-peer-urls http://localhost:2390"
             " --listen-client-urls http://{address}:2379,http://localhost:2379 --advertise-client-urls"
             " http://{address}:2379 --initial-cluster stranger=http://localhost:2390 --initial-advertise-peer-urls"
             " http://localhost:2390 > /dev/null 2>&1 &",
-            f"{END_ETCD}; rm -rf /tmp/stranger; $ {START_ETCD}"),
+            FIX + IS_MEMBER),
+    Mistake("etcd-stranger", "in a separate cluster",
+            f"{END_ETCD}; rm -r /pgha/data/etcd/member; mv /tmp/stranger/member /pgha/data/etcd; $ {START_ETCD}",
+            FIX + IS_MEMBER),
 )  # fmt: skip
 FORGET = "etcdctl del --prefix /pgha/pgha_patroni_cluster/"
+START_OVER = f"{END_PATRONI}; $ {FORGET}; rm -rf /pgdata/17/data /var/log/patroni/*"
 # Before the first leader: the node has its files and the data directory of the image.
 FIRST = (
     Mistake("patroni-no-password", "cannot log in to PostgreSQL",
             f"$ cp -p /createRoles.sh {ROLES}; /patroniSetup.sh && {{ {START_PATRONI} }}", LATER,
             other=("replicator-password", "superuser-password")),
-    Mistake("patroni-given-up", "`initialize` key is still in etcd", END_PATRONI, f"$ {FORGET}; rm -rf /pgdata/17/data",
+    Mistake("patroni-given-up", "`initialize` key is still in etcd", END_PATRONI, FIX + LEADS,
             other=("patroni-led-last",)),
-    Mistake("patroni-took-over", "Patroni on {third} used an existing data directory",
-            f"$ initdb -A trust -D /pgdata/17/data; {START_PATRONI}",
-            f"{END_PATRONI}; $ {FORGET}; rm -rf /pgdata/17/data"),
-    Mistake("patroni-given-up", "it gave up on {third}", f"{move(ROLES)[0]}; $ {START_PATRONI}",
-            f"{move(ROLES)[1]}; $ {START_PATRONI}", other=("patroni-led-last",)),
+    Mistake("patroni-no-password", "it did not create that data directory",
+            f"{START_OVER}; mv /pgdata/17/data.old /pgdata/17/data; {START_PATRONI}", FIX + LEADS),
+    Mistake("patroni-took-over", "Patroni used an existing data directory",
+            f"{START_OVER}; initdb -A trust -D /pgdata/17/data; {START_PATRONI}", FIX + LEADS),
+    Mistake("patroni-given-up", "it gave up on {third}", f"{START_OVER}; {move(ROLES)[0]}; {START_PATRONI}",
+            move(ROLES)[1] + FIX + LEADS, other=("patroni-led-last",)),
 )  # fmt: skip
 BUBBA = "psql -X -q -h {first} -U bubba -d postgres"
 """The only superuser that pg_hba.conf accepts from another node."""
@@ -168,11 +194,17 @@ HBA = "/pgdata/17/data/pg_hba.conf"
 WAL = "/pgdata/17/data/pg_wal"
 # The server may still be starting after the mistake before.
 RELOAD = "until psql -c 'select pg_reload_conf()'; do sleep 0.3; done"
+SET = f"{CTL} edit-config --force -q"
+KEY = "/pgdata/17/data/server.key"
+OPEN_KEY = (
+    f"$ openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=test -keyout {KEY} -out /pgdata/17/data/server.crt; "
+    f"chmod 644 {KEY}; psql -c 'alter system set ssl = on'"
+)
+SLOW_COPY = r"s/checkpoint: fast/&\n    max-rate: 32k/"
 PATRONI = (
-    Mistake("patroni-root", "was started as root", f"{END_PATRONI}; {START_PATRONI}",
-            f"{END_PATRONI}; chown -R postgres:postgres /var/log/patroni /pgdata; $ {START_PATRONI}"),
+    Mistake("patroni-root", "was started as root", f"{END_PATRONI}; {START_PATRONI}", FIX + STREAMS),
     Mistake("patroni-file-name", "found no configuration",
-            f"{END_PATRONI}; $ {START_PATRONI.replace('patroni.yaml', 'patroni.yml')}", f"$ {START_PATRONI}"),
+            f"{END_PATRONI}; $ {START_PATRONI.replace('patroni.yaml', 'patroni.yml')}", FIX + STREAMS),
     Mistake("patroni-exited", "KeyError: 'data_dir'",
             f"{END_PATRONI}; {edit(YAML, 's/data_dir/data-dir/')[0]}; $ {START_PATRONI}",
             f"{edit(YAML, '')[1]}; $ {START_PATRONI}"),
@@ -184,10 +216,9 @@ PATRONI = (
             " dd if=/dev/zero of=/dev/shm/full/file bs=1M; true",
             f"rm -r /dev/shm/full {WAL}; mv {WAL}.away {WAL}; $ {START_PATRONI}"),
     Mistake("data-unprepared", "a database that Patroni did not create",
-            f"{END_PATRONI}; mv /pgdata/17/data /pgdata/17/away; $ /usr/pgsql-17/bin/initdb -D /pgdata/17/data",
+            f"{END_PATRONI}; rm -r /pgdata/17/data; $ /usr/pgsql-17/bin/initdb -D /pgdata/17/data",
             LATER),
-    Mistake("patroni-other-system", "belongs to another cluster", f"$ {START_PATRONI}",
-            f"{END_PATRONI}; rm -rf /pgdata/17/data; mv /pgdata/17/away /pgdata/17/data; $ {START_PATRONI}",
+    Mistake("patroni-other-system", "belongs to another cluster", f"$ {START_PATRONI}", FIX + STREAMS,
             cause="data-unprepared"),
     Mistake("replicator-password", "rejected the password of replicator",
             f"{END_PATRONI}; {edit(YAML, '/username: replicator/{n;s/password: .*/password: wrong/}')[0]};"
@@ -204,25 +235,42 @@ PATRONI = (
             f" {BUBBA} -Atc \"select count(*) from pg_ls_waldir() where name <= '$last' and name not like '%.backup'\""
             f" | grep -qx 0; do sleep 0.2; done; {START_PATRONI}",
             f"$ {BUBBA} -c 'alter system reset wal_keep_size' -c 'select pg_reload_conf()';"
-            f" {CTL} reinit --force --wait {SCOPE} {{third}}"),
-    # `reinit --wait` can return before PostgreSQL has started.
+            + FIX + STREAMS),
     Mistake("server-hangs", "a signal has paused it",
             "$ until psql -c ''; do sleep 0.3; done; pkill -STOP -x postgres", "pkill -CONT -x postgres"),
-    Mistake("paused", "in maintenance mode", f"$ {CTL} pause --wait", f"$ {CTL} resume --wait"),
+    Mistake("paused", "in maintenance mode", f"$ {CTL} pause --wait", FIX),
     Mistake("two-writers", "is a primary, and so is {first}; changed rows: lost (1 in postgres)",
             # Patroni itself would end it within a minute.
             f"$ {CTL} pause --wait && pkill -STOP -f [b]in/patroni && /usr/pgsql-17/bin/pg_ctl promote"
             " -D /pgdata/17/data && psql -c 'create table lost (i int)' -c 'insert into lost values (1)'",
-            LATER, other=("paused",)),
-    Mistake("replica-diverged", "changes that the leader does not have",
-            f"pkill -CONT -f [b]in/patroni; $ {CTL} resume --wait",
-            f"$ {CTL} reinit --force --wait {SCOPE} {{third}}"),
+            f"pkill -CONT -f [b]in/patroni; {FIX}", other=("paused",)),
+    # Without the rules of lesson 12, pg_rewind cannot log in.
+    Mistake("replica-diverged", "changes that the leader does not have", "", FIX + STREAMS),
     Mistake("server-not-starting", 'could not access file "missing"',
             f"{END_PATRONI}; $ {CTL} edit-config --force -q --pg shared_preload_libraries=missing; {START_PATRONI}",
-            f"$ {CTL} edit-config --force -q --pg shared_preload_libraries=null"),
-    # Patroni may not have restarted the server after the mistake before, so there may be no process to end.
+            FIX + STREAMS),
+    Mistake("reload-failed", 'invalid value for parameter "TimeZone"', f"$ {SET} -p timezone=Mars", LATER),
+    Mistake("server-not-starting", 'invalid value for parameter "TimeZone"', "$ pg_ctl stop", FIX + STREAMS,
+            beside=("reload-failed",)),
+    Mistake("reload-failed", "SSL configuration was not reloaded", OPEN_KEY + "; pg_ctl reload", FIX),
+    Mistake("server-not-starting", "has group or world access", f"$ chmod 644 {KEY}; pg_ctl stop",
+            f"{FIX}{STREAMS}; psql -c 'alter system reset ssl'; pg_ctl reload"),
+    Mistake("server-busy", "is copying the data of another server",
+            f"{END_PATRONI}; rm -r /pgdata/17/data; {edit(YAML, SLOW_COPY)[0]}; $ {START_PATRONI}",
+            f"{END_PATRONI}; rm -rf /pgdata/17/data; {edit(YAML, '')[1]}; $ {START_PATRONI} {STREAMS}",
+            other=("server-error", "server-not-starting", "patroni-error", "hba-old")),
+    Mistake("server-listen", "only on 127.0.0.1",
+            f"{END_PATRONI}; {edit(YAML, 's/0.0.0.0:5432/127.0.0.1:5432/')[0]}; $ {START_PATRONI}",
+            edit(YAML, "")[1] + FIX + STREAMS),
+    Mistake("patroni-yaml-cluster", "has scope other instead of",
+            edit(YAML, r"s/^scope: .*/scope: other/; s/^tags:/tags: \&tags/")[0], edit(YAML, "")[1] + FIX + STREAMS),
+    Mistake("watchdog-missing", "cannot use /dev/watchdog", edit(YAML, "$a watchdog: {mode: required}")[0],
+            edit(YAML, "")[1] + FIX + STREAMS),
+    # A change of the dynamic configuration logs a reload too, but does not read the file.
+    Mistake("file-not-loaded", "patroni.yaml on {third} has changed",
+            f"touch {YAML}; $ {SET} -p work_mem=5MB; {shows('work_mem', '5MB')}", "systemctl reload patroni"),
     Mistake("server-not-starting", "has invalid permissions",
-            "chmod 755 /pgdata/17/data; pkill -9 -x postgres; true", "chmod 700 /pgdata/17/data"),
+            "chmod 755 /pgdata/17/data; pkill -9 -x postgres; true", FIX + STREAMS),
     Mistake("application-refused", "no pg_hba.conf entry",
             f"{edit(HBA, '/bubba/d')[0]}; $ {RELOAD}", f"{edit(HBA, '')[1]}; $ {RELOAD}"),
     Mistake("slot-unused", "for a client that does not connect",
@@ -230,24 +278,35 @@ PATRONI = (
             " \"select slot_name from pg_replication_slots\" | grep unused; do sleep 0.2; done; for i in 1 2 3; do"
             f" {BUBBA} -c \"select pg_logical_emit_message(false, '', '')\" -c 'select pg_switch_wal()'; done",
             f"$ {CTL} edit-config --force -q -s slots=null"),
-    Mistake("synchronous-mode", "synchronous_mode is on", f"$ {CTL} edit-config --force -q -s synchronous_mode=true",
-            f"$ {CTL} edit-config --force -q -s synchronous_mode=null"),
-    Mistake("failsafe-mode", "failsafe_mode is on", f"$ {CTL} edit-config --force -q -s failsafe_mode=true",
-            f"$ {CTL} edit-config --force -q -s failsafe_mode=null"),
-    Mistake("max-connections", "max_connections is 150", f"$ {CTL} edit-config --force -q --pg max_connections=150",
-            f"$ {CTL} edit-config --force -q --pg max_connections=null"),
+    Mistake("failsafe-mode", "failsafe_mode is on", f"$ {SET} -s failsafe_mode=true", FIX),
     Mistake("tls", "TLS is on for Patroni", *edit(YAML, "s/^restapi:/&\\n  certfile: none/")),
-    Mistake("postgres-setting-misplaced", "work_mem has no effect", f"$ {CTL} edit-config --force -q -s work_mem=8MB",
-            f"$ {CTL} edit-config --force -q -s work_mem=null"),
-    Mistake("patroni-setting-misplaced", "ttl has no effect", f"$ {CTL} edit-config --force -q -p ttl=40",
-            f"$ {CTL} edit-config --force -q -p ttl=null"),
-    Mistake("hba-top-level", "beside postgresql", f"$ {CTL} edit-config --force -q -s pg_hba=x",
-            f"$ {CTL} edit-config --force -q -s pg_hba=null"),
+    Mistake("postgres-setting-misplaced", "work_mem has no effect at the top level", f"$ {SET} -s work_mem=8MB",
+            FIX + shows("work_mem", "8MB")),
+    Mistake("postgres-setting-misplaced", "work_mem has no effect under parameters",
+            f"$ {SET} -s parameters.work_mem=64MB", FIX + shows("work_mem", "64MB")),
+    Mistake("postgres-setting-misplaced", "max_connections has no effect under postgresql.",
+            f"$ {SET} -s postgresql.max_connections=300",
+            f"{FIX}$ until curl -s localhost:8008/patroni | grep pending_restart; do sleep 0.3; done"),
+    Mistake("max-connections", "max_connections is 300", "", FIX, other=("setting-ignored", "reload-failed")),
+    Mistake("patroni-setting-misplaced", "ttl has no effect", f"$ {SET} -p ttl=40",
+            f"{FIX}$ {CTL} show-config | grep -x 'ttl: 40' && {SET} -s ttl=30"),
+    Mistake("patroni-setting-misplaced", "synchronous_mode has no effect under postgresql.",
+            f"$ {SET} -s postgresql.synchronous_mode=true", FIX),
+    Mistake("synchronous-mode", "synchronous_mode is on", "", FIX),
+    Mistake("setting-unknown", "Did you mean shared_buffers?", f"$ {SET} -p shared_bufers=256MB", FIX),
+    Mistake("setting-ignored", "wal_keep_size=2G failed validation", f"$ {SET} -p wal_keep_size=2G",
+            in_editor("s/2G/2GB/") + FIX + shows("wal_keep_size", "2GB")),
+    Mistake("setting-ignored", "invalid value=‘ddl’", f"$ {SET} -p log_statement=‘ddl’",
+            in_editor("s/log_statement.*/log_statement: ddl/") + FIX + shows("log_statement", "ddl")),
+    Mistake("setting-ignored", "Adjusting loop_wait from 25 to 10", f"$ {SET} -s loop_wait=25",
+            in_editor("s/^loop_wait.*/loop_wait: 2/") + FIX),
+    Mistake("hba-top-level", "no effect at the top level", f"$ {SET} -s pg_hba=x", in_editor("/^pg_hba/d") + FIX),
 )  # fmt: skip
 BY_HAND = {
     "nodelist-lost", "endpoints-old-shell", "node-stopped", "superuser-password", "replicator-rule",
     "hba-no-localhost", "hba-old", "hba-error", "etcd-waits", "patroni-no-majority", "nobody-writes",
     "patroni-led-last", "patroni-ended", "etcd-unstarted", "etcd-added-too-early", "archiving-failed", "nofailover",
+    "read-only-default",
 }  # fmt: skip
 """Mistakes in a cluster that have functions of their own."""
 FIRST_BY_HAND = {
@@ -264,5 +323,5 @@ ON_LEADER = frozenset({"read-only-default", "standby-missing", "hba-no-clients",
 """Mistakes that stop all writes. `test_no_writes.py` makes them."""
 WITHOUT_SERVICES = frozenset({"out-of-memory"})
 """Mistakes that are made on a node where nothing else runs."""
-IN_TROUBLES = frozenset({"etcd-forced", "replica-ring", "server-error", "server-listen"})
+IN_TROUBLES = frozenset({"etcd-forced", "replica-ring", "server-error"})
 """Mistakes that `troubles.py` makes."""

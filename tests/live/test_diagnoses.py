@@ -6,7 +6,7 @@ import asyncio
 import json
 import shlex
 import time
-from contextlib import aclosing
+from contextlib import aclosing, closing
 from dataclasses import replace
 
 import pytest
@@ -15,6 +15,7 @@ from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.config_files.reference import read_config_files
 from pghalab.course.diagnostics import MISTAKES, Diagnosis
 from pghalab.course.diagnostics.base import detect_mistake
+from pghalab.course.node_files import NodeFiles
 from pghalab.course.running.failure_causes import diagnose_lab_once
 from pghalab.course.templating import LabNames
 from pghalab.lab.local_lab import LocalLab
@@ -25,17 +26,27 @@ from tests.live.mistakes import (
     BEFORE,
     BUBBA,
     CTL,
+    EDITOR,
     END_ETCD,
     END_PATRONI,
     ETCD,
     FILES,
     FIRST,
+    FIX,
     LATER,
     ON_CLUSTER,
     PATRONI,
     PROFILE,
+    SET,
+    STREAMS,
     WITHOUT_SERVICES,
+    YAML,
+    edit,
+    in_editor,
+    list_printed_commands,
+    shows,
 )
+from tests.shipped import shipped_course
 
 
 class MistakeTester:
@@ -119,6 +130,24 @@ class MistakeTester:
             print(f"{name}: {one.problem} -> {one.todo}")
             assert "{" not in one.problem + one.todo
         self.reported.add(name)
+        return next(one for one in found if words in one.problem)
+
+    async def follow(self, diagnosis):
+        """Run the commands of a fix as they are printed, and answer their questions with yes."""
+        commands = list_printed_commands(diagnosis.todo)
+        assert commands, diagnosis.todo
+        for user, name, command in commands:
+            node = self.third if name in ("any node", "a node with Patroni") else self.lab.nodes[name]
+            done = await node.run(f"export EDITOR={EDITOR}; {command}", user=user, timeout=90, stdin="y\n")
+            assert done.exit_status == 0, f"{command}: {done.stdout}{done.stderr}"
+
+    async def repair(self, diagnosis, commands):
+        """Run commands, with the printed fix in the place of `FIX`."""
+        before, fix, after = commands.partition(FIX)
+        await self.run(before)
+        if fix:
+            await self.follow(diagnosis)
+        await self.run(after)
 
     async def wait_until_gone(self, *names):
         """Wait until none of these mistakes is reported, by default no mistake at all."""
@@ -134,17 +163,17 @@ class MistakeTester:
         With `alone`, the doctor must report no other problem.
         """
         await self.run(mistake.make)
-        await self.wait_for(mistake.name, mistake.words)
+        diagnosis = await self.wait_for(mistake.name, mistake.words)
         cause = mistake.cause or mistake.name
 
         async def only_cause():
-            return await self.find_problems() <= {cause}
+            return await self.find_problems() <= {cause, *mistake.beside}
 
         if alone:
             await self.until(only_cause, f"other problems are reported beside {cause}")
         if mistake.other:
             assert await self.diagnose(*mistake.other) == []
-        await self.run(mistake.undo)
+        await self.repair(diagnosis, mistake.undo)
         if mistake.undo != LATER:
             await self.wait_until_gone(mistake.name)
 
@@ -153,6 +182,7 @@ class MistakeTester:
 @pytest.mark.parametrize("alone", [False, pytest.param(True, marks=pytest.mark.soak)])
 async def test_mistakes_in_a_cluster_are_diagnosed(lab, engine, alone):
     await lab.up()
+    await copy_course_files(lab)
     tester = MistakeTester(lab)
     await start_cluster(lab)
     # Patroni applies a changed setting in its next cycle, by default up to 10 seconds later.
@@ -167,6 +197,7 @@ async def test_mistakes_in_a_cluster_are_diagnosed(lab, engine, alone):
         await tester.check(mistake, alone=alone)
     await tester.wait_until_gone()
     await check_archiving(tester)
+    await check_read_only(tester)
     await check_tags(tester)
     await check_shell(tester)
     await check_password(tester)
@@ -186,6 +217,7 @@ async def test_mistakes_before_the_first_leader_are_diagnosed(make_settings):
     await lab.open()
     try:
         await lab.up()
+        await copy_course_files(lab)
         tester = MistakeTester(lab)
         await check_start_on_wrong_node(tester)
         await check_writer(tester)
@@ -216,6 +248,19 @@ async def test_lack_of_memory_is_diagnosed(lab, engine):
     await engine.run_in(container.id, ["bash", "-c", "choom -n 1000 -- tail /dev/zero; test $? = 137"])
     await tester.wait_for("out-of-memory", "since the node started (limit: 400 MB)")
     assert tester.reported == WITHOUT_SERVICES
+
+
+async def copy_course_files(lab):
+    """The fixes use the course's imitation of systemctl."""
+    with closing(NodeFiles(shipped_course(), lab)) as files:
+        await files.copy(LabNames.from_lab(lab))
+
+
+async def check_read_only(tester):
+    """The dynamic configuration makes all transactions read-only."""
+    await tester.run(f"$ {SET} -p default_transaction_read_only=on")
+    diagnosis = await tester.wait_for("read-only-default", of=await leader(tester))
+    await tester.repair(diagnosis, FIX + shows("default_transaction_read_only", "off"))
 
 
 async def check_md5(node):
@@ -344,13 +389,19 @@ async def check_rules(tester):
     good = (local, here, own, copies, app)
     await rules(local, here, own, app)
     # An existing replication connection is not affected.
-    await tester.wait_for("replicator-rule", again="pkill -f [w]alreceiver; true")
-    await rules(*good)
+    diagnosis = await tester.wait_for("replicator-rule", again="pkill -f [w]alreceiver; true")
+    await tester.repair(diagnosis, in_editor(f"s|{own}|&\\n  - {copies}|") + FIX + STREAMS)
     await tester.wait_until_gone("replicator-rule")
     await rules(local, own, copies, app)
-    await tester.wait_for("hba-no-localhost")
-    await rules(*good)
+    await tester.repair(await tester.wait_for("hba-no-localhost"), in_editor(f"s|{local}|&\\n  - {here}|") + FIX)
     await tester.wait_until_gone("hba-no-localhost", "hba-old")
+    await wait_on_node(tester.third, f"grep '{here}' /pgdata/17/data/patroni.dynamic.json")
+    add_list, remove_list = edit(YAML, f"s|^postgresql:|&\\n  pg_hba: {json.dumps(good[:-1])}|")
+    await tester.run(f"{add_list}; systemctl reload patroni")
+    diagnosis = await tester.wait_for("hba-old", "1 of 5 rules")
+    assert "its own list" in diagnosis.todo
+    await tester.repair(diagnosis, remove_list + FIX)
+    await tester.wait_until_gone("hba-old")
     await tester.run("pkill -STOP -f [b]in/patroni")
     await rules(*good, "host all all 10.0.0.0/9 reject")
     await tester.wait_for("hba-old", "1 of 6 rules")
@@ -358,9 +409,9 @@ async def check_rules(tester):
     await tester.run("pkill -CONT -f [b]in/patroni")
     await tester.wait_until_gone("hba-old")
     await rules(*good, "host all all 10.0.0.0/99 md5")
-    await tester.wait_for("hba-error")
+    diagnosis = await tester.wait_for("hba-error")
     await tester.wait_until_gone("hba-old")
-    await rules(*good)
+    await tester.repair(diagnosis, in_editor("/99 md5/d") + FIX)
     await tester.wait_until_gone("hba-error", "hba-old")
 
 
@@ -384,7 +435,7 @@ async def check_tags(tester):
     tag = "sed -i 's/nofailover: {}/nofailover: {}/' /pgha/config/patroni.yaml"
     await tester.run_everywhere(tag.format("false", "true"))
     await tester.wait_for("nofailover")
-    await tester.run_everywhere(tag.format("true", "false"))
+    await tester.run_everywhere(tag.format("true", "false") + "; sudo systemctl reload patroni")
     await tester.wait_until_gone("nofailover")
 
 

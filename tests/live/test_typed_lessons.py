@@ -8,6 +8,7 @@ from pghalab.course.events import explain
 from pghalab.course.reading.lint import LAST_BUILDING_LESSON
 from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
+from tests.live.shown_diagnoses import assert_no_mistake_was_shown
 from tests.live.subjects import ATTEMPTS, COURSE
 from tests.paths import ROOT
 from tests.typist import Typist
@@ -19,10 +20,19 @@ NAMED_WITHIN = 60
 @pytest.mark.soak
 @pytest.mark.parametrize("lesson", sorted(LESSONS, key=lambda lesson: -lesson.minutes), ids=lambda lesson: lesson.id)
 async def test_lesson_is_typed(cluster, lesson):
-    await type_lesson(cluster, lesson)
+    await type_lesson(cluster, lesson, ATTEMPTS)
 
 
-async def type_lesson(lab, lesson):
+@pytest.mark.soak
+async def test_correct_evening_shows_no_mistake(cluster):
+    for lesson in COURSE.find_route("evening"):
+        # The last hint of an exercise would ask for a diagnosis.
+        solutions = {step.id: {"solution": step.kind.target.command} for step in lesson.steps if step.kind.exercise}
+        await type_lesson(cluster, lesson, solutions)
+    assert_no_mistake_was_shown()
+
+
+async def type_lesson(lab, lesson, attempts):
     lab.pghalab("goto", lesson.id)
     async with lab.open_runner() as opened:
         typist = Typist(lab.name, opened.names, 120, 40, {"PYTHONPATH": str(ROOT)})
@@ -30,14 +40,13 @@ async def type_lesson(lab, lesson):
             await asyncio.to_thread(typist.open)
             for step in lesson.steps:
                 print(step.id, flush=True)
-                await take(typist, opened.lab, lab.name, step)
+                await take(typist, opened.lab, lab.name, step, attempts.get(step.id, {}))
         finally:
             typist.close()
     assert not typist.differs, "\n".join(f"{step}:\n{shown}" for step, shown in typist.differs.items())
 
 
-async def take(typist, lab, name, step):
-    attempt = ATTEMPTS.get(step.id, {})
+async def take(typist, lab, name, step, attempt):
     if attempt:
         await asyncio.to_thread(typist.begin, step)
     # The console saves the values that the steps keep.

@@ -14,6 +14,7 @@ from pghalab.lab.host.paths import state_dir
 from pghalab.lab.local_lab import LocalLab
 from pghalab.lab.settings import save_settings
 from tests.lesson_screen import is_done_in_shell
+from tests.live.shown_diagnoses import assert_no_mistake_was_shown
 from tests.live.subjects import ATTEMPTS, COURSE
 from tests.shell_learner import ENTER, ShellLearner
 
@@ -52,6 +53,7 @@ async def type_tutorial(settings, size, ways, attempts):
         learner.close()
         await lab.close()
     check_journal(Journal(state_dir(settings.name) / "journal"), attempts)
+    assert_no_mistake_was_shown([step for step, attempt in attempts.items() if "mistake" in attempt])
 
 
 async def take(learner, lab, page, way, attempt):

@@ -1,4 +1,6 @@
-"""Common mistakes, detected on the running lab, with the way to fix each.
+"""Common mistakes, detected on the running lab, with their evidence.
+
+A fix is printed only if that evidence shows the cause. Otherwise, a diagnosis says where to look next.
 
 Most mistakes need no detector: `programs` quotes the error, and `leads` shows the line that differs. Add an entry to
 `MISTAKES` only for a mistake that needs advice of its own.
@@ -14,13 +16,16 @@ from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.diagnostics import (
     dynamic_config,
     etcd,
+    hba,
     machine,
     nodes,
     patroni,
     patroni_yaml,
     postgres,
     programs,
+    server_start,
     settings,
+    unapplied,
     writes,
 )
 from pghalab.course.diagnostics.base import Detection, Diagnosis, MistakeType, detect_mistake
@@ -40,9 +45,12 @@ MISTAKES: Mapping[str, MistakeType] = {
     **etcd.MISTAKES,
     **patroni.MISTAKES,
     **programs.MISTAKES,
+    **server_start.MISTAKES,
     **postgres.MISTAKES,
+    **hba.MISTAKES,
     **writes.MISTAKES,
     **dynamic_config.MISTAKES,
+    **unapplied.MISTAKES,
     **settings.MISTAKES,
 }
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 import json
 import logging
-from collections.abc import Awaitable, Callable, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
 from enum import Enum
 from functools import partial
 from typing import Any, Final, NoReturn, TypeVar
@@ -18,6 +18,7 @@ from pghalab.course.checks.node_files import parse_node_yaml
 from pghalab.course.checks.probe import ClusterProbe, Process
 from pghalab.course.checks.program_logs import LOGS, Program
 from pghalab.course.config_files.reference import ETCD_YAML
+from pghalab.course.config_files.values import Key
 from pghalab.course.templating import LabNames
 from pghalab.course.yaml_lines import YamlError
 from pghalab.image.node_programs.paths import PGDATA
@@ -67,7 +68,7 @@ class Diagnosis:
     problem: str
     """The problem, in a sentence that names the nodes."""
     todo: str
-    """How to fix it."""
+    """The fix if the evidence shows the cause, and otherwise where to look next."""
     nodes: tuple[str, ...] = ()
     severity: Severity = "warning"
     explains: tuple[str, ...] = ()
@@ -80,7 +81,7 @@ class Diagnosis:
     @property
     def advice(self) -> str:
         """The evidence and the fix, in one or more lines."""
-        return "\n".join([*self.evidence, self.todo])
+        return "\n".join([*self.evidence, self.todo]).rstrip("\n")
 
     def to_text(self) -> str:
         """Return the problem, with its advice indented below it."""
@@ -117,6 +118,9 @@ class Symptom:
     """The repair, if it depends on the symptom."""
     explains: tuple[str, ...] | None = None
     """The effects of the mistake that this symptom can have. None: all."""
+    sections: tuple[Key, ...] | None = None
+    severity: Severity | None = None
+    """These two replace those of the mistake."""
 
 
 Detector = Callable[[DiagnosisContext], Awaitable[Sequence[Symptom]]]
@@ -149,8 +153,10 @@ class MistakeType:
     """The lessons that do this on purpose."""
     program: Program | None = None
     """The program in whose file a wrong line can cause this. If that file differs, its correction is the advice."""
-    has_other_causes: bool = False
-    """Whether `todo` is then shown too, for the case that the file is not the cause."""
+    sections: tuple[Key, ...] | None = None
+    """The parts of that file that can cause it. None: any line."""
+    is_concealable: bool = False
+    """Whether it is left out while an exercise conceals a cause, as the differences of files are."""
     hinders_steps: bool = True
     """False if it does not explain the failure of a step, unless the step lists it."""
 
@@ -159,7 +165,7 @@ MISSING_ETCD_MEMBER = ("etcd-member", "etcd-error", "etcd-waits", "patroni-no-ma
 """What follows if a node takes no part in etcd, even if its process is running."""
 NO_ETCD = ("etcd-ended", "etcd-exited", *MISSING_ETCD_MEMBER)
 """What follows if etcd does not run on a node."""
-NO_WAL = ("replica", "server-error", "patroni-error")
+NO_WAL = ("replica", "server-error", "server-busy", "patroni-error")
 """What follows if a replica cannot stream."""
 UNREACHABLE_SERVER = ("hba-old", "member", "leader", "leader-silent", "no-writer", *NO_WAL)
 """What follows if the other nodes cannot reach a server."""
@@ -173,8 +179,8 @@ START_AGAIN = (
 )
 """The fix of everything that has data but no process."""
 
-NodeDetector = Callable[[ClusterProbe, Node], Awaitable[str | None]]
-"""Returns None if a node does not have the mistake, else a detail, which may be empty."""
+NodeDetector = Callable[[ClusterProbe, Node], Awaitable[Symptom | str | None]]
+"""Returns None if a node does not have the mistake, else a symptom without nodes, or its detail, which may be empty."""
 
 
 def on_nodes(
@@ -184,13 +190,21 @@ def on_nodes(
 
     async def detect_all(context: DiagnosisContext) -> Sequence[Symptom]:
         details = await ask_nodes(select_nodes(context), partial(detect, context.probe))
-        groups: dict[str, list[str]] = {}
-        for node, detail in details.items():
-            if detail is not UNKNOWN and detail is not None:
-                groups.setdefault(detail, []).append(node.name)
-        return [Symptom(tuple(names), detail) for detail, names in groups.items()]
+        return group_symptoms(
+            (node, Symptom((), detail) if isinstance(detail, str) else detail)
+            for node, detail in details.items()
+            if detail is not UNKNOWN and detail is not None
+        )
 
     return detect_all
+
+
+def group_symptoms(found: Iterable[tuple[Node, Symptom]]) -> list[Symptom]:
+    """Return one symptom for all nodes on which it is the same."""
+    groups: dict[Symptom, list[str]] = {}
+    for node, symptom in found:
+        groups.setdefault(symptom, []).append(node.name)
+    return [replace(symptom, nodes=tuple(names)) for symptom, names in groups.items()]
 
 
 def all_nodes(context: DiagnosisContext) -> Sequence[Node]:
@@ -242,6 +256,11 @@ async def find_process_user(probe: ClusterProbe, node: Node, name: str) -> str:
     return next((process.user for process in await probe.processes(node) if process.name == name), "")
 
 
+def list_hosts(probe: ClusterProbe, node: Node) -> tuple[str, ...]:
+    """Return the name, the alias and the address of a node."""
+    return node.name, f"etcd{list(probe.lab.nodes).index(node.name) + 1}", node.address
+
+
 def is_own_server(process: Process) -> bool:
     """Return whether a process is the PostgreSQL server that Patroni manages, not one of another data directory."""
     arguments = process.line.split()
@@ -288,6 +307,11 @@ class Detection:
         """The mistakes and alerts that follow from this one."""
         return self.mistake.explains if self.symptom.explains is None else self.symptom.explains
 
+    @property
+    def sections(self) -> tuple[Key, ...] | None:
+        """The parts of the program's file that can cause it. None: any line."""
+        return self.mistake.sections if self.symptom.sections is None else self.symptom.sections
+
     def describe(self, nodes: Sequence[Node], names: LabNames, *, step: bool) -> Diagnosis:
         """Return the diagnosis. With `step`, a step is open and `nodes` are those that it is about."""
         mistake = self.mistake
@@ -321,7 +345,10 @@ async def detect_mistake(
         if faulty is not None:
             faulty.append(name)
         return []
-    return [Detection(name, mistake, symptom) for symptom in symptoms]
+    return [
+        Detection(name, replace(mistake, severity=symptom.severity or mistake.severity), symptom)
+        for symptom in symptoms
+    ]
 
 
 def _fill(text: str, symptom: Symptom, step_nodes: str, names: LabNames) -> str:

@@ -1,77 +1,128 @@
-"""Settings in the wrong part of the dynamic configuration. `patronictl edit-config` accepts them without an error."""
+"""Keys of the dynamic configuration that Patroni ignores. `patronictl edit-config` accepts them without an error."""
 
 from __future__ import annotations
 
 import json
+import re
 import shlex
 from collections.abc import Mapping, Sequence
-from typing import Any
+from functools import partial
+from itertools import chain
 
-from pghalab.course.diagnostics.base import DiagnosisContext, MistakeType, Symptom, cluster_config, nodes_with_patroni
-from pghalab.course.diagnostics.postgres import EDIT_CONFIG
-
-PATRONI_SETTINGS = frozenset(
-    {
-        "ttl",
-        "loop_wait",
-        "retry_timeout",
-        "maximum_lag_on_failover",
-        "maximum_lag_on_syncnode",
-        "max_timelines_history",
-        "primary_start_timeout",
-        "primary_stop_timeout",
-        "synchronous_mode",
-        "synchronous_mode_strict",
-        "synchronous_node_count",
-        "failsafe_mode",
-        "check_timeline",
-        "member_slots_ttl",
-        "pause",
-    }
+from pghalab.course.checks.node_files import get_value
+from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.config_files.values import Key
+from pghalab.course.diagnostics.base import (
+    UNKNOWN,
+    DiagnosisContext,
+    MistakeType,
+    Symptom,
+    ask,
+    cluster_config,
+    nodes_with_patroni,
 )
+from pghalab.course.diagnostics.config_keys import KEYS_BY_SECTION, PARAMETERS, StrayKey, find_stray_keys
+from pghalab.course.diagnostics.fixes import EDIT_CONFIG
+from pghalab.course.spelling import find_near_spelling
+from pghalab.redact import Secrets
+
+_RULES: Key = ("postgresql", "pg_hba")
+_PLAIN_TEXT = re.compile(r"[\w/][\w ./%=,-]*")
+"""patronictl parses a value as YAML, so any other text needs quotes."""
 
 
-def get_parameters(config: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return the settings of PostgreSQL in Patroni's configuration."""
-    section = config.get("postgresql")
-    parameters = section.get("parameters") if isinstance(section, Mapping) else None
-    return parameters if isinstance(parameters, Mapping) else {}
+async def _read_parameter_names(probe: ClusterProbe) -> set[str]:
+    rows = await probe.query(await probe.leader(), "select name from pg_settings")
+    return {str(row[0]).lower() for row in rows}
 
 
-async def postgres_setting_misplaced(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect settings of PostgreSQL that were set with `-s`."""
+async def _find_misplaced(probe: ClusterProbe) -> list[tuple[StrayKey, Key]]:
+    """Return the keys that belong elsewhere, each with that place. Those of Patroni need no running server."""
+    config = await cluster_config(probe)
+    names = await ask(_read_parameter_names(probe))
+    strays = find_stray_keys(config, () if names is UNKNOWN else names)
+    return [(stray, stray.home) for stray in strays if stray.home is not None]
+
+
+async def setting_misplaced(context: DiagnosisContext, *, of_postgres: bool) -> Sequence[Symptom]:
+    """Detect settings of PostgreSQL, or of Patroni, in another section than their own."""
     config = await cluster_config(context.probe)
-    unknown = config.keys() - PATRONI_SETTINGS - {"postgresql"}
-    if not unknown:
+    symptoms = []
+    for stray, home in await _find_misplaced(context.probe):
+        if home != _RULES and (home[:-1] == PARAMETERS) == of_postgres:
+            changes = {stray.key: None}
+            if get_value(config, *home) != stray.value:
+                changes[home] = stray.value
+            detail = f"{stray.key[-1]} has no effect {_describe_place(stray.key)}. It belongs {_describe_place(home)}"
+            symptoms.append(Symptom((), detail, _format_change(context.probe, changes)))
+    return symptoms
+
+
+async def rules_misplaced(context: DiagnosisContext) -> Sequence[Symptom]:
+    """Detect pg_hba in another section. No command moves it, because it would replace all rules."""
+    misplaced = await _find_misplaced(context.probe)
+    return [Symptom((), _describe_place(stray.key)) for stray, home in misplaced if home == _RULES]
+
+
+async def key_unknown(context: DiagnosisContext) -> Sequence[Symptom]:
+    """Detect keys that neither Patroni nor PostgreSQL has."""
+    names = await _read_parameter_names(context.probe)
+    if not names:
         return []
-    rows = await context.probe.query(await context.probe.leader(), "select name from pg_settings")
-    names = unknown & {row[0] for row in rows}
-    return [Symptom((), name, f"-s {name}=null -p {_quote_setting(name, config[name])}") for name in sorted(names)]
+    known = sorted({*names, *chain.from_iterable(KEYS_BY_SECTION.values())})
+    symptoms = []
+    for stray in find_stray_keys(await cluster_config(context.probe), names):
+        if stray.home is None:
+            similar = next(filter(None, (find_near_spelling(name, known) for name in reversed(stray.key))), "")
+            question = f" Did you mean {similar}?" if similar else ""
+            command = _format_change(context.probe, {stray.key: None})
+            symptoms.append(Symptom((), f"{'.'.join(stray.key)}.{question}", command))
+    return symptoms
 
 
-async def patroni_setting_misplaced(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect settings of Patroni that were set with `-p`."""
-    parameters = get_parameters(await cluster_config(context.probe))
-    names = parameters.keys() & PATRONI_SETTINGS
-    return [Symptom((), name, f"-p {name}=null -s {_quote_setting(name, parameters[name])}") for name in sorted(names)]
+def _describe_place(key: Key) -> str:
+    return f"under {'.'.join(key[:-1])}" if key[:-1] else "at the top level"
 
 
-def _quote_setting(name: str, value: object) -> str:
-    """Return `name=value` as a word of a shell."""
-    return shlex.quote(f"{name}={value if isinstance(value, str) else json.dumps(value)}")
+def _format_change(probe: ClusterProbe, values: Mapping[Key, object]) -> str:
+    """Return the command that sets these keys, or opens the editor if no option can. None removes a key."""
+    options = []
+    for key, value in values.items():
+        text = value if isinstance(value, str) and _PLAIN_TEXT.fullmatch(value) else json.dumps(value)
+        if key[:-1] == PARAMETERS:
+            options += ["-p", f"{key[-1]}={text}"]
+        elif key[:2] == PARAMETERS or any("." in name for name in key):
+            return EDIT_CONFIG
+        else:
+            options += ["-s", f"{'.'.join(key)}={text}"]
+    command = f"{EDIT_CONFIG} {shlex.join(options)} --force"
+    return EDIT_CONFIG if Secrets([probe.lab.password]).spans(command) else command
 
 
 MISTAKES: Mapping[str, MistakeType] = {
     "postgres-setting-misplaced": MistakeType(
-        postgres_setting_misplaced,
-        "{detail} has no effect among Patroni's own settings. A setting of PostgreSQL needs -p, not -s.",
-        f"{EDIT_CONFIG} {{command}} --force",
+        partial(setting_misplaced, of_postgres=True),
+        "PostgreSQL's setting {detail}.",
+        "{command}",
         scope=nodes_with_patroni,
     ),
     "patroni-setting-misplaced": MistakeType(
-        patroni_setting_misplaced,
-        "{detail} has no effect among the settings of PostgreSQL. A setting of Patroni needs -s, not -p.",
-        f"{EDIT_CONFIG} {{command}} --force",
+        partial(setting_misplaced, of_postgres=False),
+        "Patroni's setting {detail}.",
+        "{command}",
         scope=nodes_with_patroni,
+    ),
+    "hba-top-level": MistakeType(
+        rules_misplaced,
+        "pg_hba has no effect {detail}. It belongs directly under postgresql.",
+        f"Move the list. It then replaces all rules. {EDIT_CONFIG}",
+    ),
+    "setting-unknown": MistakeType(
+        key_unknown,
+        "Patroni ignores the unknown key {detail}",
+        "You can remove it. {command}",
+        severity="notice",
+        scope=nodes_with_patroni,
+        is_concealable=True,
     ),
 }

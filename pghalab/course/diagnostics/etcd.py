@@ -7,12 +7,11 @@ import json
 import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from datetime import datetime
 from ipaddress import AddressValueError, IPv4Address
 from urllib.parse import urlsplit
 
-from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR
+from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
 from pghalab.cluster.models import EtcdEndpoint, EtcdMember, EtcdView, find_largest_cluster
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
 from pghalab.course.checks.program_logs import LOGS
@@ -20,6 +19,7 @@ from pghalab.course.config_files.reference import ETCD_YAML
 from pghalab.course.diagnostics.base import (
     MISSING_ETCD_MEMBER,
     NO_ETCD,
+    NO_PATRONI,
     START_AGAIN,
     UNKNOWN,
     DiagnosisContext,
@@ -35,6 +35,8 @@ from pghalab.course.diagnostics.base import (
     read_config,
     read_logs,
 )
+from pghalab.course.diagnostics.etcd_repair import describe_replacement, find_member
+from pghalab.course.diagnostics.fixes import format_commands
 from pghalab.course.diagnostics.programs import exited_with
 from pghalab.lab.types import Node
 from pghalab.text import join_words
@@ -44,7 +46,9 @@ START_ETCD = f"nohup etcd --config-file {ETCD_YAML} > {LOG} 2>&1 &"
 MAX_ERROR_AGE_SECONDS = 600
 """Seconds for which an error in the log is reported. It stays in the log until etcd is started again."""
 _CHOWN = "chown -R postgres:postgres /pgha/data/etcd /var/log/etcd"
-FIX_OWNER = f"Run this as root on {{nodes}}, then start etcd as postgres: {_CHOWN}"
+FIX_OWNER = format_commands("To start it as postgres,", "{nodes}", _CHOWN, "systemctl start etcd", user="root")
+_RUNNING = '"msg":"Running: "'
+"""The first line of each start."""
 
 
 async def etcd_as_root(probe: ClusterProbe, node: Node) -> str | None:
@@ -92,27 +96,31 @@ def _parse_time(line: str) -> float | None:
         return None
 
 
-async def was_removed(probe: ClusterProbe, node: Node) -> str | None:
+async def was_removed(probe: ClusterProbe, node: Node) -> Symptom | None:
     """Detect that etcd has stopped because its member was removed, which it does not log as a fatal error."""
     if await find_process_user(probe, node, "etcd"):
         return None
-    return "" if "has been permanently removed" in await read_logs(probe, node, LOG) else None
+    if "has been permanently removed" not in (await read_logs(probe, node, LOG)).rpartition(_RUNNING)[2]:
+        return None
+    return Symptom((), command=await describe_replacement(probe, node))
 
 
-_REPLACE_MEMBER = (
-    "On a running member, remove it (etcdctl member remove ID) and add it again (etcdctl member add NAME "
-    "--peer-urls=URL). Then start it with `initial-cluster-state: existing`, as in lesson 16."
-)
-_NEW_CLUSTER = (
-    "The other members are not a majority, so they cannot remove or add any. "
-    "Create a new etcd cluster, as in lesson 20. Your databases are not affected."
-)
+async def lost_data(probe: ClusterProbe, node: Node) -> Symptom | None:
+    """Detect a member without data that the cluster still lists."""
+    if await exited_with("etcd", "has already been bootstrapped")(probe, node) is None:
+        return None
+    return Symptom((), command=await describe_replacement(probe, node))
 
 
-async def lost_data(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect members without data. The repair depends on whether the others are still a majority."""
-    find = on_nodes(exited_with("etcd", "has already been bootstrapped"), all_nodes)
-    return _add_repair(context, await find(context), _REPLACE_MEMBER)
+async def lost_volumes(probe: ClusterProbe, node: Node) -> str | None:
+    """Detect a node that has been a member of the running etcd, but has neither its data nor its configuration."""
+    if await find_process_user(probe, node, "etcd"):
+        return None
+    if any([await probe.file(node, path) for path in (ETCD_YAML, ETCD_MEMBER_DIR, PATRONI_MARKER_PATH)]):
+        return None
+    member = find_member(probe, await probe.etcd_view(), node)
+    # A founding member is listed from the beginning, but gets its client URLs at its first start.
+    return "" if member is not None and member.client_urls else None
 
 
 _DAMAGE = re.compile(
@@ -128,25 +136,21 @@ _TRACE_LINES = 200
 """Lines of the log in which to find a panic, which is followed by a stack trace."""
 
 
-async def data_damaged(probe: ClusterProbe, node: Node) -> str | None:
+async def data_damaged(probe: ClusterProbe, node: Node) -> Symptom | None:
     """Detect that etcd has stopped because it cannot read its data; the detail is its error."""
     if await find_process_user(probe, node, "etcd") or await probe.file(node, ETCD_MEMBER_DIR) is None:
         return None
-    last_run = (await read_logs(probe, node, LOG, lines=_TRACE_LINES)).rpartition('"msg":"Running: "')[2]
+    last_run = (await read_logs(probe, node, LOG, lines=_TRACE_LINES)).rpartition(_RUNNING)[2]
     damage = _DAMAGE.search("\n".join(_FATAL.findall(last_run)))
-    return damage[0] if damage else None
+    return Symptom((), damage[0], await describe_replacement(probe, node)) if damage else None
 
 
-async def damaged_members(context: DiagnosisContext) -> Sequence[Symptom]:
-    """Detect members with damaged data. The repair depends on whether the others are still a majority."""
-    damaged = await on_nodes(data_damaged, all_nodes)(context)
-    return _add_repair(context, damaged, f"Delete {ETCD_MEMBER_DIR} there. {_REPLACE_MEMBER}")
-
-
-def _add_repair(context: DiagnosisContext, lost: Sequence[Symptom], with_majority: str) -> list[Symptom]:
-    size = len(context.all_nodes)
-    has_majority = 2 * (size - sum(len(symptom.nodes) for symptom in lost)) > size
-    return [replace(symptom, command=with_majority if has_majority else _NEW_CLUSTER) for symptom in lost]
+async def describe_quorum_fix(context: DiagnosisContext) -> str:
+    """Return the nodes on which etcd can be started. Members that are running but cut off give the same sign."""
+    users = await ask_nodes(context.all_nodes, lambda node: find_process_user(context.probe, node, "etcd"))
+    if stopped := [node.name for node, user in users.items() if user == ""]:
+        return f"Start etcd on {join_words(stopped)}."
+    return "`journalctl -u etcd` shows which members do not reach each other."
 
 
 async def forces_new_cluster(probe: ClusterProbe, node: Node) -> str | None:
@@ -171,13 +175,21 @@ async def separate_cluster(context: DiagnosisContext) -> Sequence[Symptom]:
     endpoints = [answer for answer in answers if isinstance(answer, EtcdEndpoint)]
     largest_cluster = find_largest_cluster(endpoints)
     sizes = Counter(endpoint.cluster_id for endpoint in endpoints)
-    # The repair deletes data, so the member must be outnumbered even if all silent nodes are on its side.
+    # The repair replaces data, so the member must be outnumbered even if all silent nodes are on its side.
     silent = sum(not is_conclusive(answer) for answer in answers)
     return [
-        Symptom((endpoint.node,), endpoint.cluster_id)
+        Symptom((endpoint.node,), endpoint.cluster_id, await _describe_return(context.probe, endpoint.node))
         for endpoint in endpoints
         if largest_cluster and endpoint.cluster_id and sizes[endpoint.cluster_id] + silent < sizes[largest_cluster]
     ]
+
+
+async def _describe_return(probe: ClusterProbe, name: str) -> str:
+    """Return how a member of a separate cluster returns. One that was started with other options has other data."""
+    node = probe.lab.nodes[name]
+    if any(process.name == "etcd" and "etcd.yaml" in process.line for process in await probe.processes(node)):
+        return await describe_replacement(probe, node)
+    return format_commands(f"It was not started with {ETCD_YAML}, so", name, "sudo systemctl restart etcd")
 
 
 async def not_joined(context: DiagnosisContext) -> Sequence[Symptom]:
@@ -255,11 +267,32 @@ def _remove_command(member: EtcdMember) -> str:
     return f"etcdctl member remove {member.member_id}"
 
 
+_MEMBERSHIP = (
+    ("name",),
+    ("data-dir",),
+    ("force-new-cluster",),
+    ("initial-cluster",),
+    ("initial-cluster-token",),
+    ("initial-advertise-peer-urls",),
+    ("listen-peer-urls",),
+)
+"""The keys of etcd.yaml that decide which cluster a member joins."""
+_LEFT_OUT_STEPS = (
+    "folders-missing",
+    "etcd-yaml-missing",
+    "vars-missing",
+    "endpoints-missing",
+    "data-unprepared",
+)
+"""An empty node also has the signs of these mistakes."""
+
 MISTAKES: Mapping[str, MistakeType] = {
     "etcd-root": MistakeType(
         on_nodes(etcd_as_root, all_nodes),
         "etcd is running as {detail} on {nodes}, so postgres cannot use the files that it writes.",
-        f"Run this as root on {{nodes}}, then start etcd as postgres: pkill -x etcd; {_CHOWN}",
+        format_commands(
+            "To start it as postgres,", "{nodes}", "systemctl stop etcd", _CHOWN, "systemctl start etcd", user="root"
+        ),
         explains=NO_ETCD,
     ),
     "etcd-log-owner": MistakeType(
@@ -282,15 +315,22 @@ MISTAKES: Mapping[str, MistakeType] = {
         severity="notice",
     ),
     "etcd-bootstrapped": MistakeType(
-        lost_data,
+        on_nodes(lost_data, all_nodes),
         "etcd on {nodes} has lost its data, but the cluster still lists it as a member.",
         "{command}",
-        explains=NO_ETCD,
+        explains=("etcd-unstarted", "etcd-added-too-early", *NO_ETCD),
         program="etcd",
-        has_other_causes=True,
+        sections=(("name",), ("data-dir",), ("wal-dir",)),
+    ),
+    "node-empty": MistakeType(
+        on_nodes(lost_volumes, all_nodes),
+        "The data and the configuration are gone on {nodes}, which etcd still lists as a member.",
+        "`pghalab restore` puts the whole lab back to its newest snapshot. `pghalab snapshots` shows how old that is.",
+        scope=once_quorum_existed,
+        explains=(*_LEFT_OUT_STEPS, *NO_ETCD, *NO_PATRONI),
     ),
     "etcd-damaged": MistakeType(
-        damaged_members,
+        on_nodes(data_damaged, all_nodes),
         "etcd stopped on {nodes}, because its data is damaged ({detail}).",
         "Starting it again does not help. {command}",
         explains=NO_ETCD,
@@ -304,15 +344,13 @@ MISTAKES: Mapping[str, MistakeType] = {
     "etcd-removed": MistakeType(
         on_nodes(was_removed, all_nodes),
         "etcd on {nodes} was removed from the cluster.",
-        f"Delete {ETCD_MEMBER_DIR} there. On a running member, add the node again "
-        "(etcdctl member add NAME --peer-urls=URL). Then start etcd with `initial-cluster-state: existing`, as in "
-        "lesson 16.",
+        "{command}",
         explains=NO_ETCD,
     ),
     "etcd-file-name": MistakeType(
         on_nodes(exited_with("etcd", r"failed to verify flags: open (\S+): no such file"), all_nodes),
         "etcd stopped on {nodes}, because there is no file {detail}.",
-        f"Run this there as postgres: {START_ETCD}",
+        f"Run this as postgres on {{nodes}}: {START_ETCD}",
         explains=NO_ETCD,
     ),
     "etcd-ended": MistakeType(
@@ -334,21 +372,20 @@ MISTAKES: Mapping[str, MistakeType] = {
     "etcd-stranger": MistakeType(
         separate_cluster,
         "etcd on {nodes} is running in a separate cluster ({detail}).",
-        f"Stop etcd there, delete {ETCD_MEMBER_DIR}, and start etcd again.",
+        "{command}",
         severity="critical",
         explains=("etcd-member", "etcd-error"),
         program="etcd",
-        has_other_causes=True,
+        sections=_MEMBERSHIP,
     ),
     "etcd-not-joined": MistakeType(
         not_joined,
         "etcd is running on {nodes}, but is waiting for members that do not answer.",
-        "Compare `initial-cluster` in its etcd.yaml with that of another node. Correct it, then replace the member as "
-        "in lesson 16.",
+        "`journalctl -u etcd` there shows their addresses. Compare them with `etcdctl member list` on another node.",
         scope=no_nodes,
         explains=("etcd-member", "etcd-error"),
         program="etcd",
-        has_other_causes=True,
+        sections=_MEMBERSHIP,
     ),
     "etcd-elsewhere": MistakeType(
         other_network,
@@ -374,6 +411,6 @@ MISTAKES: Mapping[str, MistakeType] = {
     "etcd-added-too-early": MistakeType(
         added_too_early,
         "etcd refused a new member (unhealthy cluster), because {detail} is not running. Waiting does not help.",
-        "Remove that member, then add the new one: {command}",
+        "Start that member if it still has its data. Remove it only if that is lost: {command}",
     ),
 }

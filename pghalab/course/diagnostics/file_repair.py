@@ -18,14 +18,21 @@ from pghalab.course.config_files.comparison import Difference
 from pghalab.course.config_files.reference import ConfigFile, is_running_with
 from pghalab.course.config_files.values import Key
 from pghalab.course.diagnostics.base import cluster_config, find_process_user
+from pghalab.course.diagnostics.fixes import MOVE_DATABASE, MOVE_ETCD_DATA, RELOAD_PATRONI, format_commands
 from pghalab.course.diagnostics.programs import is_working
 from pghalab.image.node_programs.paths import PGDATA
 
 _IN_ETCD_DATA: Sequence[Key] = (("initial-cluster",), ("initial-cluster-token",), ("initial-advertise-peer-urls",))
 _IN_DATABASE: Sequence[Key] = (("bootstrap",), ("postgresql", "authentication"))
 """The settings that a first start writes into its data. Later starts do not change them."""
-_MOVE_ASIDE = "mv -T --backup=t"
-"""An earlier folder of that name gets a number."""
+_RELOADABLE: Sequence[Key] = (
+    ("log",),
+    ("tags",),
+    ("restapi", "connect_address"),
+    ("postgresql", "connect_address"),
+    ("postgresql", "pg_hba"),
+)
+"""The settings for which a working Patroni needs no restart."""
 
 
 async def describe_repair(probe: ClusterProbe, file: ConfigFile, differences: Sequence[Difference]) -> str:
@@ -33,7 +40,7 @@ async def describe_repair(probe: ClusterProbe, file: ConfigFile, differences: Se
     if await is_working(probe, file.node, file.program) and not await is_running_with(probe, file):
         if file.program == "etcd":
             return "etcd needs no restart, because it has not read the change."
-        return _describe(file, "Then", "sudo systemctl reload patroni")
+        return _describe(file, "Then", RELOAD_PATRONI)
     if file.program == "etcd":
         return await _repair_etcd(probe, file, differences)
     return await _repair_patroni(probe, file, differences)
@@ -50,7 +57,7 @@ async def _repair_etcd(probe: ClusterProbe, file: ConfigFile, differences: Seque
         ids = {row.node: row.cluster_id for row in view.endpoints}
         own_id = ids.pop(file.node.name)
         if own_id and own_id not in ids.values() and not view.unsure:
-            move = f"{_MOVE_ASIDE} {ETCD_MEMBER_DIR} /pgha/data/etcd.old"
+            move = MOVE_ETCD_DATA
             return _describe_while_stopped(file, "etcd has created a cluster of its own. To move its data aside,", move)
     return _describe(file, "Then", "sudo systemctl restart etcd")
 
@@ -69,10 +76,11 @@ async def _repair_patroni(probe: ClusterProbe, file: ConfigFile, differences: Se
         return _describe(file, "Then", start)
     situation = await read_situation(probe)
     others = [member for member in situation.members if member.name != name]
-    move = f"{_MOVE_ASIDE} {PGDATA} {PGDATA}.old"
+    move = MOVE_DATABASE
     has_data = await probe.file(file.node, f"{PGDATA}/PG_VERSION") is not None
     if await _has_created_cluster(probe, file, differences, situation, has_data=has_data):
-        return _describe_new_cluster(file, others, [move] if has_data else [])
+        reason = "The cluster was created with this file. To create an empty one and keep the old data,"
+        return _describe(file, reason, *list_new_cluster_commands(others, [move] if has_data else []))
     only_bootstrap = all(difference.key[:1] == ("bootstrap",) for difference in differences)
     if only_bootstrap and await is_working(probe, file.node, "patroni"):
         return await _repair_created_cluster(probe, file, differences, situation)
@@ -83,6 +91,10 @@ async def _repair_patroni(probe: ClusterProbe, file: ConfigFile, differences: Se
         if any(member.data != "empty" for member in others):
             reason = "This server may have rows that the others lack. To save them first,"
             return _describe(file, reason, "pg_dumpall -f /pgha/saved.sql", start)
+    if all(difference.concerns(_RELOADABLE) for difference in differences) and await is_working(
+        probe, file.node, "patroni"
+    ):
+        return _describe(file, "Then", RELOAD_PATRONI)
     if runs and _concern(differences, [("restapi", "connect_address")]):
         reason = "Patroni refuses to start while its old address in etcd answers. To remove that address,"
         return _describe_while_stopped(file, reason, f"etcdctl del {PREFIX}members/{name}")
@@ -123,7 +135,8 @@ async def _repair_created_cluster(
     return _describe(file, f"{reason}. If this one lacks the rule,", *commands)
 
 
-def _describe_new_cluster(file: ConfigFile, others: Sequence[MemberData], moves: Sequence[str]) -> str:
+def list_new_cluster_commands(others: Sequence[MemberData], moves: Sequence[str]) -> list[str]:
+    """Return the commands that create the cluster again on one server. The `others` must have no data of it."""
     # A waiting Patroni would create the cluster itself as soon as the keys are gone.
     waiting = [member.name for member in others if member.patroni_runs]
     commands = [f"ssh {name} sudo systemctl stop patroni" for name in waiting]
@@ -136,8 +149,7 @@ def _describe_new_cluster(file: ConfigFile, others: Sequence[MemberData], moves:
     if waiting:
         commands.append("until pg_isready; do sleep 1; done")
     commands += [f"ssh {name} sudo systemctl start patroni" for name in waiting]
-    reason = "The cluster was created with this file. To create an empty one and keep the old data,"
-    return _describe(file, reason, *commands)
+    return commands
 
 
 def _concern(differences: Sequence[Difference], sections: Sequence[Key]) -> bool:
@@ -156,4 +168,4 @@ def _describe_while_stopped(file: ConfigFile, reason: str, command: str) -> str:
 
 
 def _describe(file: ConfigFile, opening: str, *commands: str) -> str:
-    return "\n  ".join([f"{opening} run this as postgres on {file.node.name}:", *commands])
+    return format_commands(opening, file.node.name, *commands)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 from collections.abc import Collection, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
@@ -29,13 +30,14 @@ from pghalab.course.diagnostics.nodes import (
     PG_VERSION_FILE,
     PROFILE,
 )
-from pghalab.course.diagnostics.postgres import HBA_FILE
+from pghalab.course.diagnostics.origins import HBA_FILE
 from pghalab.course.templating import LabNames
+from pghalab.lab.speed import Deadline
 from pghalab.lab.types import Finding, LabError, Node
 from pghalab.text import join_words
 
 TIMEOUT_SECONDS = 8.0
-"""Seconds for all mistakes together, after each node has answered or failed."""
+"""Seconds for all mistakes together, after each node has answered or failed. A slow machine gets more."""
 
 _FILES = (
     *FOLDERS,
@@ -110,11 +112,13 @@ async def diagnose_lab(
     lessons: Collection[str] = (),
     shows: DifferenceFilter = show_all,
     step_nodes: Sequence[Node] = (),
+    *,
+    conceals: bool = False,
 ) -> LabDiagnosis:
     """Check every node for every mistake in parallel, for a few seconds at most.
 
     `lessons` are the ids of the open lessons. What they do on purpose is not reported. With `step_nodes`, the advice
-    is that for an open step about these nodes.
+    is that for an open step about these nodes. `conceals`: an exercise conceals the cause of a fault.
     """
     nodes = list(probe.lab.nodes.values())
     answers = await asyncio.gather(*(probe.inspect(node, _FILES, TRACES) for node in nodes), return_exceptions=True)
@@ -136,12 +140,16 @@ async def diagnose_lab(
     if errors_by_node and not checked:
         return LabDiagnosis((), tuple(unchecked))
     mistakes = [name for name, mistake in MISTAKES.items() if not set(lessons) & set(mistake.lessons)]
+    if conceals:
+        mistakes = [name for name in mistakes if not MISTAKES[name].is_concealable]
     faulty: list[str] = []
     tasks = {name: asyncio.ensure_future(_detect_in_scope(name, probe, faulty)) for name in mistakes}
     keys = asyncio.ensure_future(_describe_unread_keys(probe))
     comparing = asyncio.ensure_future(find_leads(probe, shows))
+    deadline = Deadline(TIMEOUT_SECONDS, probe.lab.speed)
     try:
-        await asyncio.wait([*tasks.values(), keys, comparing], timeout=TIMEOUT_SECONDS)
+        with suppress(TimeoutError):
+            await deadline.wait_for(lambda: asyncio.wait([*tasks.values(), keys, comparing]))
         late = [name for name, task in tasks.items() if not task.done()]
         detections = [detection for task in tasks.values() if task.done() for detection in task.result()]
         unread_keys = keys.result() if keys.done() else ""
@@ -156,9 +164,8 @@ async def diagnose_lab(
     if faulty:
         unchecked.append(f"{', '.join(sorted(faulty))}, because of an internal error")
     if late:
-        unchecked.append(
-            f"{len(late)} of {len(tasks)} checks did not finish within {TIMEOUT_SECONDS:g} s: {', '.join(late)}"
-        )
+        limit = f"{deadline.seconds:.3g} s{' on this slow machine' if deadline.is_slow else ''}"
+        unchecked.append(f"{len(late)} of {len(tasks)} checks did not finish within {limit}: {', '.join(late)}")
     causes = sorted(select_causes(detections), key=lambda cause: RANK[cause.mistake.severity])
     describe = partial(Detection.describe, nodes=step_nodes or nodes, names=names, step=bool(step_nodes))
     return LabDiagnosis(

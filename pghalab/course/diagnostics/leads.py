@@ -6,14 +6,17 @@ A difference is only a lead. It is shown beside a problem, and is never a proble
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import PurePosixPath
 
+from pghalab.course.checks.node_files import UNDECODED
 from pghalab.course.checks.probe import LABELS, ClusterProbe
 from pghalab.course.config_files.comparison import Difference, compare
 from pghalab.course.config_files.listing import format_differences, is_named, rank
 from pghalab.course.config_files.reference import SAVED_PATHS, ConfigFile, read_config_files
+from pghalab.course.config_files.values import Key
 from pghalab.course.diagnostics import programs
 from pghalab.course.diagnostics.base import UNKNOWN, Detection, Diagnosis, ask
 from pghalab.course.diagnostics.causes import find_effects
@@ -44,7 +47,13 @@ class Lead:
     def may_cause(self, detection: Detection) -> bool:
         """Return whether a wrong line in this file can cause a mistake."""
         is_here = not detection.nodes or self.file.node.name in detection.nodes
-        return is_here and detection.mistake.program == self.file.program
+        if not is_here or detection.mistake.program != self.file.program:
+            return False
+        sections = detection.sections
+        return sections is None or any(
+            difference.is_invalid or not difference.key or difference.concerns(sections)
+            for difference in self.differences
+        )
 
 
 async def find_leads(probe: ClusterProbe, shows: DifferenceFilter = show_all) -> list[Lead]:
@@ -59,7 +68,7 @@ async def find_leads(probe: ClusterProbe, shows: DifferenceFilter = show_all) ->
             return None
         repair = await ask(describe_repair(probe, file, differences))
         if repair is UNKNOWN:
-            repair = f"Then restart {LABELS[file.program]} there."
+            repair = f"{LABELS[file.program]} reads the file at its next start."
         return Lead(file, differences, repair, probe.lab.password)
 
     leads = await asyncio.gather(*map(find, await read_config_files(probe)))
@@ -99,8 +108,19 @@ def describe_other_leads(causes: Sequence[Detection], leads: Sequence[Lead]) -> 
             node = lead.file.node.name
             reference = "the last one that worked" if lead.file.saved else "the lesson's"
             problem = f"{PurePosixPath(lead.file.path).name} on {node} differs from {reference}."
-            diagnoses.append(_add_lead(Diagnosis(FILE_DIFFERS, problem, "", (node,), "notice"), lead, ""))
+            diagnosis = Diagnosis(FILE_DIFFERS, problem, "", (node,), "notice")
+            own = [cause for cause in causes if node in cause.nodes and cause.mistake.severity != "notice"]
+            problems = " ".join(f"{cause.mistake.problem} {cause.symptom.detail}" for cause in own or causes)
+            diagnosis = _add_lead(diagnosis, lead, "", _list_named_sections(lead, problems))
+            # That node's problem has a fix of its own.
+            diagnoses.append(replace(diagnosis, todo="") if own else diagnosis)
     return tuple(diagnoses)
+
+
+def _list_named_sections(lead: Lead, text: str) -> list[Key]:
+    """Return the keys of the differences within a section that a text names, such as pg_hba."""
+    words = set(re.findall(r"[\w-]+", text))
+    return [difference.key for difference in lead.differences if not words.isdisjoint(difference.key[1:])]
 
 
 def _move_to(detection: Detection, nodes: tuple[str, ...]) -> Detection:
@@ -115,19 +135,19 @@ def _describe_with_lead(
     # A detector may draw a wrong conclusion from the effect of a wrong line. The program's own words are certain.
     symptom = error or cause
     problem = describe(_move_to(symptom, nodes)).problem
-    fallback = ""
-    if cause.mistake.has_other_causes:
-        fallback = diagnosis.todo if problem == diagnosis.problem else f"{diagnosis.problem} {diagnosis.todo}"
-    return _add_lead(replace(diagnosis, problem=problem, todo=fallback), lead, symptom.symptom.detail)
+    sections = _list_named_sections(lead, problem) or cause.sections or ()
+    return _add_lead(replace(diagnosis, problem=problem), lead, symptom.symptom.detail, sections)
 
 
-def _add_lead(diagnosis: Diagnosis, lead: Lead, error: str) -> Diagnosis:
-    """Return a diagnosis with the differences and their repair. Its own fix stays unless the error names a line."""
+def _add_lead(diagnosis: Diagnosis, lead: Lead, error: str, sections: Sequence[Key] = ()) -> Diagnosis:
+    """Return a diagnosis with the differences, whose repair replaces its own fix."""
     file = lead.file
-    differences = rank(lead.differences, error)
+    differences = rank(lead.differences, error, sections)
     evidence = format_differences(file, differences, lead.password)
     is_cause = is_named(differences[0], error)
-    if len(differences) == 1:
+    if UNDECODED in (file.text or ""):
+        advice = ["The file has another encoding. Save it as UTF-8."]
+    elif len(differences) == 1:
         advice = ["Correct the line." if is_cause else "This line may be the cause. Correct it, unless you meant it."]
     elif is_cause:
         advice = ["Correct the first line, and the others unless you meant them."]
@@ -137,6 +157,4 @@ def _add_lead(diagnosis: Diagnosis, lead: Lead, error: str) -> Diagnosis:
         source = SAVED_PATHS[file.program] if file.saved else "~postgres/.pgpass"
         advice.append(f"The password is in {source}.")
     todo = " ".join([*advice, lead.repair])
-    if diagnosis.todo and not is_cause:
-        todo += f"\nIf that does not help: {diagnosis.todo}"
     return replace(diagnosis, todo=todo, evidence=tuple(evidence), has_lead=True)

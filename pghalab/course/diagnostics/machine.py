@@ -7,10 +7,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
-from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
+from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR
 from pghalab.cluster.disks import SERVER_PATHS, build_space_command, find_full_disk
 from pghalab.cluster.firewall import find_blocking_rule
-from pghalab.course.checks.probe import LABELS, ClusterProbe
+from pghalab.course.checks.probe import ClusterProbe
 from pghalab.course.checks.services import describe_oom_kills
 from pghalab.course.diagnostics.base import (
     MISSING_ETCD_MEMBER,
@@ -21,7 +21,6 @@ from pghalab.course.diagnostics.base import (
     MistakeType,
     Symptom,
     all_nodes,
-    has_stopped,
     is_own_server,
     nodes_with_patroni,
     on_nodes,
@@ -30,7 +29,6 @@ from pghalab.course.diagnostics.base import (
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab import firewall
 from pghalab.lab.types import Node
-from pghalab.text import join_words
 
 MIN_FREE_MEGABYTES = 16
 """PostgreSQL needs space for the next WAL file, which has 16 MB."""
@@ -54,16 +52,11 @@ async def disk_full(probe: ClusterProbe, node: Node) -> str | None:
 
 
 async def out_of_memory(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect that the kernel has killed processes for lack of memory; the detail names the stopped services, too.
+    """Detect that the kernel has killed processes for lack of memory.
 
-    The counter does not show which processes these were, or when.
+    The counter does not show which processes these were, or when, so it explains no stopped service.
     """
-    kills = await describe_oom_kills(probe, node)
-    if not kills:
-        return None
-    services = (("etcd", ETCD_MEMBER_DIR), ("patroni", PATRONI_MARKER_PATH))
-    stopped = [LABELS[name] for name, trace in services if await has_stopped(name, trace)(probe, node) is not None]
-    return f"{kills}. Not running there: {join_words(stopped)}" if stopped else kills
+    return await describe_oom_kills(probe, node) or None
 
 
 async def ports_taken(context: DiagnosisContext) -> Sequence[Symptom]:
@@ -79,9 +72,10 @@ async def port_taken(probe: ClusterProbe, node: Node, service: str) -> str | Non
     """Detect that another program uses the port of a service; the detail is the port and the program."""
     _, out = await probe.command(node, _LISTENING)
     has_database = node.name in {data_node.name for data_node in probe.data_nodes()}
+    if service != "etcd" and not has_database:
+        return None
     for port, program, pid in _LISTENER.findall(out):
-        # On a node without a database, a PostgreSQL server is part of a lesson.
-        if PORTS.get(int(port)) != service or (program == service and (program != "postgres" or not has_database)):
+        if PORTS.get(int(port)) != service or (program == service and program != "postgres"):
             continue
         process = next((process for process in await probe.processes(node) if process.pid == int(pid)), None)
         # A process that has started since is checked the next time.
@@ -118,10 +112,9 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(out_of_memory, all_nodes),
         "{nodes} ran out of memory: {detail}.",
         "Close other programs, or give the container engine more memory. If the node's limit is below 1024 MB, raise "
-        "it: `docker update -m 1g --memory-swap 1g {members}`. To start a stopped service, press `B` in the console.",
-        # The counter stays until the node restarts. Beside a stopped service, it is as severe as that.
+        "it: `docker update -m 1g --memory-swap 1g {members}`.",
+        # The counter stays until the node restarts.
         severity="notice",
-        explains=("etcd-ended", "patroni-ended"),
     ),
     "port-taken": MistakeType(
         ports_taken,

@@ -34,8 +34,9 @@ from pghalab.course.diagnostics.base import (
     once_quorum_existed,
     read_config,
 )
+from pghalab.course.diagnostics.data_repair import describe_fresh_start
+from pghalab.course.diagnostics.etcd import lost_volumes
 from pghalab.course.diagnostics.patroni_yaml import WRITE_PATRONI_YAML, written_for_other_node
-from pghalab.course.diagnostics.postgres import KEEP_DATABASE
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import ContainerState, Node
 from pghalab.text import join_words
@@ -200,13 +201,15 @@ async def create_roles_not_executable(probe: ClusterProbe, node: Node) -> str | 
     return file.mode if file is not None and not int(file.mode or "0", 8) & 0o100 else None
 
 
-async def has_unmanaged_database(probe: ClusterProbe, node: Node) -> str | None:
+async def has_unmanaged_database(probe: ClusterProbe, node: Node) -> Symptom | None:
     """Detect a database that Patroni did not create, in the directory where it has to create or copy one."""
     if await find_process_user(probe, node, "patroni"):
         return None
     if await probe.file(node, PG_VERSION_FILE) is None:
         return None
-    return "" if await probe.file(node, PATRONI_MARKER_PATH) is None else None
+    if await probe.file(node, PATRONI_MARKER_PATH) is not None:
+        return None
+    return Symptom((), command=await describe_fresh_start(probe, node))
 
 
 _ASSIGNMENT = re.compile(r"""^[ \t]*(?:export +)?(\w+)=(?:"([^"]*)"|'([^']*)'|(\S*))""", re.MULTILINE)
@@ -290,7 +293,9 @@ def started_elsewhere(
         if not missing:
             return []
         later = [node.name for node in started if nodes.index(node) > nodes.index(missing[-1])]
-        return [Symptom(tuple(later), join_words([node.name for node in missing]))] if later else []
+        if not later or any([await lost_volumes(context.probe, node) is not None for node in missing]):
+            return []
+        return [Symptom(tuple(later), join_words([node.name for node in missing]))]
 
     return detect
 
@@ -357,7 +362,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "etcd-yaml-missing": MistakeType(
         on_nodes(etcd_yaml_missing),
-        "etcd.yaml is missing on {nodes}, because /etcdSetup.sh has not run there.",
+        "etcd.yaml is missing on {nodes}.",
         WRITE_ETCD_FILES,
         scope=once_etcd_started,
         explains=("etcd-file-name", "vars-missing", *NO_ETCD),
@@ -365,17 +370,17 @@ MISTAKES: Mapping[str, MistakeType] = {
     "etcd-yaml-broken": MistakeType(
         on_nodes(partial(config_unreadable, path=ETCD_YAML)),
         "etcd cannot read etcd.yaml on {nodes}: {detail}.",
-        f"Correct that, or write the file again. {WRITE_ETCD_FILES}",
+        f"Correct that in {ETCD_YAML}.",
         explains=NO_ETCD,
         program="etcd",
     ),
     "etcd-yaml-short": MistakeType(
         on_nodes(etcd_yaml_lacks_members),
-        "etcd.yaml on {nodes} lists only {detail} members, because NODELIST was incomplete.",
+        "etcd.yaml on {nodes} lists only {detail} members.",
         WRITE_ETCD_FILES,
         explains=("etcd-member", "etcd-error", "etcd-not-joined", "etcd-stranger", "etcd-unstarted", "vars-short"),
         program="etcd",
-        has_other_causes=True,
+        sections=(("initial-cluster",),),
     ),
     "etcd-yaml-other": MistakeType(
         on_nodes(partial(written_for_other_node, path=ETCD_YAML)),
@@ -410,7 +415,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "patroni-yaml-missing": MistakeType(
         on_nodes(patroni_yaml_missing, data_nodes),
-        "patroni.yaml is missing on {nodes}, because /patroniSetup.sh has not run there.",
+        "patroni.yaml is missing on {nodes}.",
         WRITE_PATRONI_YAML,
         scope=nodes_with_patroni,
         explains=("patroni-file-name", *NO_PATRONI),
@@ -436,7 +441,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     "data-unprepared": MistakeType(
         on_nodes(has_unmanaged_database, data_nodes),
         "The data directory on {nodes} contains a database that Patroni did not create.",
-        f"{KEEP_DATABASE} Otherwise run the step that empties the directory (it asks first). Then start Patroni there.",
+        "{command}",
         scope=nodes_with_patroni,
         explains=("patroni-no-password", "patroni-other-system", *NO_PATRONI),
     ),
@@ -474,6 +479,6 @@ MISTAKES: Mapping[str, MistakeType] = {
     "patroni-started-elsewhere": MistakeType(
         started_elsewhere("patroni", data_nodes),
         "Patroni was started on {nodes}, but not on {detail}.",
-        "Start it on {detail}. The prompt of a shell shows its node. To stop it on {nodes}: pkill -f '[p]atroni.yaml'",
+        "Start it on {detail}. The prompt of a shell shows its node.",
     ),
 }

@@ -8,11 +8,14 @@ from dataclasses import replace
 from functools import partial
 
 from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
+from pghalab.cluster.file_load import parse_log_time
 from pghalab.cluster.patroni import get_state
+from pghalab.course.checks.node_files import get_value
 from pghalab.course.checks.patroni_start_order import decide_start_order, read_situation
 from pghalab.course.checks.probe import ClusterProbe, is_conclusive
-from pghalab.course.checks.program_logs import GAVE_UP
+from pghalab.course.checks.program_logs import GAVE_UP, PATRONI_STARTED
 from pghalab.course.checks.server_log import SERVER_LOGS, find_fatal_error
+from pghalab.course.config_files.reference import PATRONI_YAML, read_load
 from pghalab.course.diagnostics.base import (
     NO_PATRONI,
     NO_SERVER,
@@ -31,38 +34,48 @@ from pghalab.course.diagnostics.base import (
     on_nodes,
     read_logs,
 )
-from pghalab.course.diagnostics.patroni_yaml import PATRONICTL, START_PATRONI
-from pghalab.course.diagnostics.postgres import (
-    AS_POSTGRES,
-    EDIT_CONFIG,
-    KEEP_DATABASE,
-    RESUME,
-    SAVE_ROWS,
-    describe_changed_rows,
-    writes_beside_leader,
+from pghalab.course.diagnostics.data_repair import describe_fresh_start
+from pghalab.course.diagnostics.etcd import describe_quorum_fix
+from pghalab.course.diagnostics.fixes import AS_POSTGRES, PATRONICTL, RELOAD_PATRONI, RESUME, SAVE_ROWS, format_commands
+from pghalab.course.diagnostics.hba import describe_rule_change
+from pghalab.course.diagnostics.patroni_yaml import START_PATRONI
+from pghalab.course.diagnostics.postgres import describe_changed_rows, writes_beside_leader
+from pghalab.course.diagnostics.programs import exited_with, has_changed_since_exit, is_working
+from pghalab.course.diagnostics.server_state import (
+    PATRONI_LOG,
+    SERVER_STARTED,
+    is_server_running,
+    keep_since,
+    read_patroni_log,
+    read_server_log,
 )
-from pghalab.course.diagnostics.programs import exited_with, is_working
 from pghalab.image.node_programs.paths import PGDATA
 from pghalab.lab.types import LabError, Node
 from pghalab.text import join_words
 
-LOGS = ("/var/log/patroni/patroni.out", "/var/log/patroni/patroni.log")
+MIN_REPEATS = 3
+"""A replica retries every five seconds. Errors that end within one loop of Patroni are part of a normal start."""
+MAX_REWIND_DELAY_SECONDS = 30
+"""Patroni waits for a checkpoint of the new leader, so a rewind can begin some loops after the first error."""
 _COUNT_ROLES = (
     "runuser -u postgres -- psql -XAtc "
     "\"select (select count(*) from pg_roles where rolname in ('replicator', 'bubba'))"
     " + (select count(*) from pg_database where not datistemplate and datname <> 'postgres')\""
 )
 """Counts the roles and databases that a new cluster gets; the socket needs no password."""
+_HAS_CREATED_DATA = f"grep -aE 'INFO: (initialized a new cluster|bootstrapped from)' {PATRONI_LOG}"
 _IS_STREAMING = (
     "runuser -u postgres -- psql -XAtc \"select exists (select from pg_stat_wal_receiver where status = 'streaming')\""
 )
 _IS_REPLICATOR_EXPIRED = "select rolvaliduntil < now() from pg_roles where rolname = 'replicator'"
-_STREAMED = "started streaming WAL from primary"
+_ACCOUNTS = ("postgresql", "authentication")
 _AT = r'connection to server at "(?!localhost|127\.)[^\n]*'
 """The start of a client's error about the server of another node.
 
 Without it, errors about refused clients would match too: a copied data directory contains the leader's logs.
 """
+_NO_RULE = f"{_AT}no pg_hba.conf entry for replication connection"
+_HOST = re.compile(r'connection to server at "(?!localhost|127\.)([^"]*)')
 _DIVERGED = (
     "forked off current database system timeline|is behind recovery timeline|is not in this server's history"
     "|is not a child of this server's history"
@@ -70,11 +83,10 @@ _DIVERGED = (
 """Errors of a replica whose timeline has diverged from its leader's."""
 _KEYS_OF_CLUSTER = {"config", "status", "history"}
 """Keys in etcd of which at least one exists after a cluster was created."""
-_DELETE_KEYS = "delete its keys (etcdctl del --prefix /pgha/pgha_patroni_cluster/), "
 _REINIT = f"{AS_POSTGRES}: {PATRONICTL} reinit pgha_patroni_cluster {{members}}"
 
 
-async def patroni_as_root(probe: ClusterProbe, node: Node) -> str | None:
+async def patroni_as_root(probe: ClusterProbe, node: Node) -> Symptom | str | None:
     """Detect that Patroni was started as another user than postgres."""
     user = await find_process_user(probe, node, "patroni")
     if user and user != "postgres":
@@ -82,20 +94,51 @@ async def patroni_as_root(probe: ClusterProbe, node: Node) -> str | None:
     return await exited_with("patroni", "cannot be run as (root)")(probe, node)
 
 
-async def no_password(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect that Patroni cannot log in to its server; the detail is what to delete besides the data."""
-    if await _is_replicating(probe, node):
+async def no_password(probe: ClusterProbe, node: Node) -> Symptom | None:
+    """Detect that Patroni cannot log in to its server, because the role or patroni.yaml has no password."""
+    if await _is_replicating(probe, node) or await probe.file(node, f"{PGDATA}/PG_VERSION") is None:
         return None
-    log = await read_logs(probe, node, *LOGS, SERVER_LOGS)
-    if "no password assigned" not in log and "no password supplied" not in log:
-        return None
-    keys = await ask(probe.dcs())
-    return _DELETE_KEYS if keys is not UNKNOWN and _is_unfinished(keys) else ""
+    if '"postgres" has no password assigned' in await read_server_log(probe, node):
+        keys = await ask(probe.dcs())
+        if keys is not UNKNOWN and _is_unfinished(keys):
+            fix = await describe_fresh_start(probe, node, may_recreate=True)
+            return Symptom((), "it did not create that data directory, in which postgres has no password", fix)
+        return Symptom((), "the role postgres has no password", "`\\password` in psql on the leader sets one.")
+    if re.search(r'at "(?:localhost|127\.)[^\n]*no password supplied', await read_patroni_log(probe, node)):
+        return Symptom((), "it supplies no password", f"Check postgresql.authentication in {PATRONI_YAML} there.")
+    return None
 
 
 async def diverged(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect that the replica has changes that its leader does not have."""
-    return None if await _has_logged(probe, node, _DIVERGED) is None else await describe_changed_rows(probe, node)
+    """Detect that the replica has changes that its leader does not have, unless Patroni is about to rewind it."""
+    if await _has_logged(probe, node, _DIVERGED) is None or await _may_rewind(probe, node):
+        return None
+    return await describe_changed_rows(probe, node)
+
+
+async def _may_rewind(probe: ClusterProbe, node: Node) -> bool:
+    config = await cluster_config(probe)
+    if config.get("pause") or not get_value(config, "postgresql", "use_pg_rewind"):
+        return False
+    if not (await find_process_user(probe, node, "patroni") and await is_server_running(probe, node)):
+        return False
+    lines = (await read_logs(probe, node, SERVER_LOGS, lines=200)).rpartition(SERVER_STARTED)[2].splitlines()
+    times = [at for line in lines if re.search(_DIVERGED, line) and (at := parse_log_time(line))]
+    is_new = bool(times) and times[-1] - times[0] < MAX_REWIND_DELAY_SECONDS
+    attempts = (await read_logs(probe, node, PATRONI_LOG)).rpartition(PATRONI_STARTED)[2]
+    return is_new and not re.search("ERROR: Failed to rewind|no pg_hba.conf entry|authentication failed", attempts)
+
+
+async def other_system(probe: ClusterProbe, node: Node) -> Symptom | None:
+    """Detect that Patroni has refused the data directory that is still there."""
+    if await exited_with("patroni", "system ID mismatch")(probe, node) is None:
+        return None
+    version = f"{PGDATA}/PG_VERSION"
+    if await probe.file(node, version) is None or await has_changed_since_exit(probe, node, "patroni", version):
+        return Symptom(
+            (), command=format_commands("That data is gone now, so", node.name, "sudo systemctl start patroni")
+        )
+    return Symptom((), command=await describe_fresh_start(probe, node))
 
 
 async def no_majority(context: DiagnosisContext) -> Sequence[Symptom]:
@@ -105,7 +148,7 @@ async def no_majority(context: DiagnosisContext) -> Sequence[Symptom]:
         return []
     # Without a running member there is no member list. In the course every node is a member.
     majority = view.majority or len(context.all_nodes) // 2 + 1
-    return [Symptom((), f"running members: {view.alive}, needed: {majority}")]
+    return [Symptom((), f"running members: {view.alive}, needed: {majority}", await describe_quorum_fix(context))]
 
 
 async def no_writer(context: DiagnosisContext) -> Sequence[Symptom]:
@@ -123,7 +166,7 @@ async def no_writer(context: DiagnosisContext) -> Sequence[Symptom]:
         if rows and not rows[0][0]:
             return []
         recovering.append(node.name)
-    return [Symptom(tuple(recovering))] if recovering else []
+    return [Symptom(tuple(recovering), command=await describe_quorum_fix(context))] if recovering else []
 
 
 async def cluster_unfinished(context: DiagnosisContext) -> Sequence[Symptom]:
@@ -138,11 +181,16 @@ async def cluster_unfinished(context: DiagnosisContext) -> Sequence[Symptom]:
     for node in probe.data_nodes():
         if await find_process_user(probe, node, "patroni"):
             return []
-    if _is_unfinished(keys):
-        return [Symptom((), "its `initialize` key is still in etcd, and Patroni is not running")]
     # Patroni usually deletes the key before it exits.
-    ended = [node.name for node in context.data_nodes if GAVE_UP in await read_logs(probe, node, *LOGS)]
-    return [Symptom(tuple(ended), f"it gave up on {join_words(ended)}")] if ended else []
+    ended = [node for node in context.data_nodes if GAVE_UP in await read_patroni_log(probe, node)]
+    if _is_unfinished(keys):
+        first = (ended or await nodes_with_patroni(probe) or context.data_nodes)[0]
+        fix = await describe_fresh_start(probe, first, may_recreate=True)
+        return [Symptom((), "its `initialize` key is still in etcd, and Patroni is not running", fix)]
+    if not ended:
+        return []
+    names = tuple(node.name for node in ended)
+    return [Symptom(names, f"it gave up on {join_words(names)}", await describe_fresh_start(probe, ended[0]))]
 
 
 def _is_unfinished(keys: Mapping[str, str]) -> bool:
@@ -164,13 +212,20 @@ async def last_leader_stopped(context: DiagnosisContext) -> Sequence[Symptom]:
     ]
 
 
-async def used_existing_data(probe: ClusterProbe, node: Node) -> str | None:
+async def used_existing_data(probe: ClusterProbe, node: Node) -> Symptom | None:
     """Detect a leader without the roles and databases that a new cluster gets."""
     keys = await probe.dcs()
     if keys.get("leader") != node.name or "config" not in keys:
         return None
     status, out = await probe.command(node, _COUNT_ROLES)
-    return "" if status == 0 and out.split() == ["0"] else None
+    if status or out.split() != ["0"]:
+        return None
+    # Dropped roles give the same sign, but then Patroni has created or copied this data.
+    _, created = await probe.command(node, _HAS_CREATED_DATA)
+    if created.strip():
+        return Symptom((), "", "`\\du` in psql there lists the roles that are left.")
+    cause = " Patroni used an existing data directory instead of creating a new cluster."
+    return Symptom((), cause, await describe_fresh_start(probe, node, may_recreate=True))
 
 
 async def paused(context: DiagnosisContext) -> Sequence[Symptom]:
@@ -229,11 +284,23 @@ async def replicator_rejected(context: DiagnosisContext) -> Sequence[Symptom]:
     if rows[0][0]:
         repair = "Run this in psql on the leader: alter role replicator valid until 'infinity'"
         return [Symptom(names, " That password has expired.", repair)]
-    repair = (
-        "The password in patroni.yaml must be the role's. If the file is wrong, run this as postgres on "
-        f"{join_words(names)}, then restart Patroni there: /patroniSetup.sh"
-    )
+    loads = [await read_load(context.probe, context.probe.lab.nodes[name], "patroni") for name in names]
+    if any(load is not None and not load.is_current for load in loads):
+        repair = format_commands(
+            "Patroni has not loaded the present patroni.yaml, so", join_words(names), RELOAD_PATRONI
+        )
+    else:
+        repair = f"The password in {PATRONI_YAML} there must be the role's. `pghalab ask login-failed` has the details."
     return [Symptom(names, "", repair)]
+
+
+async def replicator_without_rule(probe: ClusterProbe, node: Node) -> Symptom | None:
+    """Detect that the server from which a replica streams has no rule for it; the detail is that server."""
+    if await _has_logged(probe, node, _NO_RULE) is None:
+        return None
+    host = _HOST.findall(await _read_current_logs(probe, node))[-1]
+    source = probe.lab.nodes.get(host) or await probe.leader()
+    return Symptom((), source.name, await describe_rule_change(probe, source))
 
 
 async def _read_replicator(probe: ClusterProbe) -> Sequence[tuple[object, ...]]:
@@ -241,27 +308,35 @@ async def _read_replicator(probe: ClusterProbe) -> Sequence[tuple[object, ...]]:
 
 
 async def last_error(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect a fatal error of a server that neither leads nor streams, whatever it is; the detail has its hint."""
+    """Detect that a running server which neither leads nor streams repeats a fatal error; the detail has its hint."""
     if not await find_process_user(probe, node, "patroni") or await _is_replicating(probe, node):
         return None
     # Each replica of a dead leader logs that it cannot connect.
     leader = await probe.leader()
-    if leader is not node and get_state(await probe.patroni(leader)) not in ("running", "streaming"):
+    status = await probe.patroni(leader)
+    if not await is_server_running(probe, node) or (
+        leader is not node and get_state(status) not in ("running", "streaming")
+    ):
         return None
-    # A new copy has the leader's logs.
-    if get_state(await probe.patroni(node)) == "creating replica":
+    log = keep_since(await read_server_log(probe, node), parse_log_time(str(status.get("postmaster_start_time"))))
+    error = find_fatal_error(log)
+    # Until its next loop, Patroni lets a replica follow the former leader.
+    source = get_value(await probe.patroni(node), "tags", "replicatefrom")
+    if any(host in probe.lab.nodes and host not in (leader.name, source) for host in _HOST.findall(error)):
         return None
-    log = await read_logs(probe, node, SERVER_LOGS, lines=200)
-    return find_fatal_error(log.rpartition(_STREAMED)[2]) or None
+    first_sentence = error.partition(". ")[0]
+    return error if error and log.count(first_sentence) >= MIN_REPEATS else None
 
 
 async def _has_logged(probe: ClusterProbe, node: Node, pattern: str) -> str | None:
-    """Detect a pattern at the end of a node's logs, unless the node leads or streams."""
+    """Detect a pattern in the current logs of a node, unless the node leads or streams."""
     if await _is_replicating(probe, node):
         return None
-    # Errors from before it last streamed are fixed.
-    recent = (await read_logs(probe, node, *LOGS, SERVER_LOGS)).rpartition(_STREAMED)[2]
-    return "" if re.search(pattern, recent) else None
+    return "" if re.search(pattern, await _read_current_logs(probe, node)) else None
+
+
+async def _read_current_logs(probe: ClusterProbe, node: Node) -> str:
+    return f"{await read_patroni_log(probe, node)}\n{await read_server_log(probe, node)}"
 
 
 async def _is_replicating(probe: ClusterProbe, node: Node) -> bool:
@@ -282,20 +357,26 @@ MISTAKES: Mapping[str, MistakeType] = {
     "patroni-root": MistakeType(
         on_nodes(patroni_as_root, data_nodes),
         "Patroni was started as {detail} on {nodes}, but PostgreSQL refuses to run as root.",
-        "Run this as root on {nodes}, then start Patroni as postgres: pkill -f '[/]patroni'; "
-        "chown -R postgres:postgres /pgha /pgdata /var/log/patroni",
+        format_commands(
+            "To start it as postgres,",
+            "{nodes}",
+            "systemctl stop patroni",
+            "chown -R postgres:postgres /pgha /pgdata /var/log/patroni",
+            "systemctl start patroni",
+            user="root",
+        ),
         explains=("server-not-starting", *NO_PATRONI),
     ),
     "patroni-file-name": MistakeType(
         on_nodes(exited_with("patroni", "Config is empty"), data_nodes),
         "Patroni on {nodes} found no configuration, because the file name in the command is wrong.",
-        f"Run this there as postgres: {START_PATRONI}",
+        f"Run this as postgres on {{nodes}}: {START_PATRONI}",
         explains=NO_PATRONI,
     ),
     "patroni-no-majority": MistakeType(
         no_majority,
         "Patroni is waiting, because etcd has no quorum ({detail}).",
-        "Start etcd on the nodes where it has stopped.",
+        "{command}",
         severity="critical",
         scope=nodes_with_patroni,
         explains=("nobody-writes", "leader-read-only", *NO_SERVER),
@@ -303,18 +384,18 @@ MISTAKES: Mapping[str, MistakeType] = {
     "patroni-given-up": MistakeType(
         cluster_unfinished,
         "Patroni started to create a cluster but did not finish: {detail}.",
-        "`journalctl -u patroni` shows the cause. After fixing it, empty the data directory, run "
-        "this as postgres, and start Patroni: etcdctl del /pgha/pgha_patroni_cluster/initialize",
+        "`journalctl -u patroni` shows the cause. Correct that first. {command}",
         severity="critical",
         explains=("data-unprepared", *NO_PATRONI),
         program="patroni",
     ),
     "patroni-other-system": MistakeType(
-        on_nodes(exited_with("patroni", "system ID mismatch"), data_nodes),
+        on_nodes(other_system, data_nodes),
         "Patroni stopped on {nodes}, because the data directory belongs to another cluster.",
-        f"{KEEP_DATABASE} Otherwise run the step that empties the directory (it asks first). Then start Patroni there: "
-        "it copies the leader's data.",
+        "{command}",
         explains=NO_PATRONI,
+        program="patroni",
+        sections=(("scope",), ("namespace",), ("postgresql", "data_dir")),
     ),
     "patroni-ended": MistakeType(
         patroni_not_running,
@@ -333,38 +414,36 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "patroni-took-over": MistakeType(
         on_nodes(used_existing_data, data_nodes),
-        "Patroni on {nodes} used an existing data directory instead of creating a new cluster. The roles replicator "
-        "and bubba are missing, so replicas cannot connect.",
-        f"Stop Patroni there, {_DELETE_KEYS}empty the data directory, and start Patroni again.",
+        "The roles replicator and bubba are missing on the leader {nodes}, so replicas cannot connect.{detail}",
+        "{command}",
         severity="critical",
         explains=("replicator-password", "replicator-rule"),
         program="patroni",
-        has_other_causes=True,
+        sections=(_ACCOUNTS, ("bootstrap",), ("postgresql", "data_dir")),
     ),
     "patroni-no-password": MistakeType(
         on_nodes(no_password, data_nodes),
-        "Patroni on {nodes} cannot log in to PostgreSQL, because it did not create that data directory.",
-        f"Stop Patroni and PostgreSQL there. {KEEP_DATABASE} Then {{detail}}empty the data directory and start "
-        "Patroni.",
+        "Patroni on {nodes} cannot log in to PostgreSQL, because {detail}.",
+        "{command}",
         explains=("superuser-password", "patroni-other-system", *NO_PATRONI),
         program="patroni",
-        has_other_causes=True,
+        sections=(_ACCOUNTS, ("postgresql", "data_dir")),
     ),
     "replicator-password": MistakeType(
         replicator_rejected,
         "The leader rejected the password of replicator from {nodes}.{detail}",
         "{command}",
-        explains=NO_WAL,
+        explains=("file-not-loaded", *NO_WAL),
         program="patroni",
-        has_other_causes=True,
+        sections=(_ACCOUNTS, ("postgresql", "pgpass")),
     ),
     "replicator-rule": MistakeType(
-        on_nodes(partial(_has_logged, pattern=f"{_AT}no pg_hba.conf entry for replication connection"), data_nodes),
-        "The leader has no pg_hba rule for replicator from {nodes}.",
-        f"Run the step of lesson 12 that sets the rules, or add the rule yourself. {EDIT_CONFIG}",
+        on_nodes(replicator_without_rule, data_nodes),
+        "{detail} has no pg_hba rule for the replication from {nodes}.",
+        "Add a rule for `replication`, as in lesson 12. {command}",
         explains=NO_WAL,
         program="patroni",
-        has_other_causes=True,
+        sections=(_ACCOUNTS,),
     ),
     "replica-behind": MistakeType(
         on_nodes(
@@ -384,15 +463,15 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "server-error": MistakeType(
         on_nodes(last_error, data_nodes),
-        "The last fatal error of PostgreSQL on {nodes}: {detail}.",
-        f"Correct its cause there. The lines before it are in {PGDATA}/log.",
-        explains=("replica", "patroni-error"),
+        "PostgreSQL on {nodes} keeps logging an error: {detail}.",
+        f"The lines before it are in {PGDATA}/log.",
+        explains=("replica", "patroni-error", "server-busy"),
         program="patroni",
     ),
     "nobody-writes": MistakeType(
         no_writer,
         "No server accepts writes, because etcd has no quorum. Read-only: {nodes}.",
-        "Start etcd on the nodes where it has stopped. Patroni then elects a leader.",
+        "{command} Patroni elects a leader once etcd has a quorum.",
         severity="critical",
         explains=("leader", "leader-read-only", "no-writer"),
     ),
@@ -408,7 +487,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         "PostgreSQL on {nodes} rejects the password of postgres that this lab was created with.",
         "Set that password again, in psql on the leader: alter role postgres password '…'",
         program="patroni",
-        has_other_causes=True,
+        sections=(_ACCOUNTS,),
         explains=("patroni-error",),
     ),
 }

@@ -19,16 +19,16 @@ from pghalab.course.diagnostics.base import (
     Symptom,
     config_unreadable,
     data_nodes,
+    list_hosts,
     on_nodes,
     read_config,
 )
+from pghalab.course.diagnostics.fixes import PATRONICTL, RESTART_PATRONI, format_commands
 from pghalab.lab.types import Node
 from pghalab.text import join_words
 
 WRITE_PATRONI_YAML = "Run this as postgres on {nodes}: /patroniSetup.sh"
-PATRONICTL = f"patronictl -c {PATRONI_YAML}"
 START_PATRONI = f"nohup patroni {PATRONI_YAML} > /var/log/patroni/patroni.out 2>&1 &"
-RESTART_PATRONI = "sudo systemctl restart patroni"
 _ADDRESSES = (("restapi", "connect_address"), ("postgresql", "connect_address"))
 """Where the other servers and the clients find this one."""
 _WATCHDOG = "/dev/watchdog"
@@ -48,16 +48,15 @@ async def describe_other_cluster(probe: ClusterProbe, node: Node) -> str | None:
     for key, expected in (("scope", SCOPE), ("namespace", NAMESPACE)):
         value = str(config.get(key, "service" if key == "namespace" else ""))
         if value.strip("/") != expected:
-            return f"{key} {value} instead of {expected}"
+            return f"{key} {value} instead of {expected}, which is another cluster"
     hosts = get_value(config, "etcd3", "hosts")
     if isinstance(hosts, str):
         hosts = hosts.split(",")
     listed = {str(host).strip() for host in hosts or ()}
-    lab_hosts: set[str] = set()
-    for number, lab_node in enumerate(probe.lab.nodes.values(), 1):
-        lab_hosts |= {f"{lab_node.name}:2379", f"{lab_node.address}:2379", f"etcd{number}:2379"}
+    lab_hosts = {"localhost:2379", "127.0.0.1:2379"}
+    lab_hosts |= {f"{host}:2379" for other in probe.lab.nodes.values() for host in list_hosts(probe, other)}
     foreign = sorted(listed - lab_hosts)
-    return f"the etcd host {foreign[0]}, which is not a node of this lab" if foreign else None
+    return f"the etcd host {foreign[0]}, which is not a member of this lab's etcd" if foreign else None
 
 
 async def has_wrong_address(probe: ClusterProbe, node: Node) -> str | None:
@@ -65,7 +64,7 @@ async def has_wrong_address(probe: ClusterProbe, node: Node) -> str | None:
     config = await read_config(probe, node, PATRONI_YAML)
     for keys in _ADDRESSES:
         address = str(get_value(config, *keys) or "")
-        if address and address.rpartition(":")[0] not in (node.name, node.address):
+        if address and address.rpartition(":")[0] not in list_hosts(probe, node):
             return f"{'.'.join(keys)} is {address}"
     return None
 
@@ -121,8 +120,8 @@ MISTAKES: Mapping[str, MistakeType] = {
     "patroni-yaml-broken": MistakeType(
         on_nodes(partial(config_unreadable, path=PATRONI_YAML), data_nodes),
         "Patroni cannot read patroni.yaml on {nodes}: {detail}.",
-        f"Correct that, or write the file again. {WRITE_PATRONI_YAML}",
-        explains=("patroni-file-name", "patroni-ended", "patroni-exited"),
+        f"Correct that in {PATRONI_YAML}.",
+        explains=("patroni-file-name", "patroni-ended", "patroni-exited", "file-not-loaded"),
         program="patroni",
     ),
     "patroni-yaml-other": MistakeType(
@@ -134,29 +133,31 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "patroni-yaml-cluster": MistakeType(
         on_nodes(describe_other_cluster, data_nodes),
-        "patroni.yaml on {nodes} has {detail}, so Patroni there does not belong to the cluster.",
+        "patroni.yaml on {nodes} has {detail}.",
         "If a server there accepts writes, first save the rows that only it has (pg_dumpall -f /pgha/saved.sql). "
-        f"Then run `/patroniSetup.sh` there as postgres, and restart Patroni: {RESTART_PATRONI}",
+        + format_commands("Correct that line. Then", "{nodes}", RESTART_PATRONI),
         severity="critical",
         explains=("other-cluster", "two-writers", *NO_PATRONI),
         program="patroni",
     ),
     "patroni-yaml-address": MistakeType(
         on_nodes(has_wrong_address, data_nodes),
-        "The other servers cannot find {nodes}: in its patroni.yaml, {detail}.",
+        "patroni.yaml on {nodes} has an address that is not its own: {detail}.",
         f"Write its own name there. Then run this as postgres: {PATRONICTL} reload {SCOPE} {{members}}",
         explains=("rest-api", "successor", *NO_WAL),
         program="patroni",
+        sections=_ADDRESSES,
     ),
     "watchdog-missing": MistakeType(
         on_nodes(lacks_watchdog, data_nodes),
         "{nodes} cannot become the leader: patroni.yaml requires a watchdog, but Patroni cannot use {detail}.",
-        "Load a watchdog driver and give postgres the right to write to the device. Or set `mode: automatic` under "
-        f"`watchdog`, and restart Patroni there: {RESTART_PATRONI}",
+        format_commands(
+            "A container has none, so set `mode: automatic` under `watchdog`. Then", "{nodes}", RESTART_PATRONI
+        ),
         severity="critical",
         explains=("leader", "no-writer", "no-candidate", "patroni-error", "patroni-exited"),
         program="patroni",
-        has_other_causes=True,
+        sections=(("watchdog",),),
     ),
     "replica-ring": MistakeType(
         replicas_in_ring,

@@ -8,7 +8,7 @@ from functools import partial
 
 from pghalab.cluster.patroni import get_role
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.checks.program_logs import Program, read_exit, read_repeated_error
+from pghalab.course.checks.program_logs import LOGS, Exit, Program, read_exit, read_repeated_error
 from pghalab.course.config_files.reference import PATHS
 from pghalab.course.diagnostics.base import (
     MISSING_ETCD_MEMBER,
@@ -21,14 +21,29 @@ from pghalab.course.diagnostics.base import (
     find_process_user,
     on_nodes,
 )
+from pghalab.course.diagnostics.server_state import find_data_work
 from pghalab.lab.types import Node
+
+
+async def read_current_exit(probe: ClusterProbe, node: Node, program: Program) -> Exit | None:
+    """Return the error that ended a program's last start, unless its file has changed since."""
+    ended = await read_exit(probe, node, program)
+    if ended is None or await has_changed_since_exit(probe, node, program, PATHS[program]):
+        return None
+    return ended
+
+
+async def has_changed_since_exit(probe: ClusterProbe, node: Node, program: Program, path: str) -> bool:
+    """Return whether a file is newer than all logs of a stopped program."""
+    _, newest = await probe.command(node, f"ls -td {path} {' '.join(LOGS[program])} | head -n 1")
+    return newest.strip() == path
 
 
 def exited_with(program: Program, pattern: str) -> NodeDetector:
     """Return a detector for an exit that has advice of its own; the detail is the pattern's group, if it has one."""
 
     async def detect(probe: ClusterProbe, node: Node) -> str | None:
-        ended = await read_exit(probe, node, program)
+        ended = await read_current_exit(probe, node, program)
         match = None if ended is None else re.search(pattern, ended.error)
         return None if match is None else "".join(match.groups())
 
@@ -39,13 +54,15 @@ async def has_exited(probe: ClusterProbe, node: Node, program: Program) -> str |
     """Detect that a program has exited with an error. Without its file, it no longer belongs on the node."""
     if await find_process_user(probe, node, program) or await probe.file(node, PATHS[program]) is None:
         return None
-    ended = await read_exit(probe, node, program)
+    ended = await read_current_exit(probe, node, program)
     return None if ended is None else ended.describe()
 
 
 async def repeats_error(probe: ClusterProbe, node: Node, program: Program) -> str | None:
     """Detect that a program is running, is not doing its work, and keeps logging the same error."""
     if not await find_process_user(probe, node, program) or await is_working(probe, node, program):
+        return None
+    if program == "patroni" and await find_data_work(probe, node):
         return None
     return await read_repeated_error(probe, node, program) or None
 
@@ -73,7 +90,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     "etcd-error": MistakeType(
         on_nodes(partial(repeats_error, program="etcd"), all_nodes),
         "etcd on {nodes} keeps logging an error: {detail}",
-        "`journalctl -u etcd` there shows more. After a change of etcd.yaml, run: sudo systemctl restart etcd",
+        "`journalctl -u etcd` there shows more.",
         explains=("etcd-member",),
         program="etcd",
     ),
@@ -88,8 +105,8 @@ MISTAKES: Mapping[str, MistakeType] = {
     "patroni-error": MistakeType(
         on_nodes(partial(repeats_error, program="patroni"), all_nodes),
         "Patroni on {nodes} keeps logging an error: {detail}",
-        "`journalctl -u patroni` there shows more. After a change of patroni.yaml, run: sudo systemctl restart patroni",
-        explains=("member", "replica"),
+        "`journalctl -u patroni` there shows more.",
+        explains=("member", "replica", "server-busy"),
         program="patroni",
     ),
 }

@@ -19,9 +19,8 @@ from pghalab.course.diagnostics.base import (
     nodes_with_patroni,
     read_config,
 )
-from pghalab.course.diagnostics.dynamic_config import get_parameters
-from pghalab.course.diagnostics.patroni_yaml import PATRONICTL
-from pghalab.course.diagnostics.postgres import AS_POSTGRES, EDIT_CONFIG
+from pghalab.course.diagnostics.fixes import AS_POSTGRES, EDIT_CONFIG, PATRONICTL
+from pghalab.course.diagnostics.origins import get_parameters
 from pghalab.lab.types import Node
 from pghalab.text import join_words
 
@@ -32,7 +31,7 @@ _DEFAULT_CONNECTIONS = "100"
 async def is_set(context: DiagnosisContext, name: str) -> Sequence[Symptom]:
     """Detect a setting of Patroni that is off by default."""
     value = (await cluster_config(context.probe)).get(name)
-    if not value:
+    if str(value).lower() not in ("true", "on", "yes", "1", "quorum"):
         return []
     text = "on" if value is True else value
     return [Symptom((), f"{name} is {text}")]
@@ -50,7 +49,7 @@ async def uses_tls(context: DiagnosisContext) -> Sequence[Symptom]:
     users = {
         "etcd": await _has_setting(context.probe, context.all_nodes, ETCD_YAML, "client-transport-security"),
         "Patroni": await _has_setting(context.probe, context.probe.data_nodes(), PATRONI_YAML, "restapi", "certfile"),
-        "PostgreSQL": config is not UNKNOWN and bool(get_parameters(config).get("ssl")),
+        "PostgreSQL": config is not UNKNOWN and get_parameters(config).get("ssl") not in (None, False, "off"),
     }
     names = [name for name, uses in users.items() if uses]
     return [Symptom((), f"TLS is on for {join_words(names)}")] if names else []
@@ -91,7 +90,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     "tls": MistakeType(
         uses_tls,
         _DIFFERS,
-        "Run this as postgres on the first node: tls off",
+        "The last step of lesson 25 turns it off again.",
         severity="notice",
         scope=nodes_with_patroni,
         lessons=("secure",),

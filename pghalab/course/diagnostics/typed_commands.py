@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
+from typing import Literal
 
 from pghalab.course.checks.probe import LABELS
+from pghalab.course.config_files.reference import PATHS
 from pghalab.course.diagnostics.base import Diagnosis
-from pghalab.course.diagnostics.etcd import START_ETCD
-from pghalab.course.diagnostics.patroni_yaml import PATRONICTL, START_PATRONI
+from pghalab.course.diagnostics.fixes import PATRONICTL
 
+Role = Literal["server", "proxy", "client"]
 _PATRONICTL = re.compile(r"(?<![\w/.-])patronictl (?!(?:-c|--config-file|--help)\b)")
 _NO_CONFIGURATION = ("Can not find suitable configuration", "No cluster names were provided")
 _DASH = re.compile("(?<![^\\s=])([\u2010-\u2015\u2212]+)(?=\\w)")
@@ -21,23 +24,28 @@ _UNIT = r"(?P<unit>patroni|etcd|postgresql|pgbouncer|haproxy)(?:-\d+|@[\w-]+|\.s
 _SYSTEMCTL = re.compile(rf"(?<![\w/.-])systemctl(?: +-\S+)* +(?P<verb>[a-z-]+)(?: +-\S+)* +{_UNIT}")
 _SERVICE = re.compile(rf"(?<![\w/.-])service +{_UNIT} +(?P<verb>[a-z-]+)")
 _NO_UNIT = (".service not found", "unrecognized service")
-_START = {
-    "patroni": START_PATRONI,
-    "etcd": START_ETCD,
-    "pgbouncer": "nohup pgbouncer /pgha/config/pgbouncer.ini > /tmp/pgbouncer.log 2>&1 &",
+_PROXY_STARTS = {
+    "pgbouncer": "pgbouncer -d -q /pgha/config/pgbouncer.ini",
     "haproxy": "haproxy -D -f /pgha/config/haproxy.cfg",
 }
 """The commands of the lessons, by program."""
 _LABELS = {**LABELS, "postgresql": "PostgreSQL", "pgbouncer": "PgBouncer", "haproxy": "HAProxy"}
 
 
-def find_in_output(node: str, command: str, output: str) -> tuple[Diagnosis, ...]:
+def get_node_role(node: str, nodes: Sequence[str], data_nodes: int) -> Role:
+    """Return what the lessons run on a node besides etcd; the first `data_nodes` of `nodes` are servers."""
+    if node not in nodes[data_nodes:]:
+        return "server"
+    return "proxy" if node == nodes[-1] else "client"
+
+
+def find_in_output(node: str, command: str, output: str, role: Role = "server") -> tuple[Diagnosis, ...]:
     """Return the diagnosis of a command that was typed on a node and did not complete its step."""
     typed = _replace_typography(command)
     if typed != command:
         problem = f"The command on {node} has dashes, quotes or spaces that are not those of the keyboard."
         return (Diagnosis("typography", problem, f"They come from a PDF or a chat. Run: {typed}", (node,)),)
-    if _PATRONICTL.search(command) and any(error in output for error in _NO_CONFIGURATION):
+    if role == "server" and _PATRONICTL.search(command) and any(error in output for error in _NO_CONFIGURATION):
         problem = f"`patronictl` on {node} cannot find the cluster, because the option -c is missing."
         corrected = _PATRONICTL.sub(f"{PATRONICTL} ", command)
         return (Diagnosis("patronictl-without-configuration", problem, f"Run: {corrected}", (node,)),)
@@ -48,32 +56,44 @@ def find_in_output(node: str, command: str, output: str) -> tuple[Diagnosis, ...
         problem = f"The new configuration is not valid YAML{where}. Nothing was changed."
         todo = "Indent with spaces, and equally within a list or mapping. Then run the command again."
         return (Diagnosis("configuration-not-yaml", problem, todo, (node,)),)
-    return _find_systemd_command(node, command, output)
+    return _find_systemd_command(node, command, output, role)
 
 
-def _find_systemd_command(node: str, command: str, output: str) -> tuple[Diagnosis, ...]:
-    """Return the diagnosis of a command for systemd, which does not start the services of the lessons."""
+def _find_systemd_command(node: str, command: str, output: str, role: Role) -> tuple[Diagnosis, ...]:
+    """Return the diagnosis of a command for a unit that the node lacks. It imitates only those of Patroni and etcd."""
     typed = _SYSTEMCTL.search(command) or _SERVICE.search(command)
-    # The nodes imitate the units of Patroni and etcd.
-    if typed is None or (typed["unit"] in ("patroni", "etcd") and not any(error in output for error in _NO_UNIT)):
+    if typed is None or (typed["unit"] in PATHS and not any(error in output for error in _NO_UNIT)):
         return ()
-    by_patroni = typed["unit"] == "postgresql"
-    program = "patroni" if by_patroni else typed["unit"]
-    problem = f"{_LABELS[typed['unit']]} on {node} is not a service of systemd, so `{typed[0]}` does not control it."
-    reason = "Patroni starts and stops PostgreSQL. " if by_patroni else ""
-    todo = f"{reason}Run this as postgres on {node}: {_find_replacement(program, typed['verb'])}"
+    unit = typed["unit"]
+    problem = f"{_LABELS[unit]} on {node} is not a service of systemd, so `{typed[0]}` does not control it."
+    if unit in ("patroni", "postgresql") and role != "server":
+        problem = f"{node} has no service for {_LABELS[unit]}."
+        todo = "It is not one of the database servers. The prompt of a shell shows its node."
+    elif unit == "postgresql":
+        todo = "Patroni starts and stops PostgreSQL. Its unit is `patroni`."
+    elif unit in _PROXY_STARTS and role == "proxy":
+        todo = f"Run this as postgres on {node}: {_find_replacement(unit, typed['verb'])}"
+    elif unit in _PROXY_STARTS:
+        todo = "The lessons run it on another node."
+    elif typed.re is _SERVICE:
+        problem = f"`service` does not know {_LABELS[unit]} on {node}."
+        todo = f"Run: sudo systemctl {typed['verb']} {unit}"
+    else:
+        problem = f"{node} has no service for {_LABELS[unit]}."
+        todo = f"The lab provides it once /pgha/config/{unit}.yaml exists there."
     return (Diagnosis("systemd-missing", problem, todo, (node,)),)
 
 
 def _find_replacement(program: str, verb: str) -> str:
     """Return the command that does the same without systemd."""
-    if verb in ("status", "is-active", "show"):
-        return f"pgrep -a -x {program}"
+    if verb == "start":
+        return _PROXY_STARTS[program]
     stop = f"pkill -x {program}"
     if verb == "stop":
         return stop
-    wait = f"{stop}; while pgrep -x {program} > /dev/null; do sleep 1; done; " if "restart" in verb else ""
-    return f"{wait}{_START[program]}"
+    if verb in ("restart", "reload"):
+        return f"{stop}; while pgrep -x {program} > /dev/null; do sleep 1; done; {_PROXY_STARTS[program]}"
+    return f"pgrep -a -x {program}"
 
 
 def _replace_typography(command: str) -> str:

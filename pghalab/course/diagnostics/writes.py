@@ -10,18 +10,21 @@ from pghalab.cluster import login, postgres
 from pghalab.cluster.member_config import PID_FILE, parse_listener
 from pghalab.cluster.server_role import IS_CLIENT_ROLE, READ_ONLY_SETTINGS, ROLE_QUERY, ServerRole, parse_role
 from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.checks.program_logs import to_quote
 from pghalab.course.diagnostics.base import (
     NO_WAL,
     DiagnosisContext,
     MistakeType,
     Symptom,
+    cluster_config,
     data_nodes,
     is_own_server,
     nodes_with_patroni,
     on_nodes,
 )
-from pghalab.course.diagnostics.patroni_yaml import RESTART_PATRONI
-from pghalab.course.diagnostics.postgres import EDIT_CONFIG
+from pghalab.course.diagnostics.fixes import EDIT_CONFIG, RESTART_PATRONI, format_commands
+from pghalab.course.diagnostics.hba import describe_rule_change
+from pghalab.course.diagnostics.origins import Origin, describe_setting_origin, read_settings
 from pghalab.lab.types import LabError, Node
 
 HANGS_AFTER_SECONDS = 10
@@ -57,7 +60,12 @@ async def read_only_default(context: DiagnosisContext) -> Sequence[Symptom]:
         return []
     sources = await context.probe.query(leader, _READ_ONLY_SOURCES)
     if not sources:
-        command = f"{EDIT_CONFIG} --force --pg default_transaction_read_only=null"
+        name = "default_transaction_read_only"
+        setting = (await read_settings(context.probe, leader)).get(name)
+        if setting is not None and setting.origin is Origin.SHARED:
+            command = f"{EDIT_CONFIG} --force --pg {name}=null"
+        else:
+            command = await describe_setting_origin(context.probe, leader, name)
         return [Symptom((leader.name,), "the configuration", command)]
     (statement,) = sources[0]
     reset = f"-c 'set default_transaction_read_only = off' -c '{statement} RESET default_transaction_read_only'"
@@ -68,7 +76,13 @@ async def read_only_default(context: DiagnosisContext) -> Sequence[Symptom]:
 async def standby_missing(context: DiagnosisContext) -> Sequence[Symptom]:
     """Detect that the leader's commits wait for a synchronous standby."""
     leader, role = await _read_leader_role(context.probe)
-    return [Symptom((leader.name,), role.sync_wait)] if role is not None and role.sync_wait else []
+    if role is None or not role.sync_wait:
+        return []
+    if (await cluster_config(context.probe)).get("synchronous_mode"):
+        origin = "Patroni chooses it, because synchronous_mode is on."
+    else:
+        origin = await describe_setting_origin(context.probe, leader, "synchronous_standby_names")
+    return [Symptom((leader.name,), role.sync_wait, origin)]
 
 
 async def clients_rejected(context: DiagnosisContext) -> Sequence[Symptom]:
@@ -87,7 +101,7 @@ async def clients_rejected(context: DiagnosisContext) -> Sequence[Symptom]:
     for client in login.list_clients(probe.lab.nodes, len(probe.data_nodes()), leader.name):
         status, output = await probe.command(client, login.build_command(target))
         if postgres.BY_RULES in login.parse_result(target, status, output).message:
-            return [Symptom((leader.name,))]
+            return [Symptom((leader.name,), command=await describe_rule_change(probe, leader))]
     return []
 
 
@@ -127,7 +141,7 @@ async def connections_used(probe: ClusterProbe, node: Node) -> str | None:
     return f": {client} has {count}"
 
 
-async def restore_hangs(probe: ClusterProbe, node: Node) -> str | None:
+async def restore_hangs(probe: ClusterProbe, node: Node) -> Symptom | None:
     """Detect a `restore_command` that does not return; the detail is the command."""
     processes = await probe.processes(node)
     startup = next((process for process in processes if _STARTUP.match(process.line)), None)
@@ -136,7 +150,10 @@ async def restore_hangs(probe: ClusterProbe, node: Node) -> str | None:
         return None
     _, output = await probe.command(node, f"pgrep -P {startup.pid}")
     children = output.split()
-    return next((_SHELL.sub("", shell.line) for shell in shells if str(shell.pid) in children), None)
+    command = next((_SHELL.sub("", shell.line) for shell in shells if str(shell.pid) in children), None)
+    if command is None:
+        return None
+    return Symptom((), to_quote(probe, command), await describe_setting_origin(probe, node, "restore_command"))
 
 
 MISTAKES: Mapping[str, MistakeType] = {
@@ -150,14 +167,14 @@ MISTAKES: Mapping[str, MistakeType] = {
     "standby-missing": MistakeType(
         standby_missing,
         "Commits on {nodes} are waiting for a synchronous standby that is not streaming: {detail}.",
-        "Start that standby, or undo the setting where it was set.",
+        "`patronictl list` shows the state of the replicas. {command}",
         severity="critical",
         explains=("sync-wait",),
     ),
     "hba-no-clients": MistakeType(
         clients_rejected,
         "pg_hba.conf on the leader {nodes} rejects the clients from other nodes.",
-        f"Add a rule for your clients, above any `reject` that matches them. {EDIT_CONFIG}",
+        "Add a rule for your clients, above any `reject` that matches them. {command}",
         severity="critical",
         explains=("refusal",),
     ),
@@ -165,10 +182,13 @@ MISTAKES: Mapping[str, MistakeType] = {
         on_nodes(listens_elsewhere, data_nodes),
         "PostgreSQL on {nodes} listens {detail}.",
         "Under `postgresql` in patroni.yaml there, set `listen: 0.0.0.0:5432`, and the same port in `connect_address`. "
-        f"Then restart Patroni there, which can change the leader: {RESTART_PATRONI}",
+        + format_commands(
+            "Patroni then needs a restart, which can change the leader. For that,", "{nodes}", RESTART_PATRONI
+        ),
         scope=nodes_with_patroni,
         explains=("refusal", "login", "successor"),
         program="patroni",
+        sections=(("postgresql", "listen"),),
     ),
     "connections-used": MistakeType(
         on_nodes(connections_used, data_nodes),
@@ -180,7 +200,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     "restore-hangs": MistakeType(
         on_nodes(restore_hangs, data_nodes),
         "PostgreSQL on {nodes} is waiting for its restore_command, which hangs: {detail}",
-        f"Correct the command, then end the hanging program on {{nodes}}. {EDIT_CONFIG}",
+        "{command} `ps axf` there shows the program for which it is waiting.",
         explains=("leader-read-only", "no-writer", *NO_WAL),
     ),
 }

@@ -11,6 +11,7 @@ from typing import Final
 
 from pghalab.course.diagnostics.base import Diagnosis
 from pghalab.course.models import Step
+from pghalab.course.running.diagnostician import SETTING_ERRORS
 from pghalab.course.running.runner import Runner
 from pghalab.course.running.waiting import STOPS_CLUSTER, explains_stop, select_obstacle
 
@@ -89,7 +90,8 @@ async def follow_errors(
         now = time.monotonic()
         first_seen = {key: first_seen.get(key, now) for key in current}
         for key, diagnosis in current.items():
-            is_lasting = now - first_seen[key] >= LASTING_SECONDS or diagnosis.has_lead or explains_stop(diagnosis)
+            is_certain = diagnosis.has_lead or explains_stop(diagnosis) or diagnosis.name in SETTING_ERRORS
+            is_lasting = is_certain or now - first_seen[key] >= LASTING_SECONDS
             if is_lasting and key not in shown and is_waiting():
                 shown.add(key)
                 show(diagnosis)

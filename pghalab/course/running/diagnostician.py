@@ -6,16 +6,19 @@ from collections.abc import Iterable, Sequence
 from contextlib import aclosing
 from typing import Final
 
-from pghalab.course.diagnostics import MISTAKES, Diagnosis, diagnose, find_step_nodes, programs
+from pghalab.course.diagnostics import MISTAKES, Diagnosis, diagnose, dynamic_config, find_step_nodes, programs
 from pghalab.course.diagnostics.from_course import create_mistakes
 from pghalab.course.diagnostics.lab_diagnosis import LabDiagnosis, diagnose_lab
 from pghalab.course.diagnostics.leads import DifferenceFilter, describe_other_leads, find_leads
 from pghalab.course.models import Lesson, Step
-from pghalab.course.progress.lesson_progress import find_unfinished_lesson
+from pghalab.course.progress.concealment import Concealment, list_concealing_exercises
+from pghalab.course.progress.lesson_progress import find_unfinished_lesson, has_ended
 from pghalab.course.running.evaluator import StepEvaluator
 from pghalab.course.running.intended_changes import create_difference_filter, list_intended_mistakes
 
 _PROGRAM_ERRORS: Final = (*programs.MISTAKES, "server-not-starting", "server-error")
+SETTING_ERRORS: Final = (*dynamic_config.MISTAKES, "setting-ignored", "reload-failed")
+"""`edit-config` succeeds with these, so nothing else shows that the command has missed its goal."""
 
 
 class Diagnostician:
@@ -34,7 +37,10 @@ class Diagnostician:
         lessons = [lesson.id for lesson in self._list_open_lessons(None)] if step is None else []
         async with aclosing(self._evaluator.new_probe()) as probe:
             nodes = () if step is None else find_step_nodes(step, probe, names)
-            return await diagnose_lab(probe, names, lessons, self._create_filter(step, reveals=reveals), nodes)
+            shows = self._create_filter(step, reveals=reveals)
+            return await diagnose_lab(
+                probe, names, lessons, shows, nodes, conceals=not reveals and self._conceals_cause(step)
+            )
 
     async def diagnose_step(self, step: Step) -> tuple[Diagnosis, ...]:
         """Return why a step may have failed: the mistakes that it lists, or else those that the doctor finds."""
@@ -55,8 +61,9 @@ class Diagnostician:
         return await self._find(step, step.diagnoses)
 
     async def find_program_errors(self, step: Step) -> tuple[Diagnosis, ...]:
-        """Return the programs that have exited or keep logging an error. This is cheap enough to repeat."""
-        diagnoses = [diagnosis for diagnosis in await self._find(step, _PROGRAM_ERRORS) if diagnosis.name in MISTAKES]
+        """Return the programs that have exited, keep logging an error or ignore a setting. This is cheap to repeat."""
+        names = _PROGRAM_ERRORS if self._conceals_cause(step) else (*_PROGRAM_ERRORS, *SETTING_ERRORS)
+        diagnoses = [diagnosis for diagnosis in await self._find(step, names) if diagnosis.name in MISTAKES]
         return self._select_unintended(step, diagnoses)
 
     async def find_differences(self, step: Step) -> tuple[Diagnosis, ...]:
@@ -77,13 +84,27 @@ class Diagnostician:
         return tuple(diagnosis for diagnosis in diagnoses if diagnosis.has_lead or diagnosis.name not in intended)
 
     def _create_filter(self, step: Step | None, *, reveals: bool = False) -> DifferenceFilter:
-        lessons = self._list_open_lessons(step)
-        return create_difference_filter(self._progress, lessons, self._evaluator.names, reveals=reveals)
+        exercises = [] if reveals else self._list_concealing(step)
+        return create_difference_filter(self._evaluator, self._list_open_lessons(step), exercises)
+
+    def _conceals_cause(self, step: Step | None) -> bool:
+        return any(concealment.cause for _, concealment in self._list_concealing(step))
+
+    def _list_concealing(self, step: Step | None) -> list[tuple[Step, Concealment]]:
+        current = self._get_current(step)
+        lessons = [lesson for lesson in self._list_open_lessons(step) if not has_ended(self._progress, lesson)]
+        return [
+            pair for lesson in lessons for pair in list_concealing_exercises(lesson, current, self._progress.record)
+        ]
+
+    def _get_current(self, step: Step | None) -> str:
+        """Return the id of a step: by default, of the one that was last on the screen."""
+        return self._progress.shown or self._progress.last if step is None else step.id
 
     def _list_open_lessons(self, step: Step | None) -> list[Lesson]:
-        """Return the unfinished lesson, and that of a step: by default, of the one that was last on the screen."""
+        """Return the unfinished lesson, and that of the current step."""
         unfinished = find_unfinished_lesson(self._progress, self._course)
-        current = self._progress.shown or self._progress.last if step is None else step.id
+        current = self._get_current(step)
         return [
             lesson
             for lesson in self._course.lessons

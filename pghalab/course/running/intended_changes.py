@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from itertools import takewhile
-from typing import Final
+from typing import Any, Final
 
+from pghalab.course.checks.base import GROUPS
 from pghalab.course.config_files.comparison import Difference
 from pghalab.course.config_files.reference import ConfigFile
 from pghalab.course.diagnostics.leads import DifferenceFilter
+from pghalab.course.kept_values import fill_params
 from pghalab.course.models import Lesson, Step
+from pghalab.course.progress.concealment import Concealment
 from pghalab.course.progress.lesson_progress import has_ended
-from pghalab.course.progress.progress import Progress
-from pghalab.course.templating import LabNames
+from pghalab.course.running.evaluator import StepEvaluator
 
 OUTAGES: Final = ("node-stopped", "etcd-ended", "patroni-ended", "packets-blocked", "server-hangs")
 """What a disruption is taken to cause, if its lesson has no `causes`."""
@@ -30,44 +32,35 @@ def list_intended_mistakes(lesson: Lesson, step: Step) -> Collection[str]:
 
 
 def create_difference_filter(
-    progress: Progress, lessons: Sequence[Lesson], names: LabNames, *, reveals: bool = False
+    evaluator: StepEvaluator, lessons: Sequence[Lesson], exercises: Sequence[tuple[Step, Concealment]]
 ) -> DifferenceFilter:
-    """Return a filter for the differences that the open lessons ask for, and those that solve an open exercise.
-
-    With `reveals`, an exercise hides nothing.
-    """
+    """Return a filter for the differences that the open lessons ask for, and those that solve one of the exercises."""
+    names = evaluator.names
     # The lessons without an end build the files that the set-up scripts write.
-    changing = [lesson for lesson in lessons if lesson.end and not has_ended(progress, lesson)]
+    changing = [lesson for lesson in lessons if lesson.end and not has_ended(evaluator.progress, lesson)]
     checks = [spec for lesson in changing for step in lesson.steps for spec in step.checks if spec.name == "yaml"]
-    asked = [(spec.params["path"], str(key).split(".")) for spec in checks for key in spec.params.get("values", ())]
-    exercises = [] if reveals else [pair for lesson in lessons for pair in _list_open_exercises(progress, lesson)]
+    asked = [names.adapt_value(fill_params(spec.params, evaluator.values)) for spec in checks]
 
     def shows(file: ConfigFile, difference: Difference) -> bool:
-        for before, exercise in exercises:
-            has_hidden_fault = before.disrupts or before.kind.stage_work
+        for exercise, concealment in exercises:
             is_here = names.adapt_text(exercise.kind.target.node) == file.node.name
-            if has_hidden_fault or (is_here and checks_file(exercise, file.path)):
+            if concealment.cause or (is_here and checks_file(exercise, file.path)):
                 return False
-        is_asked = any(path == file.path and tuple(key[: len(difference.key)]) == difference.key for path, key in asked)
-        return difference.is_invalid or not is_asked
+        return difference.is_invalid or not any(_asks_for(params, file, difference) for params in asked)
 
     return shows
+
+
+def _asks_for(params: Mapping[str, Any], file: ConfigFile, difference: Difference) -> bool:
+    """Return whether a `yaml` check with these parameters expects a change of that key, on that node."""
+    on = params.get("on", "all")
+    targets = [on] if isinstance(on, str) else on
+    if params["path"] != file.path or not difference.key or {file.node.name, *GROUPS}.isdisjoint(targets):
+        return False
+    keys = [tuple(str(key).split(".")) for key in params.get("values", ())]
+    return any(key[: len(difference.key)] == difference.key for key in keys)
 
 
 def checks_file(step: Step, path: str) -> bool:
     """Return whether one of a step's checks reads a file."""
     return any(spec.params.get("path") == path for spec in step.checks)
-
-
-def _list_open_exercises(progress: Progress, lesson: Lesson) -> Iterator[tuple[Step, Step]]:
-    """Yield each exercise that the user has reached and whose hints are not used up, after the command before it."""
-    if has_ended(progress, lesson):
-        return
-    commands = [step for step in lesson.steps if step.kind.acts]
-    for before, step in zip([*commands[:1], *commands], commands, strict=False):
-        record = progress.record(step.id)
-        earlier = progress.record(before.id)
-        is_reached = earlier.done or earlier.ran or step.id == (progress.shown or progress.last)
-        is_over = record.done or record.skipped or record.ran or record.solved == "solution"
-        if step.kind.exercise and is_reached and not is_over and record.hints < len(step.hints):
-            yield before, step

@@ -25,7 +25,7 @@ DIAGNOSE_EVERY: Final = 3.0
 """Seconds between two diagnoses. A cluster that is ready sooner needs none."""
 CHECKING_CLUSTER: Final = "Checking the cluster"
 _STOPPED: Final = ("etcd-ended", "patroni-ended")
-_OF_ETCD: Final = ("etcd-ended", "etcd-stranger", "etcd-no-space", "disk-full")
+_OF_ETCD: Final = ("etcd-ended", "etcd-stranger", "etcd-no-space", "disk-full", "node-empty")
 _OF_PATRONI: Final = ("patroni-ended", "patroni-yaml-cluster", "watchdog-missing")
 """With `_OF_ETCD`, the mistakes that stay until someone acts. Others can be a stage of a normal start."""
 _WITH_PATRONI: Final = ("leader", "replicas", "cluster", "free")
@@ -85,7 +85,7 @@ class UnmetCondition:
 def describe_causes(causes: Sequence[Diagnosis]) -> str:
     """Return the problem and the fix of each cause, for a lab whose services were just started."""
     causes = list(map(without_restart, causes))
-    if any(cause.evidence for cause in causes):
+    if any("\n" in cause.advice for cause in causes):
         return "\n".join(cause.to_text() for cause in causes)
     return " ".join(f"{cause.problem.removesuffix('.')}. {cause.todo}" for cause in causes)
 

@@ -44,9 +44,9 @@ class HintController(LessonController):
         view = self._screen.step_view
         if view.show_hint():
             self._session.progress_actions.save_hints(screen.step.id, view.hints_shown)
+            is_due = view.hints_shown >= min(DIAGNOSE_FROM, len(screen.step.hints))
             # In an exercise, a diagnosis would name the fault before the hints do.
-            first = len(screen.step.hints) if screen.step.kind.exercise else DIAGNOSE_FROM
-            if view.hints_shown >= min(first, len(screen.step.hints)):
+            if is_due and not self._session.state.get_concealment(screen.step).solution:
                 self.diagnose(asked=True)
         else:
             screen.notify("There is no other hint." if screen.step.hints else "This step has no hints.", markup=False)

@@ -250,7 +250,9 @@ class LessonScreen(PaneScreen):
         """Show only the run of the step."""
         session = self.console.session
         task_runner = session.task_runner
-        seeks_fault = self.step_view.concealed and session.state.repairs_hidden_fault(self.step)
+        concealment = session.state.get_concealment(self.step)
+        seeks_fault = concealment.cause and concealment.fault
+        self.step_view.conceal(concealment.solution)
         self.step_view.show_run(
             task_runner.runs.get(self._step_id),
             may_run=not session.state.read_only,

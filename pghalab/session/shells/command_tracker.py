@@ -10,14 +10,15 @@ import os
 import time
 import weakref
 from collections import deque
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
 from contextlib import aclosing, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from pghalab.course.diagnostics import Diagnosis
-from pghalab.course.diagnostics.typed_commands import find_in_output
+from pghalab.course.diagnostics.typed_commands import find_in_output, get_node_role
+from pghalab.course.diagnostics.typos import find_uncorrected_typo
 from pghalab.course.events import ChecksSeen, CommandEnded, CommandStarted
 from pghalab.course.models import Step
 from pghalab.course.progress.progress import Progress
@@ -278,7 +279,9 @@ class CommandTracker:
             await self._judge(backend, step, whole)
         else:
             await self._step_watcher.check_now(step_id)
-            if not state.is_done(step_id) and is_attempt(step, target, command):
+            if not state.is_done(step_id) and (
+                is_attempt(step, target, command) or self._find_typo(step_id, [command])
+            ):
                 state.bus.publish(StepAttempted(step_id, step.max_wait(command.status)))
         if state.is_done(step_id):
             self.misplaced_commands.pop(step_id, None)
@@ -393,15 +396,39 @@ class CommandTracker:
         return (Diagnosis(TYPED_ELSEWHERE, problem, todo, (command.node,)),)
 
     def find_mistyped(self, step_id: str) -> tuple[Diagnosis, ...]:
-        """Return the mistake in the last command that was typed for a step, if its output shows one."""
-        last = next((command for step, command in reversed(self._recent) if step == step_id), None)
-        return () if last is None else self._find_mistakes(step_id, last)
+        """Return the mistake that the output of a step's last command shows, or else a typo that is not corrected."""
+        commands = [command for step, command in self._recent if step == step_id]
+        if not commands:
+            return ()
+        return self._find_mistakes(step_id, commands[-1]) or self._find_typo(step_id, commands)
+
+    def _find_typo(self, step_id: str, commands: Sequence[ShellCommand]) -> tuple[Diagnosis, ...]:
+        state = self._state
+        step = state.course.step(step_id)
+        run = self._task_runner.runs.get(step_id)
+        is_superseded = run is not None and not run.typed and (run.active or run.awaits_effect)
+        if state.backend is None or state.is_done(step_id) or is_superseded:
+            return ()
+        if step.kind.stage_work or state.get_concealment(step).solution:
+            return ()
+        redact = state.backend.runner.journal.secrets.redact
+        target = commands[-1].step_target or state.get_target(step)
+        expected = redact(step.kind.to_shell_command(target.command))
+        found = find_uncorrected_typo([redact(command.command) for command in commands], expected)
+        if found is None:
+            return ()
+        index, typo = found
+        return (typo.to_diagnosis(commands[index].node),)
 
     def _find_mistakes(self, step_id: str, command: ShellCommand) -> tuple[Diagnosis, ...]:
         if self.misplaced_commands.get(step_id) is command:
             # The advice would make the command work on the wrong node.
             return ()
-        return find_in_output(command.node, command.command, command.output)
+        backend = self._state.backend
+        if backend is None:
+            return ()
+        role = get_node_role(command.node, list(backend.lab.nodes), backend.runner.course.definition.data_nodes)
+        return find_in_output(command.node, command.command, command.output, role)
 
     def _on_event(self, event: SessionEvent) -> None:
         if isinstance(event, RunFinished):

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import logging
 import time
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from functools import partial
 from itertools import takewhile
 from typing import TYPE_CHECKING, TypeVar
@@ -16,16 +18,17 @@ from textual.widget import Widget
 from textual.widgets import Collapsible, Static
 
 from pghalab.actions.console import PLACES
+from pghalab.course.diagnostics.typos import TYPO
 from pghalab.course.estimates import Prediction
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import EstimateStep, QuestionStep, ReadStep
-from pghalab.session.live_run import LiveRun, hides_solution
+from pghalab.session.live_run import LiveRun
 from pghalab.session.steps.step_command import StepCommand
 from pghalab.text import clean
-from pghalab.theme import ACCENT, BAD, QUIET, WARN
+from pghalab.theme import ACCENT, QUIET, WARN
 from pghalab.widgets.common import KeyScroll, StableStatic, replace_children
-from pghalab.widgets.diagnosis import render_advice
+from pghalab.widgets.diagnosis import NOTICE_SIGN, PROBLEM_SIGN, render_advice
 from pghalab.widgets.key_links import add_leave_key
 from pghalab.widgets.keys import format_keys, keys
 from pghalab.widgets.lesson.checks import ChecksView, GoalLine
@@ -51,6 +54,8 @@ SETTLED_AFTER_SECONDS = 0.9
 """Seconds after which a widget that did not move is considered in place."""
 TABLE_HEAD_ROWS = 3
 """The rows of a table that stay above the first one that the step names."""
+log = logging.getLogger(__name__)
+
 JUST_BEGUN_SECONDS = 1.0
 """Seconds within which a run counts as just started."""
 
@@ -94,6 +99,8 @@ class StepView(KeyScroll, can_focus=True):
         self._notes_shown = False
         self._corrections_shown = False
         self.checks_shown = False
+        self.concealed = False
+        """The command and the fixes are hidden, because they solve an exercise."""
         self._hides_checks = False
         self.is_asking = False
         """Whether the step asks for a command instead of showing it."""
@@ -154,6 +161,7 @@ class StepView(KeyScroll, can_focus=True):
             self.has_typed = False
         self.step = step
         self._text = text
+        self.concealed = step.kind.exercise
         self.hints_shown = 0
         self._status = None
         self.diagnoses = ()
@@ -218,19 +226,11 @@ class StepView(KeyScroll, can_focus=True):
             parts.append(notes)
         return parts
 
-    @property
-    def concealed(self) -> bool:
-        """Whether the command is hidden, because it is the solution of an exercise.
-
-        It appears with the last hint, when the user runs it, and once the exercise is done.
-        """
-        if self.step is None or self.hints_shown >= len(self.step.hints):
-            return False
-        return hides_solution(self.step, self._run, self._status or StepStatus())
-
-    def _update_concealed(self) -> None:
+    def conceal(self, concealed: bool) -> None:
+        """Hide the solution of an exercise, or show it."""
+        self.concealed = concealed
         for card in self.query_children(StepCard):
-            card.conceal(self.concealed)
+            card.conceal(concealed)
 
     def get_expected_lines(self, step: Step) -> list[str]:
         """Return the lines that a healthy lab prints."""
@@ -278,7 +278,6 @@ class StepView(KeyScroll, can_focus=True):
         for after in self.query_children(".after"):
             after.display = status.done
         self._update_corrections()
-        self._update_concealed()
         if status.done:
             self._error = ""
             self.show_diagnoses((), asked=False)
@@ -309,7 +308,6 @@ class StepView(KeyScroll, can_focus=True):
         self.set_class(is_in_shell and not self.step.mark, "-typed")
         self._hides_checks = hides_checks
         self._is_checking = is_checking
-        self._update_concealed()
         # The reason stands below its goal. If a node cannot be checked, the run's reason adds what to do.
         is_explained = self.step.has_goals and run is not None and all(result.known for result in run.results)
         for card in self.query_children(StepCard):
@@ -339,7 +337,9 @@ class StepView(KeyScroll, can_focus=True):
             running = True
             status = StepStatus(results=tuple(result for result in status.results if result.ok))
         # A check would repeat the program's error in other words.
-        is_explained = bool(self._error) or any(diagnosis.evidence for diagnosis in self.diagnoses)
+        is_explained = bool(self._error) or any(
+            diagnosis.evidence for diagnosis in self.diagnoses if diagnosis.name != TYPO
+        )
         shows_goals = step.has_goals and not self.checks_shown
         for view in self.query_children(ChecksView):
             if shows_goals:
@@ -376,7 +376,10 @@ class StepView(KeyScroll, can_focus=True):
             if view.display
             for line in view.lines
         ]
-        problems = [(problem, add_leave_key(self, advice)) for problem, advice in self._list_problems("")]
+        problems = [
+            replace(problem, reasons=[add_leave_key(self, advice) for advice in problem.reasons])
+            for problem in self._list_problems("")
+        ]
         is_open = self._status is not None and not self._status.done
         hint = add_leave_key(self, self._format_hint(self.hints_shown)) if self.hints_shown and is_open else None
         return TaskResult(width, goals, problems, hint)
@@ -431,7 +434,6 @@ class StepView(KeyScroll, can_focus=True):
         target = self.query_one(".hints", Static)
         target.update(Content("\n").join(lines))
         target.display = True
-        self._update_concealed()
         self._show_checks()
         # The new height is known only after the layout.
         self.call_after_refresh(target.scroll_visible, animate=False)
@@ -445,17 +447,21 @@ class StepView(KeyScroll, can_focus=True):
     def show_error(self, error: str) -> None:
         """Show the error of a program without a diagnosis; an empty one removes it."""
         if error != self._error:
+            if error and self.step is not None:
+                log.info("diagnosis shown at %s: warning program-error: %s", self.step.id, error)
             self._error = error
             self.show_diagnoses(self.diagnoses, asked=self.diagnosed, scroll=False)
 
-    def _list_problems(self, indent: str) -> list[tuple[Content, Content]]:
+    def _list_problems(self, indent: str) -> list[GoalLine]:
         """Return each problem with its advice. In an exercise, the advice appears only with the solution."""
         if not self.diagnoses:
-            return [(plain(self._error), Content(""))] if self._error else []
-        return [
-            (plain(diagnosis.problem), Content("") if self.concealed else render_advice(diagnosis.advice, indent))
-            for diagnosis in self.diagnoses
-        ]
+            return [GoalLine(PROBLEM_SIGN, plain(self._error))] if self._error else []
+        problems = []
+        for diagnosis in self.diagnoses:
+            sign = NOTICE_SIGN if diagnosis.severity == "notice" else PROBLEM_SIGN
+            advice = [render_advice(diagnosis.advice, indent)] if diagnosis.advice and not self.concealed else []
+            problems.append(GoalLine(sign, plain(diagnosis.problem), advice))
+        return problems
 
     def show_diagnoses(self, diagnoses: Sequence[Diagnosis], *, asked: bool, scroll: bool = True) -> None:
         """Show mistakes that were found in the lab. If `asked`, report also that there are none.
@@ -464,19 +470,26 @@ class StepView(KeyScroll, can_focus=True):
         """
         if not self.ready:
             return
+        for diagnosis in diagnoses:
+            if self.step is not None and diagnosis not in self.diagnoses:
+                log.info(
+                    "diagnosis shown at %s: %s %s: %s",
+                    self.step.id,
+                    diagnosis.severity,
+                    diagnosis.name,
+                    diagnosis.problem,
+                )
         self.diagnoses = diagnoses
         self.diagnosed = bool(diagnoses) or asked
         self._show_checks()
         problems = self._list_problems("  ")
         lines = []
-        if problems:
+        if any(problem.sign is PROBLEM_SIGN for problem in problems):
             lines.append(Content.styled("Problems found in the lab", f"bold {WARN}"))
-        elif asked:
+        elif asked and not problems:
             lines.append(Content.styled("No common mistake found in the lab.", QUIET))
-        for problem, advice in problems:
-            lines.append(Content.assemble(("✗ ", BAD), problem))
-            if advice:
-                lines.append(advice)
+        for problem in problems:
+            lines += [problem.sign + problem.text, *problem.reasons]
         for view in self.query_children(".diagnoses").results(Static):
             view.update(Content("\n").join(lines))
             view.display = bool(lines)

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from textual.content import Content
 
-from pghalab.theme import BAD
+from pghalab.widgets.diagnosis import NOTICE_SIGN
 from pghalab.widgets.lesson.checks import GoalLine, draw_goals
 from pghalab.widgets.text import wrap_after
 
@@ -18,23 +18,19 @@ class TaskResult:
         self,
         width: int,
         goals: Sequence[GoalLine] = (),
-        problems: Sequence[tuple[Content, Content]] = (),
+        problems: Sequence[GoalLine] = (),
         hint: Content | None = None,
     ) -> None:
-        """`problems` were found in the lab, and each has its advice, which can be empty."""
+        """`problems` were found in the lab, and their reasons are the advice."""
         self._width = max(2, width - 2)
         self._goals = goals
         self._hint = wrap_after(Content(""), hint, self._width) if hint else []
-        self._problems: list[Content] = []
-        self._first_problem_rows = 0
-        for problem, advice in problems:
-            self._problems += wrap_after(Content.styled("✗ ", BAD), problem, self._width)
-            self._first_problem_rows = self._first_problem_rows or len(self._problems)
-            if advice:
-                self._problems += wrap_after(Content("  "), advice, self._width)
+        self._problems = draw_goals(problems, self._width)
+        self._first_problem_rows = sum(len(wrap_after(first.sign, first.text, self._width)) for first in problems[:1])
+        self._has_problem = any(problem.sign is not NOTICE_SIGN for problem in problems)
         self._whole = [*draw_goals(goals, self._width), *self._problems]
         self._bare_rows = sum(len(wrap_after(goal.sign, goal.text, self._width)) for goal in goals)
-        short_rows = self._bare_rows + self._first_problem_rows if problems else len(self._draw_short(len(self._whole)))
+        short_rows = len(self._draw_short(len(self._whole))) - len(self._problems) + self._first_problem_rows
         self.goal_rows = min(short_rows, self._bare_rows + 1)
         """The rows of the goals and the beginning of the reason."""
         self.reason_rows = short_rows - self.goal_rows
@@ -50,8 +46,8 @@ class TaskResult:
         return self._cut(self._hint, rows)
 
     def _draw_short(self, rows: int) -> list[Content]:
-        """Return the goals, and then the problems. Without one, the first reason follows its goal in the same row."""
-        explained = None if self._problems else next((goal for goal in self._goals if goal.reasons), None)
+        """Return the goals, and then the problems. Beside mere notices, the first reason follows its goal."""
+        explained = None if self._has_problem else next((goal for goal in self._goals if goal.reasons), None)
         lines = []
         for goal in self._goals:
             wrapped = wrap_after(goal.sign, goal.text, self._width)

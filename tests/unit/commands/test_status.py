@@ -206,8 +206,8 @@ def test_doctor_diagnoses_the_lab_on_request(lab, monkeypatch, capsys):
         printed = capsys.readouterr().out.splitlines()
         assert printed[0] == "ok  engine  answers for demo"
         assert printed[1].startswith("NO  lab     Not running: pgha3 (stopped)")
-        assert printed[3].startswith("NO  lab     etcd is running as root on pgha2") and "chown" in printed[4]
-        assert printed[5] == "NO  lab     not checked: pgha5 is unreachable: no answer"
+        assert printed[3].startswith("NO  lab     etcd is running as root on pgha2") and "chown" in printed[6]
+        assert printed[8] == "NO  lab     not checked: pgha5 is unreachable: no answer"
     monkeypatch.setattr(OpenedLab, "wait_for_connections", _fails)
     assert cli.main(["doctor", "--lab", "demo", "--json"]) == 1
     assert json.loads(capsys.readouterr().out)["facts"][-1]["found"] == "not checked: no engine answers"

@@ -4,17 +4,22 @@ import os
 import subprocess
 from contextlib import aclosing
 from dataclasses import replace
+from unittest.mock import AsyncMock
 
 import pytest
 
+from pghalab.cluster.data_dirs import PATRONI_MARKER_PATH
 from pghalab.course.checks.patroni_start_order import MemberData, Situation
 from pghalab.course.checks.probe import ClusterProbe
-from pghalab.course.diagnostics import MISTAKES, diagnose, find_step_nodes, patroni
+from pghalab.course.config_files.reference import ETCD_YAML, PATRONI_YAML
+from pghalab.course.config_files.setup_scripts import render_etcd_yaml
+from pghalab.course.diagnostics import MISTAKES, data_repair, diagnose, find_step_nodes, patroni
 from pghalab.course.diagnostics.base import read_logs
-from pghalab.course.diagnostics.typed_commands import find_in_output
+from pghalab.course.diagnostics.origins import HBA_FILE
+from pghalab.course.diagnostics.typed_commands import find_in_output, get_node_role
 from pghalab.course.templating import LabNames
 from pghalab.lab.types import CommandOutput, LabError
-from tests.fake_lab.files import put_logs
+from tests.fake_lab.files import put_file, put_logs
 from tests.fake_lab.sources import cluster_of_three
 from tests.live.mistakes import BEFORE, IN_TROUBLES, ON_CLUSTER, ON_LEADER, WITHOUT_SERVICES
 from tests.shipped import shipped_course
@@ -46,6 +51,7 @@ def configured(sources, **config):
 @pytest.fixture(autouse=True)
 def cluster(lab, sources):
     cluster_of_three(lab, sources)
+    put_file(lab.nodes["pgha2"], "/pgdata/17/data/PG_VERSION", "17")
 
 
 async def test_missing_localhost_rule(lab, sources):
@@ -63,7 +69,7 @@ async def test_missing_localhost_rule(lab, sources):
 async def test_misplaced_and_invalid_hba_rules(lab, sources):
     configured(sources, pg_hba=RULES, postgresql={})
     (words,) = await problems(lab, sources, "hba-top-level")
-    assert "beside postgresql" in words
+    assert "no effect at the top level" in words
     assert await problems(lab, sources, "hba-error") == []
     sources.rows[("pgha2", "error is not null")] = [(6, 9, "invalid IP mask")]
     (words,) = await problems(lab, sources, "hba-error")
@@ -76,7 +82,7 @@ async def test_setting_of_postgres_among_those_of_patroni(lab, sources):
     assert await problems(lab, sources, "postgres-setting-misplaced") == []
     configured(sources, ttl=30, archive_command="cp %p /backup")
     (words,) = await problems(lab, sources, "postgres-setting-misplaced")
-    assert words.startswith("archive_command has no effect") and "needs -p, not -s" in words
+    assert "archive_command has no effect at the top level. It belongs under postgresql.parameters." in words
     assert words.endswith("edit-config -s archive_command=null -p 'archive_command=cp %p /backup' --force")
 
 
@@ -85,7 +91,7 @@ async def test_setting_of_patroni_among_those_of_postgres(lab, sources):
     assert await problems(lab, sources, "patroni-setting-misplaced") == []
     configured(sources, postgresql={"parameters": {"synchronous_mode": True}})
     (words,) = await problems(lab, sources, "patroni-setting-misplaced")
-    assert words.startswith("synchronous_mode has no effect") and "needs -s, not -p" in words
+    assert "synchronous_mode has no effect under postgresql.parameters. It belongs at the top level." in words
     assert words.endswith("edit-config -p synchronous_mode=null -s synchronous_mode=true --force")
 
 
@@ -94,8 +100,16 @@ async def test_outdated_hba_file(lab, sources):
     lab.nodes["pgha2"].answers["pg_hba.conf"] = "regular file|postgres|600\n0\n# a comment\n" + "\n".join(RULES)
     assert await problems(lab, sources, "hba-old") == []
     lab.nodes["pgha2"].answers["pg_hba.conf"] = f"regular file|postgres|600\n0\n{RULES[0]}\n"
+    assert await problems(lab, sources, "hba-old") == [], "Patroni has not read the change yet"
+    put_file(lab.nodes["pgha2"], PATRONI_MARKER_PATH, sources.dcs["config"])
     (words,) = await problems(lab, sources, "hba-old")
-    assert words.startswith("Patroni has not updated pg_hba.conf on pgha2: 2 of 3 rules")
+    assert words.startswith("pg_hba.conf on pgha2 lacks 2 of 3 rules") and words.endswith("systemctl reload patroni")
+    put_file(lab.nodes["pgha2"], PATRONI_YAML, f"{GOOD_YAML}postgresql: {{pg_hba: [{RULES[0]}]}}")
+    (words,) = await problems(lab, sources, "hba-old")
+    assert "its own list postgresql.pg_hba, which wins" in words and "restart" not in words
+    sources.patronis["pgha2"] |= {"state": "starting", "replication_state": ""}
+    (words,) = await problems(lab, sources, "hba-old", "server-busy")
+    assert words.startswith("PostgreSQL on pgha2 is starting. Wait")
 
 
 async def test_etcd_data_with_other_addresses(lab, sources):
@@ -122,7 +136,10 @@ STREAMS = "LOG:  started streaming WAL from primary at 0/4000000 on timeline 1"
 @pytest.mark.parametrize(
     ("name", "line"),
     [
-        ("patroni-no-password", "psycopg.OperationalError: fe_sendauth: no password supplied"),
+        (
+            "patroni-no-password",
+            'connection to server at "127.0.0.1", port 5432 failed: fe_sendauth: no password supplied',
+        ),
         ("patroni-no-password", 'DETAIL:  User "postgres" has no password assigned.'),
         ("replicator-password", f"{PRIMARY}{OF_REPLICATOR}"),
         ("replicator-password", f"pg_basebackup: error: {TO_LEADER}{OF_REPLICATOR}"),
@@ -203,7 +220,7 @@ async def test_etcd_member_is_not_outvoted_while_others_are_silent(lab, sources)
 
 @pytest.mark.parametrize(
     ("rows", "words"),
-    [([], "no role of that name"), ([(True,)], "has expired"), ([(None,)], "/patroniSetup.sh")],
+    [([], "no role of that name"), ([(True,)], "has expired"), ([(None,)], "must be the role's")],
 )
 async def test_rejected_password_is_explained_by_the_role(lab, sources, rows, words):
     sources.patronis["pgha2"] |= {"replication_state": ""}
@@ -220,11 +237,11 @@ async def test_error_without_a_diagnosis_is_quoted_with_its_hint(lab, sources):
         "user=,db=,host= HINT:  Create this directory.\n"
         "user=bubba,db=postgres,host=pgha4 FATAL:  an error of a client\n"
         "user=bubba,db=postgres,host=pgha4 HINT:  Its hint.\n"
-    )
+    ) * patroni.MIN_REPEATS
     assert await problems(lab, sources, "server-error") == [], "it is streaming again"
     sources.patronis["pgha2"] |= {"replication_state": "", "state": "starting"}
     (problem,) = await problems(lab, sources, "server-error")
-    assert 'on pgha2: directory "/pgdata/ts" does not exist. HINT: Create this directory. Correct' in problem
+    assert 'an error: directory "/pgdata/ts" does not exist. HINT: Create this directory. The' in problem
 
 
 async def test_unfinished_cluster_with_initialize_key(lab, sources):
@@ -235,7 +252,7 @@ async def test_unfinished_cluster_with_initialize_key(lab, sources):
     assert await problems(lab, sources, "patroni-given-up") == [], "it can be the Patroni of another step"
     stop_patroni(lab)
     (words,) = await problems(lab, sources, "patroni-given-up")
-    assert "its `initialize` key is still in etcd" in words and "etcdctl del" in words
+    assert "its `initialize` key is still in etcd" in words
     sources.dcs["status"] = "{}"
     assert await problems(lab, sources, "patroni-given-up") == [], "the cluster had a leader"
 
@@ -253,18 +270,21 @@ async def test_unfinished_cluster_without_key(lab, sources):
     assert await problems(lab, sources, "patroni-given-up") == []
 
 
-async def test_keys_are_deleted_only_for_unfinished_cluster(lab, sources):
+@pytest.mark.parametrize(("others", "deletes"), [("empty", True), ("replica", False), ("unknown", False)])
+async def test_keys_are_deleted_only_for_unfinished_cluster(lab, sources, monkeypatch, others, deletes):
+    members = (MemberData("pgha1", others), MemberData("pgha2", "primary"), MemberData("pgha3", "empty"))
+    monkeypatch.setattr(data_repair, "read_situation", AsyncMock(return_value=Situation(members)))
     sources.patronis["pgha2"] |= {"replication_state": "in archive recovery"}
     lab.nodes["pgha2"].answers["tail -q"] = 'DETAIL:  User "postgres" has no password assigned.\n'
     (words,) = await problems(lab, sources, "patroni-no-password")
-    assert "Then empty the data directory" in words
+    assert "the role postgres has no password" in words and "run this" not in words
     unfinished(sources)
     (words,) = await problems(lab, sources, "patroni-no-password")
-    assert "Then delete its keys (etcdctl del --prefix" in words
+    assert ("etcdctl del --prefix" in words) is deletes
     for one in lab.nodes.values():
         one.processes.pop("etcd", None)
     (words,) = await problems(lab, sources, "patroni-no-password")
-    assert "Then empty the data directory" in words, "without etcd, its keys are unknown"
+    assert "run this" not in words, "without etcd, its keys are unknown"
 
 
 def unfinished(sources):
@@ -295,6 +315,7 @@ async def test_quorum_counts_agree_in_all_diagnoses(lab, sources):
         del lab.nodes[name].processes["etcd"]
         # With its data directory, the stopped member itself would be the diagnosis.
         lab.nodes[name].recorded = {}
+        put_file(lab.nodes[name], ETCD_YAML, render_etcd_yaml(lab, lab.nodes[name]))
     (waits,) = await problems(lab, sources, "etcd-waits", "patroni-no-majority")
     assert waits.startswith(
         "etcd has no quorum (running members: 2, needed: 3). It is running only on pgha1 and pgha2."
@@ -309,7 +330,11 @@ async def test_refused_application_is_reported(lab, sources):
     assert await problems(lab, sources, "application-refused") == []
     refusal = 'connection failed: FATAL:  no pg_hba.conf entry for host "192.168.50.13", user "bubba"'
     sources.logins = {("pgha4", name): (False, refusal) for name in ("pgha1", "pgha2", "pgha3")}
+    configured(sources, postgresql={"pg_hba": RULES})
+    for name in ("pgha1", "pgha2", "pgha3"):
+        put_file(lab.nodes[name], HBA_FILE, "\n".join(RULES))
     (words,) = await problems(lab, sources, "application-refused")
+    assert words.endswith("edit-config")
     assert words.startswith("The application cannot log in on pgha1, pgha2 and pgha3: no pg_hba.conf entry for host")
 
 
@@ -491,7 +516,10 @@ async def test_patroni_used_existing_data(lab, sources):
         assert await problems(lab, sources, "patroni-took-over", nodes=(leader,)) == []
     node.answers["runuser"] = "0\n"
     (words,) = await problems(lab, sources, "patroni-took-over", nodes=(leader,))
-    assert words.startswith(f"Patroni on {leader} used an existing data directory")
+    assert "Patroni used an existing data directory" in words
+    node.answers["initialized a new cluster"] = "INFO: initialized a new cluster\n"
+    (words,) = await problems(lab, sources, "patroni-took-over", nodes=(leader,))
+    assert "existing" not in words and "run this" not in words, "the roles were dropped"
     del sources.dcs["config"]
     assert await problems(lab, sources, "patroni-took-over", nodes=(leader,)) == [], "Patroni is still creating it"
 
@@ -565,7 +593,8 @@ async def test_setting_that_stops_postgresql(lab, sources, value, setting):
         ('data directory "/pgdata/17/data" has wrong ownership', "chown -R postgres:postgres /pgdata/17/data"),
         ('could not write to file "pg_wal/xlogtemp.446": No space left on device', "df -h /pgdata/17/data"),
         ('lock file "postmaster.pid" is empty', "rm /pgdata/17/data/postmaster.pid"),
-        ("could not create any TCP/IP sockets", "End the program that uses port 5432 on pgha2."),
+        ("could not create any TCP/IP sockets", "The messages before it are in"),
+        ('private key file "/pgha/certs/node.key" has group or world access', "chmod 600 /pgha/certs/node.key"),
     ],
 )
 async def test_failed_start_names_the_repair_of_its_cause(lab, sources, reason, repair):
@@ -679,7 +708,7 @@ tags: {nofailover: false}
             "etcd3:2379",
             "db9:2379",
             "patroni-yaml-cluster",
-            "has the etcd host db9:2379, which is not a node of this lab",
+            "has the etcd host db9:2379, which is not a member",
         ),
         ("pgha2:5432", "127.0.0.1:5432", "patroni-yaml-address", "postgresql.connect_address is 127.0.0.1:5432"),
         ("pgha2:8008", "pgha3:8008", "patroni-yaml-address", "restapi.connect_address is pgha3:8008"),
@@ -717,11 +746,11 @@ async def test_second_writer_of_another_scope_is_no_maintenance_mode(lab, source
     node = lab.nodes["pgha2"]
     node.answers["pg_control_system"] = "77\n"
     (advice,) = await problems(lab, sources, "two-writers")
-    assert "resume" not in advice and "Then restart Patroni there" in advice
+    assert "resume" not in advice and "systemctl restart patroni" in advice
     text = YAML.replace("scope: pgha", "scope: test")
     node.answers["p=/pgha/config/patroni.yaml"] = f"regular file|postgres|600\n0\n{text}"
     (advice,) = await problems(lab, sources, "two-writers")
-    assert "resume" not in advice and "/patroniSetup.sh" in advice
+    assert "resume" not in advice and "Correct that line" in advice
 
 
 async def test_configuration_file_with_another_name(lab, sources):
@@ -764,28 +793,21 @@ expected <block end>, but found '<block mapping start>'
 
 
 @pytest.mark.parametrize(
-    ("typed", "output", "replacement"),
+    ("node", "typed", "output", "advice"),
     [
-        (
-            "systemctl start patroni",
-            "ERROR:systemctl:Unit patroni.service not found.\n",
-            "nohup patroni /pgha/config/patroni.yaml > /var/log/patroni/patroni.out 2>&1 &",
-        ),
-        ("sudo service patroni restart", "patroni: unrecognized service\n", "pkill -x patroni; while pgrep"),
-        (
-            "systemctl enable --now etcd.service",
-            "Unit etcd.service not found.\n",
-            "nohup etcd --config-file /pgha/config/etcd.yaml",
-        ),
-        ("systemctl -l status etcd", "Unit etcd.service not found.\n", "pgrep -a -x etcd"),
-        ("systemctl restart postgresql@17-main", "", "Patroni starts and stops PostgreSQL."),
-        ("systemctl stop pgbouncer", "", "pkill -x pgbouncer"),
-        ("service haproxy start", "", "haproxy -D -f /pgha/config/haproxy.cfg"),
+        ("pgha2", "systemctl start patroni", "Unit patroni.service not found.", "once /pgha/config/patroni.yaml"),
+        ("pgha4", "sudo systemctl start patroni", "Unit patroni.service not found.", "not one of the database servers"),
+        ("pgha2", "sudo service patroni restart", "patroni: unrecognized service", "sudo systemctl restart patroni"),
+        ("pgha4", "systemctl enable --now etcd.service", "Unit etcd.service not found.", "once /pgha/config/etcd.yaml"),
+        ("pgha2", "systemctl restart postgresql@17-main", "", "Patroni starts and stops PostgreSQL."),
+        ("pgha5", "systemctl stop pgbouncer", "", "pkill -x pgbouncer"),
+        ("pgha5", "service haproxy start", "", "haproxy -D -f /pgha/config/haproxy.cfg"),
+        ("pgha2", "service haproxy start", "", "on another node"),
     ],
 )
-def test_command_for_systemd_is_replaced(typed, output, replacement):
-    (found,) = find_in_output("pgha2", typed, output)
-    assert found.name == "systemd-missing" and replacement in found.todo
+def test_command_for_a_missing_unit_gets_advice_for_its_node(lab, node, typed, output, advice):
+    (found,) = find_in_output(node, typed, output, get_node_role(node, list(lab.nodes), 3))
+    assert found.name == "systemd-missing" and advice in found.todo and "nohup" not in found.todo
 
 
 def test_unit_that_exists_is_no_mistake():
@@ -817,7 +839,7 @@ async def test_damaged_data_is_the_cause_of_a_stopped_etcd(lab, sources, log, er
     (words,) = await problems(lab, sources, "etcd-ended")
     if error:
         assert words.startswith(f"etcd stopped on pgha5, because its data is damaged ({error}).")
-        assert "lesson 16" in words and "`B`" not in words
+        assert "etcdctl member add pgha5" in words and "`B`" not in words
     else:
         assert words.startswith("etcd is not running on pgha5.")
 
@@ -825,8 +847,8 @@ async def test_damaged_data_is_the_cause_of_a_stopped_etcd(lab, sources, log, er
 @pytest.mark.parametrize(
     ("counters", "start"),
     [
-        ("oom 3\noom_kill 2\noom_group_kill 0\n50331648\n", "2 processes since the node started (limit: 48 MB). Not"),
-        ("oom 1\noom_kill 1\nmax\n", "1 process since the node started. Not running there: etcd."),
+        ("oom 3\noom_kill 2\noom_group_kill 0\n50331648\n", "2 processes since the node started (limit: 48 MB). "),
+        ("oom 1\noom_kill 1\nmax\n", "1 process since the node started. "),
         ("oom_kill_disable 0\nunder_oom 0\noom_kill 1\n9223372036854771712\n", "1 process since the node started. "),
     ],
     ids=["v2", "v2 without a limit", "v1 without a limit"],
@@ -835,10 +857,11 @@ async def test_lack_of_memory_is_named_beside_a_stopped_service(lab, sources, co
     node = lab.nodes["pgha2"]
     stop_etcd(node)
     node.answers["memory.events"] = "oom_kill_disable 1\noom_kill 0\n50331648\n"
-    (words,) = await problems(lab, sources, "etcd-ended")
+    (words,) = await problems(lab, sources, "etcd-ended", "out-of-memory")
     assert "memory" not in words
     node.answers["memory.events"] = counters
-    (words,) = await problems(lab, sources, "etcd-ended")
+    stopped, words = await problems(lab, sources, "etcd-ended", "out-of-memory")
+    assert stopped.startswith("etcd is not running"), "the counter does not show which process was killed"
     assert words.startswith(f"pgha2 ran out of memory: the kernel has killed {start}")
 
 

@@ -244,7 +244,7 @@ async def test_inspect_reads_files_with_any_content(tmp_path):
     await together.aclose()
 
 
-@pytest.mark.parametrize(("lost", "advice"), [(2, "etcdctl member remove"), (3, "Create a new etcd cluster")])
+@pytest.mark.parametrize(("lost", "advice"), [(2, "etcdctl member remove"), (3, "create a new etcd cluster")])
 async def test_advice_for_lost_etcd_data_depends_on_the_majority(lab, sources, lost, advice):
     for node in list(lab.nodes.values())[-lost:]:
         node.processes.pop("etcd")

@@ -127,6 +127,21 @@ async def test_file_becomes_the_reference_only_if_it_was_read_and_works(
 ):
     monkeypatch.setattr(reference_update, "judge_health", lambda cluster: health)
     edit_patroni_yaml(lab, "pgha2", "INFO", "DEBUG")
-    node.answers["/proc/uptime"] = f"100 2 1000 {changed_at}\n"
+    node.answers["/proc/uptime"] = f"100 2 1000 1000 {changed_at}\n"
     assert (await make(f"{START}\n{keys}").evaluate("start")).done
     assert any(f"cat > {SAVED_PATHS['patroni']}" in command for command in node.ran) is is_saved
+
+
+async def test_reload_in_the_command_does_not_make_a_file_the_reference(make, lab, node, monkeypatch):
+    monkeypatch.setattr(reference_update, "judge_health", lambda cluster: "healthy")
+    edit_patroni_yaml(lab, "pgha2", "data_dir", "data-dir")
+    node.answers["/proc/uptime"] = "100 2 1000 1000 999.5\n"
+    runner = make(START.replace("command: start", "command: ssh pgha3 sudo systemctl reload patroni"))
+    assert (await runner.evaluate("start")).done
+    assert not any(f"cat > {SAVED_PATHS['patroni']}" in command for command in node.ran)
+
+
+async def test_change_that_the_lesson_asks_for_on_another_node_is_a_difference(make, lab):
+    edit_patroni_yaml(lab, "pgha2", "INFO", "DEBUG")
+    check = f"yaml: {{on: [pgha4], path: {PATRONI_YAML}, values: {{log.level: DEBUG}}}}"
+    assert await make(f"{START}\n  - {check}", end="start").diagnose("start")

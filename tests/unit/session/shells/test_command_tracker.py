@@ -51,7 +51,7 @@ async def test_systemctl_is_reported(bench):
         tester.session.bus.listen(published.append)
         await tester.type(shell, "systemctl start patroni", "ERROR:systemctl:Unit patroni.service not found.\n", 5)
         (found,) = await tester.session.diagnose("prints")
-        assert "run this as postgres on pgha2: nohup patroni" in found.todo.lower()
+        assert found.problem == "pgha2 has no service for Patroni."
         assert Noticed(f"{found.problem} {found.todo}", "warning") in published
 
 
@@ -180,3 +180,12 @@ async def test_echo_of_keys_typed_ahead_is_not_reported_as_a_difference(bench):
         await tester.type(terminal, "etcdctl member list", "pgha1 lsstarted\n")
         assert tester.session.state.is_done("prints")
         assert tester.session.task_runner.runs["prints"].comparison is None
+
+
+@pytest.mark.parametrize(("kind", "names"), [("command", ["typo"]), ("repair\nhints: [Think.]", [])])
+async def test_typo_is_pointed_at_unless_that_gives_an_exercise_away(bench, kind, names):
+    async with shell_tester(bench, substitute(PRINTS, {"kind: command": f"kind: {kind}"})) as tester:
+        tester.session.progress_actions.open_step("prints")
+        _, shell = await tester.open("pgha2", "postgres")
+        await tester.type(shell, "etcdctl membr list", "Error: unknown command\n", 1)
+        assert [diagnosis.name for diagnosis in await tester.session.diagnose("prints")] == names

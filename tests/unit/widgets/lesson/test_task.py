@@ -44,5 +44,7 @@ def test_long_reason_is_cut_and_every_goal_stays():
 
 
 def test_problem_comes_before_findings_and_advice():
-    result = TaskResult(30, GOALS, [(Content("Wrong port."), Content("Change it.\nStart again."))])
+    result = TaskResult(
+        30, GOALS, [GoalLine(Content("✗ "), Content("Wrong port."), [Content("Change it.\nStart again.")])]
+    )
     assert texts(result.draw(4)) == ["✗ One", "○ Two", "✗ Wrong port.", "  Change it. …"]

@@ -1,0 +1,59 @@
+"""The fix for a member of etcd whose data is lost, damaged or from another cluster."""
+
+from __future__ import annotations
+
+import shlex
+from urllib.parse import urlsplit
+
+from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR
+from pghalab.cluster.models import EtcdMember, EtcdView
+from pghalab.course.checks.probe import ClusterProbe
+from pghalab.course.config_files.reference import ETCD_YAML
+from pghalab.course.diagnostics.base import UNKNOWN, ask, find_process_user, list_hosts, read_config
+from pghalab.course.diagnostics.fixes import MOVE_ETCD_DATA, format_commands
+from pghalab.lab.types import Node
+
+_OTHERS_FIRST = (
+    "etcd adds a member only while all others are running. Start those that have their data, and remove the others "
+    "(etcdctl member remove ID). Then add each again, as in lesson 16."
+)
+_NO_QUORUM = (
+    "Only a cluster with a quorum can replace a member, so first start those that have their data. "
+    "If they are not a majority, create a new etcd cluster, as in lesson 20. Your databases are not affected."
+)
+
+
+def find_member(probe: ClusterProbe, view: EtcdView, node: Node) -> EtcdMember | None:
+    """Return a node's entry in the member list."""
+    hosts = list_hosts(probe, node)
+    return next(
+        (member for member in view.listed if any(urlsplit(url).hostname in hosts for url in member.peer_urls)), None
+    )
+
+
+async def describe_replacement(probe: ClusterProbe, node: Node) -> str:
+    """Return the commands that are still needed until a node is a member with new data."""
+    view = await ask(probe.etcd_view())
+    if view is UNKNOWN or not view.has_quorum:
+        return _NO_QUORUM
+    peer = next(row.node for row in view.endpoints if row.runs and not view.is_foreign(row))
+    member = find_member(probe, view, node)
+    running = {row.member_id for row in view.endpoints if row.runs}
+    if any(other is not member and other.member_id not in running for other in view.listed):
+        return _OTHERS_FIRST
+    config = await read_config(probe, node, ETCD_YAML)
+    commands = []
+    if await find_process_user(probe, node, "etcd"):
+        commands.append("sudo systemctl stop etcd")
+    if member is not None and member.client_urls:
+        commands.append(f"ssh {peer} etcdctl member remove {member.member_id}")
+    if member is None or member.client_urls:
+        url = config.get("initial-advertise-peer-urls", f"http://{node.address}:2380")
+        # ssh passes its arguments through a second shell.
+        option = shlex.quote(shlex.quote(f"--peer-urls={url}"))
+        commands.append(f"ssh {peer} etcdctl member add {node.name} {option}")
+    if await probe.file(node, ETCD_MEMBER_DIR) is not None:
+        commands.append(MOVE_ETCD_DATA)
+    if config.get("initial-cluster-state") != "existing":
+        commands.append(f"sed -i '/^initial-cluster-state/s/new/existing/' {ETCD_YAML}")
+    return format_commands("To let it join with new data,", node.name, *commands, "sudo systemctl start etcd")

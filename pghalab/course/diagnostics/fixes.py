@@ -1,0 +1,27 @@
+"""The commands and sentences that several fixes share."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR
+from pghalab.course.config_files.reference import PATRONI_YAML
+from pghalab.image.node_programs.paths import PGDATA
+from pghalab.lab.types import User
+
+PATRONICTL: Final = f"patronictl -c {PATRONI_YAML}"
+RESTART_PATRONI: Final = "sudo systemctl restart patroni"
+RELOAD_PATRONI: Final = "sudo systemctl reload patroni"
+AS_POSTGRES: Final = "Run this as postgres on a node with Patroni"
+EDIT_CONFIG: Final = f"{AS_POSTGRES}: {PATRONICTL} edit-config"
+RESUME: Final = f"{AS_POSTGRES}: {PATRONICTL} resume"
+SAVE_ROWS: Final = "First save the rows as postgres on {nodes} (pg_dumpall -f /pgha/saved.sql)."
+_MOVE_ASIDE: Final = "mv -T --backup=t"
+"""An earlier directory of that name gets a number."""
+MOVE_DATABASE: Final = f"{_MOVE_ASIDE} {PGDATA} {PGDATA}.old"
+MOVE_ETCD_DATA: Final = f"{_MOVE_ASIDE} {ETCD_MEMBER_DIR} /pgha/data/etcd.old"
+
+
+def format_commands(opening: str, node: str, *commands: str, user: User = "postgres") -> str:
+    """Return a sentence that begins with `opening`, and each command in a line of its own."""
+    return "\n  ".join([f"{opening} run this as {user} on {node}:", *commands])

@@ -1,0 +1,102 @@
+"""What a server is doing now, and the part of its logs that is still evidence.
+
+An error counts only if it is from the program's latest start, and no success has followed it.
+"""
+
+from __future__ import annotations
+
+import re
+from itertools import dropwhile
+from typing import Final
+
+from pghalab.cluster.file_load import parse_log_time
+from pghalab.course.checks.probe import ClusterProbe, Process
+from pghalab.course.checks.program_logs import PATRONI_STARTED
+from pghalab.course.checks.server_log import SERVER_LOGS
+from pghalab.course.diagnostics.base import UNKNOWN, ask, find_process_user, is_own_server, read_logs
+from pghalab.lab.types import Node
+
+PATRONI_LOG: Final = "/var/log/patroni/patroni.log"
+PATRONI_OUTPUT: Final = "/var/log/patroni/patroni.out"
+"""Also has the messages of pg_basebackup, and those of PostgreSQL until it has opened its own log."""
+SERVER_STARTED: Final = "starting PostgreSQL"
+LOG_OPENED: Final = "Future log output will appear"
+_SERVER_SUCCESS: Final = re.compile(
+    f'{SERVER_STARTED}|started streaming WAL from primary|is ready to accept connections|"primary_conninfo" changed'
+)
+_PATRONI_SUCCESS: Final = re.compile(
+    f"{PATRONI_STARTED}|INFO: no action|INFO: postmaster pid=|{LOG_OPENED}|{_SERVER_SUCCESS.pattern}"
+)
+"""Without `logging_collector`, Patroni's output has the whole log of the server."""
+_ACTIVITIES_BY_STATE: Final = {
+    "starting": "starting",
+    "restarting": "restarting",
+    "stopping": "stopping",
+    "initializing new cluster": "being created",
+}
+
+
+async def is_server_running(probe: ClusterProbe, node: Node) -> bool:
+    """Return whether the server that Patroni manages has a process."""
+    return any(map(is_own_server, await probe.processes(node)))
+
+
+async def find_data_work(probe: ClusterProbe, node: Node) -> str | None:
+    """Return the work on the data directory that precedes a start. Its files and logs mean nothing meanwhile."""
+    processes = await probe.processes(node)
+    if any(is_own_server(process) and "--single" not in process.line for process in processes):
+        return None
+    return next(filter(None, map(_describe_work, processes)), None)
+
+
+def _describe_work(process: Process) -> str:
+    words = process.line.split()
+    if process.name == "pg_rewind":
+        return "rewinding"
+    if process.name == "pg_basebackup":
+        return "copying the data of another server"
+    if process.name == "pgbackrest" and "restore" in words:
+        return "copying its data from a backup"
+    if process.name == "postgres" and "--single" in words:
+        return "recovering from a crash"
+    return ""
+
+
+async def find_activity(probe: ClusterProbe, node: Node) -> str | None:
+    """Return what Patroni is doing with a server that is not running normally, such as `rewinding`."""
+    if not await find_process_user(probe, node, "patroni"):
+        return None
+    if work := await find_data_work(probe, node):
+        return work
+    status = await ask(probe.patroni(node))
+    return None if status is UNKNOWN else _ACTIVITIES_BY_STATE.get(str(status.get("state")))
+
+
+async def read_server_log(probe: ClusterProbe, node: Node) -> str:
+    """Return the current end of PostgreSQL's log."""
+    if await find_data_work(probe, node):
+        return ""
+    log = _SERVER_SUCCESS.split(await read_logs(probe, node, SERVER_LOGS, lines=200))[-1]
+    return log if await is_server_running(probe, node) else await keep_since_patroni_start(probe, node, log)
+
+
+async def read_patroni_log(probe: ClusterProbe, node: Node) -> str:
+    """Return the current end of Patroni's log and of its output."""
+    if await find_data_work(probe, node):
+        return ""
+    logs = [await read_logs(probe, node, path) for path in (PATRONI_OUTPUT, PATRONI_LOG)]
+    return "\n".join(_PATRONI_SUCCESS.split(log)[-1] for log in logs)
+
+
+async def keep_since_patroni_start(probe: ClusterProbe, node: Node, log: str) -> str:
+    """Return the lines of a stopped server that are from the latest start of its Patroni."""
+    _, line = await probe.command(node, f"grep -aF '{PATRONI_STARTED}' {PATRONI_LOG} | tail -n 1")
+    return keep_since(log, parse_log_time(line))
+
+
+def keep_since(log: str, moment: float | None) -> str:
+    """Return the lines of a log from a moment on; all of them if it is unknown, or if they have no times."""
+    lines = log.splitlines()
+    if moment is None or not any(map(parse_log_time, lines)):
+        return log
+    return "\n".join(dropwhile(lambda line: (parse_log_time(line) or 0) < moment, lines))

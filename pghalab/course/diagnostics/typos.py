@@ -1,0 +1,91 @@
+"""Point at the word of a typed command that is nearly the word of the lesson's command."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from pghalab.course.command_lines import split_commands
+from pghalab.course.diagnostics.base import Diagnosis
+from pghalab.course.spelling import find_near_spelling
+from pghalab.text import clean, truncate
+
+TYPO: Final = "typo"
+MAX_COMMAND_CHARACTERS: Final = 5000
+MAX_SHOWN_CHARACTERS: Final = 52
+"""A longer line would wrap in the lesson's pane, and the marks would no longer be below their word."""
+_WORD: Final = re.compile(r"[\w-]+")
+_PREFIXES: Final = ("sudo", "nohup")
+_SIMILAR_PROGRAMS: Final = frozenset({"kill", "pkill", "grep", "pgrep", "egrep", "cp", "scp", "sh", "ssh", "ss", "su"})
+"""Each is a program of its own, and not a misspelling of another."""
+
+
+@dataclass(frozen=True, slots=True)
+class Typo:
+    """A mistyped word in its line."""
+
+    line: str
+    column: int
+    word: str
+    expected: str
+
+    def to_diagnosis(self, node: str) -> Diagnosis:
+        """Return the line with marks below the word."""
+        end = self.column + len(self.word)
+        start = min(self.column, max(0, end - MAX_SHOWN_CHARACTERS + 2))
+        before = "…" * bool(start) + self.line[start : self.column]
+        shown = truncate(before + self.line[self.column :], MAX_SHOWN_CHARACTERS)
+        marks = f"{' ' * len(before)}{'^' * len(self.word)} the lesson has {self.expected}"
+        return Diagnosis(
+            TYPO, "One word differs from the lesson's command.", "", (node,), evidence=(f"  {shown}", f"  {marks}")
+        )
+
+
+def find_typo(typed: str, expected: str) -> Typo | None:
+    """Return the first word that is nearly one of a step's command, in a command that otherwise resembles it."""
+    if len(typed) > MAX_COMMAND_CHARACTERS:
+        return None
+    words = _WORD.findall(typed)
+    lesson_words = set(_WORD.findall(expected))
+    parts = [_WORD.findall(part) for part in (*split_commands(expected), expected)]
+    model = max(parts, key=lambda part: len({*part} & {*words}))
+    missing = [word for word in model if word not in words]
+    for line in clean(typed).expandtabs().splitlines():
+        for match in _WORD.finditer(line):
+            word = match[0]
+            near = "" if word in lesson_words or word in _SIMILAR_PROGRAMS else find_near_spelling(word, missing)
+            if near and not _is_other_case(word, near, model):
+                corrected = [near if other == word else other for other in words]
+                return Typo(line, match.start(), word, near) if _resembles(corrected, model) else None
+    return None
+
+
+def find_uncorrected_typo(commands: Sequence[str], expected: str) -> tuple[int, Typo] | None:
+    """Return the latest typo in a series of commands that no later one has corrected, with its command's index."""
+    later_words: set[str] = set()
+    for index in reversed(range(len(commands))):
+        typo = find_typo(commands[index], expected)
+        if typo is not None and typo.expected not in later_words:
+            return index, typo
+        later_words.update(_WORD.findall(commands[index]))
+    return None
+
+
+def _is_other_case(word: str, near: str, model: Sequence[str]) -> bool:
+    """Return whether two words differ only in a letter case that SQL or YAML ignores."""
+    is_ignored = ("psql" in model and near != "psql" and near.isidentifier()) or near in (
+        "true",
+        "false",
+        "on",
+        "off",
+        "null",
+    )
+    return is_ignored and word.lower() == near.lower()
+
+
+def _resembles(words: Sequence[str], model: Sequence[str]) -> bool:
+    """Return whether a command runs a program of the model, and shares at least half of the shorter one's words."""
+    program = next((word for word in words if word not in _PREFIXES), "")
+    return program in model and 2 * len({*words} & {*model}) >= min(len({*words}), len({*model}))
