@@ -77,7 +77,10 @@ class Typist(Drawn):
         if isinstance(step.kind, QuestionStep):
             self.press("abcdefg"[step.kind.right])
             # The lesson scrolls to the explanation, and its title may leave the screen.
-            self.until(lambda screen: "✓ Right" in screen, f"the explanation of “{step.id}”")
+            self.until(
+                lambda screen: re.search("✓ Right|You have guessed that before", screen),
+                f"the explanation of “{step.id}”",
+            )
         elif isinstance(step.kind, EstimateStep):
             self.press("30\r")
             self.until(lambda screen: "You said 30" in screen, f"the answer to “{step.id}”")

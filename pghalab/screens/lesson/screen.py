@@ -252,7 +252,7 @@ class LessonScreen(PaneScreen):
         task_runner = session.task_runner
         concealment = session.state.get_concealment(self.step)
         seeks_fault = concealment.cause and concealment.fault
-        self.step_view.conceal(concealment.solution)
+        self.step_view.conceal(self.step, concealment.solution)
         self.step_view.show_run(
             task_runner.runs.get(self._step_id),
             may_run=not session.state.read_only,

@@ -226,10 +226,12 @@ class StepView(KeyScroll, can_focus=True):
             parts.append(notes)
         return parts
 
-    def conceal(self, concealed: bool) -> None:
-        """Hide the solution of an exercise, or show it."""
+    def conceal(self, step: Step, concealed: bool) -> None:
+        """Hide the solution of an exercise, or show it. During a change of the page, another step can still be here."""
+        if self.step is None or self.step.id != step.id:
+            return
         self.concealed = concealed
-        for card in self.query_children(StepCard):
+        for card in self._list_parts(StepCard):
             card.conceal(concealed)
 
     def get_expected_lines(self, step: Step) -> list[str]:
