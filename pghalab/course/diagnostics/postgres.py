@@ -24,7 +24,7 @@ from pghalab.course.diagnostics.base import (
 from pghalab.course.diagnostics.fixes import RESTART_PATRONI, RESUME, SAVE_ROWS, format_commands
 from pghalab.course.diagnostics.origins import describe_setting_origin
 from pghalab.course.diagnostics.patroni_yaml import describe_other_cluster
-from pghalab.course.diagnostics.server_state import find_data_work, read_server_log
+from pghalab.course.diagnostics.server_state import find_data_work, is_new, read_server_log
 from pghalab.lab.types import LabError, Node
 from pghalab.redact import Secrets
 from pghalab.text import join_words
@@ -73,6 +73,8 @@ async def two_writers(context: DiagnosisContext) -> Sequence[Symptom]:
             fix = format_commands(f"Its patroni.yaml has {other}. Correct that. Then", node.name, RESTART_PATRONI)
         elif paused:
             fix = f"Then end maintenance mode, and start Patroni there if it is stopped. {RESUME}"
+        elif any(process.name == "patroni" and is_new(probe, process) for process in await probe.processes(node)):
+            return None  # Its first loop demotes the server. Until then, the alert reports both writers.
         else:
             fix = format_commands("Then", node.name, RESTART_PATRONI)
         return Symptom((), detail, fix)

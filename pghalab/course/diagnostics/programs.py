@@ -19,10 +19,15 @@ from pghalab.course.diagnostics.base import (
     all_nodes,
     ask,
     find_process_user,
+    is_own_server,
     on_nodes,
 )
-from pghalab.course.diagnostics.server_state import find_data_work
+from pghalab.course.diagnostics.server_state import find_data_work, is_new
 from pghalab.lab.types import Node
+
+_NO_LOCAL_SERVER = re.compile(
+    r'connection to server at "(?:::1|127\.0\.0\.1|localhost)"(?!.*(?:FATAL|password))|FATAL: +the database system is '
+)
 
 
 async def read_current_exit(probe: ClusterProbe, node: Node, program: Program) -> Exit | None:
@@ -64,7 +69,13 @@ async def repeats_error(probe: ClusterProbe, node: Node, program: Program) -> st
         return None
     if program == "patroni" and await find_data_work(probe, node):
         return None
-    return await read_repeated_error(probe, node, program) or None
+    error = await read_repeated_error(probe, node, program)
+    if _NO_LOCAL_SERVER.search(error):
+        # This only repeats that the server is down, or that it was before its latest start.
+        servers = filter(is_own_server, await probe.processes(node))
+        if all(is_new(probe, server) for server in servers):
+            return None
+    return error or None
 
 
 async def is_working(probe: ClusterProbe, node: Node, program: Program) -> bool:

@@ -14,8 +14,10 @@ from pghalab.course.checks.probe import ClusterProbe, Process
 from pghalab.course.checks.program_logs import PATRONI_STARTED
 from pghalab.course.checks.server_log import SERVER_LOGS
 from pghalab.course.diagnostics.base import UNKNOWN, ask, find_process_user, is_own_server, read_logs
+from pghalab.lab.speed import SLOW_LIMIT_FACTOR
 from pghalab.lab.types import Node
 
+MAX_FIRST_LOOP_SECONDS: Final = 30
 PATRONI_LOG: Final = "/var/log/patroni/patroni.log"
 PATRONI_OUTPUT: Final = "/var/log/patroni/patroni.out"
 """Also has the messages of pg_basebackup, and those of PostgreSQL until it has opened its own log."""
@@ -39,6 +41,11 @@ _ACTIVITIES_BY_STATE: Final = {
 async def is_server_running(probe: ClusterProbe, node: Node) -> bool:
     """Return whether the server that Patroni manages has a process."""
     return any(map(is_own_server, await probe.processes(node)))
+
+
+def is_new(probe: ClusterProbe, process: Process) -> bool:
+    """Return whether Patroni may not have finished a loop since a process started."""
+    return process.age < MAX_FIRST_LOOP_SECONDS * (SLOW_LIMIT_FACTOR if probe.lab.speed.was_slow else 1)
 
 
 async def find_data_work(probe: ClusterProbe, node: Node) -> str | None:

@@ -16,6 +16,7 @@ from pghalab.course.diagnostics.unapplied import is_same_value
 from pghalab.course.templating import LabNames
 from pghalab.lab.speed import Deadline, SpeedMeter
 from tests.fake_lab.files import edit_patroni_yaml, put_file, put_logs, put_recorded_logs
+from tests.fake_lab.node import format_log_line
 from tests.fake_lab.sources import cluster_of_three
 
 PREFIX = "2027-01-02 12:00:00.000 UTC [] [61]: [1-1] user=,db=,host= "
@@ -82,6 +83,22 @@ async def test_work_on_the_data_is_reported_instead_of_old_errors(examine, sourc
     node.answers["tail -q"] = f"{PREFIX}LOG:  starting PostgreSQL\n{PREFIX}FATAL:  an error\n"
     (diagnosis,) = await examine()
     assert words in diagnosis.problem and diagnosis.severity == "notice"
+
+
+@pytest.mark.parametrize(("age", "name"), [(2, "server-busy"), (600, "patroni-error")])
+async def test_failed_connections_from_before_the_servers_start_do_not_count(examine, sources, node, age, name):
+    sources.patronis["pgha2"] |= {"state": "starting", "replication_state": ""}
+    node.ages["postgres"] = age
+    error = 'connection to server at "::1", port 5432 failed: Cannot assign requested address'
+    put_logs(node, "patroni", (0, "".join(format_log_line(error, "ERROR", at) for at in (10, 20))))
+    assert [diagnosis.name for diagnosis in await examine()] == [name]
+
+
+@pytest.mark.parametrize(("age", "names"), [(2, []), (600, ["two-writers"])])
+async def test_patroni_that_has_just_started_is_not_told_to_restart(examine, sources, node, age, names):
+    node.answers["select system_identifier"] = sources.dcs["initialize"]
+    node.ages["patroni"] = age
+    assert [diagnosis.name for diagnosis in await examine()] == names
 
 
 async def test_exit_is_not_quoted_after_its_file_was_corrected(examine, node):
