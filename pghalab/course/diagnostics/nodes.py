@@ -232,17 +232,18 @@ done"""
 
 
 async def shell_lacks_nodelist(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect a shell of postgres without NODELIST."""
+    """Detect that the newest shell of postgres has no NODELIST. Older ones stay open after their step."""
     _, _, shells = await _read_shells(probe, node)
-    return "" if any(not has_nodelist for _, has_nodelist in shells) else None
+    _, has_nodelist = min(shells, default=(0, True))
+    return None if has_nodelist else ""
 
 
 async def shell_older_than_endpoints(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect a shell of postgres that is older than ENDPOINTS in ~/.profile."""
+    """Detect that the newest shell of postgres is older than ENDPOINTS in ~/.profile."""
     now, written, shells = await _read_shells(probe, node)
     if not await _find_endpoints(probe, node):
         return None
-    return "" if any(now - age < written for age, _ in shells) else None
+    return "" if shells and all(now - age < written for age, _ in shells) else None
 
 
 async def endpoints_missing(probe: ClusterProbe, node: Node) -> str | None:

@@ -157,7 +157,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     "server-busy": MistakeType(
         on_nodes(find_activity, data_nodes),
         "PostgreSQL on {nodes} is {detail}.",
-        "Wait for it. `journalctl -u patroni` there shows the progress.",
+        "Wait a moment. If it lasts, `journalctl -u patroni` there shows more.",
         severity="notice",
     ),
 }

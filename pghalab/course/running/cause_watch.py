@@ -67,10 +67,12 @@ async def follow_errors(
     is_waiting: Callable[[], bool],
     show: Callable[[Diagnosis], object],
     clear: Callable[[], object] = lambda: None,
+    *,
+    with_settings: bool = False,
 ) -> None:
     """Call `show` once with each error of etcd, Patroni or PostgreSQL for which a step is waiting, until cancelled.
 
-    `clear` is called whenever the logs show no error.
+    `clear` is called whenever the logs show no error. `with_settings` adds ignored settings, for typed commands.
     """
     shown: set[tuple[str, tuple[str, ...]]] = set()
     first_seen: dict[tuple[str, tuple[str, ...]], float] = {}
@@ -80,7 +82,7 @@ async def follow_errors(
         if not is_waiting():
             since = time.monotonic()
             continue
-        diagnoses = await runner.diagnostician.find_program_errors(step)
+        diagnoses = await runner.diagnostician.find_program_errors(step, with_settings=with_settings)
         if not diagnoses and not first_seen:
             clear()
         is_stalled = bool(shown) or time.monotonic() - since >= SILENT_SECONDS

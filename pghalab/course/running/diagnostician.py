@@ -60,9 +60,11 @@ class Diagnostician:
         """Return the mistakes in a step's `diagnoses` that are present, or their causes."""
         return await self._find(step, step.diagnoses)
 
-    async def find_program_errors(self, step: Step) -> tuple[Diagnosis, ...]:
-        """Return the programs that have exited, keep logging an error or ignore a setting. This is cheap to repeat."""
-        names = _PROGRAM_ERRORS if self._conceals_cause(step) else (*_PROGRAM_ERRORS, *SETTING_ERRORS)
+    async def find_program_errors(self, step: Step, *, with_settings: bool = False) -> tuple[Diagnosis, ...]:
+        """Return the programs that have exited or keep logging an error. This is cheap enough to repeat."""
+        names = list(_PROGRAM_ERRORS)
+        if with_settings and not self._conceals_cause(step):
+            names += SETTING_ERRORS
         diagnoses = [diagnosis for diagnosis in await self._find(step, names) if diagnosis.name in MISTAKES]
         return self._select_unintended(step, diagnoses)
 

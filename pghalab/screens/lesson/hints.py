@@ -85,14 +85,14 @@ class HintController(LessonController):
         with suppress(TimeoutError):
             async with asyncio.timeout(step.kind.timeout + step.max_wait()):
                 clear = partial(self._screen.step_view.show_error, "")
-                await follow_errors(state.backend.runner, step, is_waiting, self._show_error, clear)
+                await follow_errors(state.backend.runner, step, is_waiting, self._show_error, clear, with_settings=True)
 
     def _show_error(self, error: Diagnosis) -> None:
         screen = self._screen
         if screen.step_view.concealed:
             # In an exercise, the learner gets the program's words, and draws the conclusion.
             text = error.evidence[0] if error.evidence and not error.has_lead else error.problem
-            screen.step_view.show_error(text)
+            screen.step_view.show_error(text, is_notice=error.severity == "notice")
         else:
             self.diagnose()
 

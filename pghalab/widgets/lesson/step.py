@@ -99,6 +99,7 @@ class StepView(KeyScroll, can_focus=True):
         self._notes_shown = False
         self._corrections_shown = False
         self.checks_shown = False
+        self._error_sign = PROBLEM_SIGN
         self.concealed = False
         """The command and the fixes are hidden, because they solve an exercise."""
         self._hides_checks = False
@@ -446,18 +447,19 @@ class StepView(KeyScroll, can_focus=True):
         head = f"Hint {number} of {len(self.step.hints)}  "
         return Content.assemble((head, f"bold {WARN}"), paragraph(self._text(self.step.hints[number - 1])))
 
-    def show_error(self, error: str) -> None:
+    def show_error(self, error: str, *, is_notice: bool = False) -> None:
         """Show the error of a program without a diagnosis; an empty one removes it."""
         if error != self._error:
             if error and self.step is not None:
                 log.info("diagnosis shown at %s: warning program-error: %s", self.step.id, error)
             self._error = error
+            self._error_sign = NOTICE_SIGN if is_notice else PROBLEM_SIGN
             self.show_diagnoses(self.diagnoses, asked=self.diagnosed, scroll=False)
 
     def _list_problems(self, indent: str) -> list[GoalLine]:
         """Return each problem with its advice. In an exercise, the advice appears only with the solution."""
         if not self.diagnoses:
-            return [GoalLine(PROBLEM_SIGN, plain(self._error))] if self._error else []
+            return [GoalLine(self._error_sign, plain(self._error))] if self._error else []
         problems = []
         for diagnosis in self.diagnoses:
             sign = NOTICE_SIGN if diagnosis.severity == "notice" else PROBLEM_SIGN
