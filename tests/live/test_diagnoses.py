@@ -447,6 +447,8 @@ async def check_shell(tester):
         assert await tester.diagnose("endpoints-old-shell") == []
         await tester.run(f"touch -d '+1 minute' {PROFILE}")
         await tester.wait_for("endpoints-old-shell")
+        shell.write(b"NODELIST=given exec bash\n")
+        await tester.wait_until_gone("nodelist-lost")
     finally:
         await shell.close()
     await tester.run(f"touch -d '-1 day' {PROFILE}")

@@ -227,8 +227,9 @@ PROFILE = "/var/lib/postgresql/.profile"
 _SHELLS = f"""date +%s; stat -c %Y {PROFILE} 2> /dev/null || echo 0
 ps -u postgres -o pid=,etimes=,tty=,comm= | while read -r p age tty name; do
   [ "$name" = bash ] && [ "$tty" != '?' ] || continue
-  echo "$age $(tr '\\0' '\\n' < "/proc/$p/environ" 2> /dev/null | grep -c ^NODELIST=.)"
+  echo "$age $(grep -zsc ^NODELIST=. "/proc/$p/environ")"
 done"""
+"""Runs as postgres, because root in a container cannot read the environment of another user's process."""
 
 
 async def shell_lacks_nodelist(probe: ClusterProbe, node: Node) -> str | None:
@@ -264,9 +265,9 @@ async def _find_endpoints(probe: ClusterProbe, node: Node) -> list[str]:
 
 async def _read_shells(probe: ClusterProbe, node: Node) -> tuple[int, int, list[tuple[int, bool]]]:
     """Return the node's time, the time of ~/.profile, and for each shell its age and whether it has NODELIST."""
-    _, out = await probe.command(node, _SHELLS)
+    _, out = await probe.command(node, _SHELLS, user="postgres")
     numbers = [[int(word) for word in line.split()] for line in out.splitlines() if line.replace(" ", "").isdigit()]
-    times = [row[0] for row in numbers if len(row) == 1]
+    times = [row[0] for row in numbers[:2] if len(row) == 1]
     shells = [(row[0], row[1] > 0) for row in numbers if len(row) == 2]
     if len(times) != 2:
         return 0, 0, shells
@@ -448,7 +449,7 @@ MISTAKES: Mapping[str, MistakeType] = {
     ),
     "nodelist-lost": MistakeType(
         on_nodes(shell_lacks_nodelist),
-        "A shell of postgres on {nodes} has no NODELIST, because it was not opened from root's shell.",
+        "The newest shell of postgres on {nodes} was opened without NODELIST.",
         "Run this in a shell of root and continue there: sudo -E -u postgres /bin/bash -l",
         scope=no_nodes,
     ),

@@ -442,6 +442,7 @@ async def test_readable_log_directories(lab, sources):
         ("50 1\n", LINE.replace("2379", "2380"), ["endpoints-port"]),
         ("50 1\n40 0\n", LINE, ["nodelist-lost"]),
         ("500 0\n40 1\n", LINE, []),
+        ("40 \n", LINE, []),
         ("nonsense here\n", LINE, []),
     ],
 )
