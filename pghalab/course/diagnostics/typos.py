@@ -55,7 +55,10 @@ def find_typo(typed: str, expected: str) -> Typo | None:
     for line in clean(typed).expandtabs().splitlines():
         for match in _WORD.finditer(line):
             word = match[0]
-            near = "" if word in lesson_words or word in _SIMILAR_PROGRAMS else find_near_spelling(word, missing)
+            is_removal = line.startswith("=null", match.end()) and "null" not in lesson_words
+            if word in lesson_words or word in _SIMILAR_PROGRAMS or is_removal:
+                continue
+            near = find_near_spelling(word, missing)
             if near and not _is_other_case(word, near, model):
                 corrected = [near if other == word else other for other in words]
                 return Typo(line, match.start(), word, near) if _resembles(corrected, model) else None
@@ -63,13 +66,17 @@ def find_typo(typed: str, expected: str) -> Typo | None:
 
 
 def find_uncorrected_typo(commands: Sequence[str], expected: str) -> tuple[int, Typo] | None:
-    """Return the latest typo in a series of commands that no later one has corrected, with its command's index."""
-    later_words: set[str] = set()
-    for index in reversed(range(len(commands))):
-        typo = find_typo(commands[index], expected)
-        if typo is not None and typo.expected not in later_words:
+    """Return the latest typo in a series of commands that no later one has corrected, with its command's index.
+
+    A word counts only where it first appears. A later command may need it to remove what the typo has created.
+    """
+    first_typos: dict[str, tuple[int, Typo]] = {}
+    for index, command in enumerate(commands):
+        if typo := find_typo(command, expected):
+            first_typos.setdefault(typo.word, (index, typo))
+    for index, typo in reversed(first_typos.values()):
+        if not any(typo.expected in _WORD.findall(command) for command in commands[index + 1 :]):
             return index, typo
-        later_words.update(_WORD.findall(commands[index]))
     return None
 
 

@@ -49,6 +49,7 @@ def test_misspelt_word_is_found(command, right, wrong):
     [
         (RESTART.replace("pgha2", "pgha3"), RESTART),
         (SETTING.replace("150", "15"), SETTING),
+        (SETTING.replace("max_connections=150", "max_connection=null"), SETTING),
         (SETTING.replace("--pg", "-s"), SETTING),
         ("grep max_connection postgresql.conf", SETTING),
         ("kill -9 123", "pkill -9 patroni"),
@@ -67,6 +68,14 @@ def test_typo_counts_until_its_line_is_typed_again():
     typed = ["chmod 600 user.txt", "pgbouncer -d pgbouncer.ini"]
     assert find_uncorrected_typo(typed, command)[0] == 0
     assert find_uncorrected_typo([*typed, "chmod 600 users.txt"], command) is None
+
+
+def test_removing_the_result_of_a_typo_is_no_new_one():
+    command = 'psql -c "create database foobar"'
+    mistake = command.replace("foobar", "fobar")
+    removal = mistake.replace("create", "drop")
+    assert find_uncorrected_typo([mistake, removal], command)[0] == 0
+    assert find_uncorrected_typo([mistake, command, removal], command) is None
 
 
 def test_no_line_of_a_lesson_is_a_typo():
