@@ -122,7 +122,7 @@ member-empty: {mistake: [etcd.yaml, etcd.yml], names: has not printed}
 member-list: {mistake: [member list, members list], names: unknown command}
 member-replace:
   mistake: [":2380", ":2379"]
-  names: Remove a wrong one
+  names: ":2379, , false"
   undo: etcdctl member remove $(etcdctl member list | grep unstarted | cut -d , -f 1)
 member-start:
   mistake: sudo systemctl start etcd
@@ -231,7 +231,7 @@ clients-timeout: {mistake: 'timeout -v 2 psql -h {{silent_replica}}', names: has
 
 backup-archive:
   mistake: ['-p "archive', '-s "archive']
-  names: Not every server uses
+  names: "found: /bin/true"
   solution: patronictl edit-config --force -s archive_command=null --pg 'archive_command=pgbackrest archive-push --stanza pgha "%p"'
 backup-full: {mistake: [" --reset-repo1-host", ""], names: cannot both be configured as remote}
 backup-drop: {mistake: 'psql -h {{replica}} -c "drop table writes"', names: read-only transaction}

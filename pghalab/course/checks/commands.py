@@ -8,9 +8,11 @@ from dataclasses import replace
 from typing import Any, cast
 
 from pghalab.course.checks.base import FLAG, ON, TEXT, CheckContext, CheckType, Param
+from pghalab.course.checks.output import search_text
 from pghalab.course.checks.probe import TIMEOUT_SECONDS
 from pghalab.course.checks.program_logs import to_quote
 from pghalab.course.events import CheckResult
+from pghalab.course.patterns import PatternError
 from pghalab.course.templating import fill_placeholders
 from pghalab.lab.types import LabError, Node, User
 from pghalab.text import one_line, truncate
@@ -30,9 +32,10 @@ _PSQL_PREFIX = re.compile(r"^psql: error: (?:connection to server .* failed: (?=
 
 
 async def command(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
-    """Check that a command exits with 0 and prints a text; `words` describe that to the user."""
+    """Check that a command exits with 0 and prints a text or a pattern; `words` describe that to the user."""
     text = str(params["command"])
     prints = str(params.get("prints", "")).strip()
+    matches = str(params.get("matches", ""))
     user = cast(User, params.get("user", "postgres"))
     timeout = float(params.get("timeout", TIMEOUT_SECONDS))
     words = str(params.get("words", ""))
@@ -57,11 +60,15 @@ async def command(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
             raise LabError(detail or "the check's command failed without a message", kind="unreachable")
         if status:
             return False, f"the check fails with `{detail}`" if detail else "the check fails"
+        printed = f"`{excerpt}`" if excerpt else "nothing"
         if prints and prints not in out:
-            printed = f"`{excerpt}`" if excerpt else "nothing"
             if detail:
                 values[node.name] = f"{detail}; expected: {one_line(prints)}"
             return False, f"the check printed {printed}, not `{one_line(prints)}`"
+        if matches and not await _search_output(matches, out):
+            if detail:
+                values[node.name] = f"found: {detail}"
+            return False, f"the check printed {printed}"
         return True, f"printed `{excerpt}`" if excerpt else "the command succeeds"
 
     title = words or truncate(one_line(text.strip()), MAX_SHOWN_CHARACTERS)
@@ -71,6 +78,13 @@ async def command(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[Chec
 
     results = await ctx.per_node(params.get("on"), title, expected, check_node)
     return [result if result.ok else add_observation(result) for result in results]
+
+
+async def _search_output(pattern: str, output: str) -> bool:
+    try:
+        return await search_text(pattern, output)
+    except PatternError as error:
+        raise LabError(f"the lesson's pattern is invalid: {error}") from error
 
 
 def _find_program_error(output: str) -> str:
@@ -86,6 +100,7 @@ CHECKS = {
             "on": ON,
             "command": TEXT,
             "prints": Param((str,)),
+            "matches": Param((str,)),
             "words": Param((str,)),
             "must_run": FLAG,
             "user": Param((str,), choices=("postgres", "root")),

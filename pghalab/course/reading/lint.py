@@ -454,7 +454,9 @@ def _check_spec(spec: CheckSpec, nodes: Sequence[str], values: Sequence[str] = (
     placeholders = (*_IN_CHECKS, *values)
     for word in sorted(find_placeholders(repr(dict(spec.params))) - set(placeholders)):
         yield f"check `{spec.name}`: unknown placeholder `{{{{{word}}}}}`; known are {', '.join(placeholders)}"
-    if ("matches" in spec.params) != ("words" in spec.params) and "matches" in kind.params:
+    lacks_words = "matches" in kind.params and "matches" in spec.params and "words" not in spec.params
+    lacks_pattern = spec.name == "output" and "words" in spec.params and "matches" not in spec.params
+    if lacks_words or lacks_pattern:
         yield f"check `{spec.name}`: `matches` and `words` must be used together; `words` describes the pattern"
     pattern = spec.params.get("matches")
     if isinstance(pattern, str):

@@ -85,3 +85,13 @@ async def test_exercise_shows_only_errors_and_a_concealed_fault_nothing(
     lab.nodes["pgha1"].answers["try-it"] = CommandOutput(*answer, 0)
     (text,) = await explain_step("try", BREAK + "drill: true" * drill, f"id: try\nkind: {kind}\n{CHECKS}")
     assert text == (f"Not yet. Observed on pgha1: {observed}" if observed else "Not yet.")
+
+
+async def test_value_that_a_pattern_rejects_is_shown(explain_step, lab):
+    async def list_observed(value):
+        lab.nodes["pgha1"].answers["show archive_command"] = f"{value}\n"
+        return [text for text in await explain_step("backup-archive") if "Observed on pgha1" in text]
+
+    (text,) = await list_observed("pgbackrest --stanza=pgha archive-push")
+    assert text.endswith("found: pgbackrest --stanza=pgha archive-push")
+    assert await list_observed("pgbackrest archive-push --stanza pgha %p") == []
