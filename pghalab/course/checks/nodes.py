@@ -172,7 +172,7 @@ def _find_file_differences(file: File, params: Mapping[str, Any]) -> list[str]:
 
 
 async def yaml(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckResult]:
-    """Check values in a YAML file, each a plain value or `{one_of: [...]}`.
+    """Check values in a YAML file, each a plain value, `{one_of: [...]}`, or `{length: N}` for a secret.
 
     `{{node}}` and `{{address}}` are replaced by the name and address of the checked node.
     """
@@ -214,6 +214,8 @@ def format_value(value: Any) -> str:
     """Return a value of a configuration as text for the learner."""
     if isinstance(value, Mapping) and set(value) == {"one_of"}:
         return " or ".join(map(format_value, value["one_of"]))
+    if isinstance(value, Mapping) and set(value) == {"length"}:
+        return f"{value['length']} characters"
     if isinstance(value, Mapping):
         return "{" + ", ".join(f"{key}: {format_value(item)}" for key, item in value.items()) + "}"
     if isinstance(value, list):
@@ -295,6 +297,8 @@ def _get_value(data: Any, key: str) -> Any:
 def _equals(value: Any, expected: Any) -> bool:
     if isinstance(expected, Mapping) and set(expected) == {"one_of"}:
         return any(_equals(value, choice) for choice in expected["one_of"])
+    if isinstance(expected, Mapping) and set(expected) == {"length"} and isinstance(value, str):
+        return bool(len(value) == expected["length"])
     if isinstance(value, list) and isinstance(expected, list):
         return len(value) == len(expected) and all(_equals(a, b) for a, b in zip(value, expected, strict=True))
     # etcd accepts comma-separated lists in any order.

@@ -95,3 +95,15 @@ async def test_value_that_a_pattern_rejects_is_shown(explain_step, lab):
     (text,) = await list_observed("pgbackrest --stanza=pgha archive-push")
     assert text.endswith("found: pgbackrest --stanza=pgha archive-push")
     assert await list_observed("pgbackrest archive-push --stanza pgha %p") == []
+
+
+async def test_secret_is_checked_by_its_length_and_not_shown(explain_step, lab):
+    async def list_findings():
+        return [text for text in await explain_step("answers-password") if text.startswith("pgha2")]
+
+    old = "username: replicator\n      password: "
+    edit_patroni_yaml(lab, "pgha2", old, f"{old}Tr0ub4dor # ")
+    (text,) = await list_findings()
+    assert "Tr0ub4dor" not in text
+    edit_patroni_yaml(lab, "pgha2", old, f"{old}{'a' * 32} # ")
+    assert await list_findings() == []
