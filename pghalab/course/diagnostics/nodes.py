@@ -232,11 +232,21 @@ done"""
 """Runs as postgres, because root in a container cannot read the environment of another user's process."""
 
 
-async def shell_lacks_nodelist(probe: ClusterProbe, node: Node) -> str | None:
-    """Detect that the newest shell of postgres has no NODELIST. Older ones stay open after their step."""
-    _, _, shells = await _read_shells(probe, node)
-    _, has_nodelist = min(shells, default=(0, True))
-    return None if has_nodelist else ""
+async def shell_lacks_nodelist(context: DiagnosisContext) -> Sequence[Symptom]:
+    """Detect that the newest shell of postgres has no NODELIST. Older ones stay open after their step.
+
+    A step about several nodes can be typed on any node, so one shell with NODELIST is enough.
+    """
+    nodes = context.nodes if len(context.nodes) == 1 else context.all_nodes
+    lacking = []
+    for node in nodes:
+        _, _, shells = await _read_shells(context.probe, node)
+        if shells:
+            _, has_nodelist = min(shells)
+            if has_nodelist:
+                return []
+            lacking.append(node.name)
+    return [Symptom(tuple(lacking))] if lacking else []
 
 
 async def shell_older_than_endpoints(probe: ClusterProbe, node: Node) -> str | None:
@@ -448,7 +458,7 @@ MISTAKES: Mapping[str, MistakeType] = {
         explains=("patroni-no-password", "patroni-other-system", *NO_PATRONI),
     ),
     "nodelist-lost": MistakeType(
-        on_nodes(shell_lacks_nodelist),
+        shell_lacks_nodelist,
         "The newest shell of postgres on {nodes} was opened without NODELIST.",
         "Run this in a shell of root and continue there: sudo -E -u postgres /bin/bash -l",
         scope=no_nodes,

@@ -453,6 +453,14 @@ async def test_environment_of_postgres_shells(lab, sources, shells, profile, exp
     assert [name for name in names if await problems(lab, sources, name)] == expected
 
 
+async def test_idle_shell_is_not_blamed_for_a_command_from_another_node(lab, sources):
+    nodes = ("pgha2", "pgha4")
+    lab.nodes["pgha4"].answers["ps -u postgres"] = "1000\n900\n40 0\n"
+    assert await problems(lab, sources, "nodelist-lost", nodes=nodes)
+    lab.nodes["pgha1"].answers["ps -u postgres"] = "1000\n900\n80 1\n"
+    assert await problems(lab, sources, "nodelist-lost", nodes=nodes) == []
+
+
 async def test_stopped_services(lab, sources):
     assert await problems(lab, sources, "etcd-ended", "patroni-ended") == []
     for name in ("pgha2", "pgha5"):
