@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
@@ -51,7 +52,7 @@ def find_typo(typed: str, expected: str) -> Typo | None:
     lesson_words = set(_WORD.findall(expected))
     parts = [_WORD.findall(part) for part in (*split_commands(expected), expected)]
     model = max(parts, key=lambda part: len({*part} & {*words}))
-    missing = [word for word in model if word not in words]
+    missing = Counter(model) - Counter(words)
     for line in clean(typed).expandtabs().splitlines():
         for match in _WORD.finditer(line):
             word = match[0]
@@ -75,7 +76,8 @@ def find_uncorrected_typo(commands: Sequence[str], expected: str) -> tuple[int, 
         if typo := find_typo(command, expected):
             first_typos.setdefault(typo.word, (index, typo))
     for index, typo in reversed(first_typos.values()):
-        if not any(typo.expected in _WORD.findall(command) for command in commands[index + 1 :]):
+        uses = [_WORD.findall(command).count(typo.expected) for command in commands[index:]]
+        if max(uses) == uses[0]:
             return index, typo
     return None
 

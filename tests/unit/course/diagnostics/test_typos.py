@@ -70,6 +70,13 @@ def test_typo_counts_until_its_line_is_typed_again():
     assert find_uncorrected_typo([*typed, "chmod 600 users.txt"], command) is None
 
 
+def test_typo_is_found_if_the_right_word_also_stands_elsewhere():
+    command = "nohup etcd > /var/log/etcd/etcd.log &"
+    mistake = command.replace("/log/", "/logs/")
+    assert find_uncorrected_typo([mistake, mistake], command)[1].word == "logs"
+    assert find_uncorrected_typo([mistake, command], command) is None
+
+
 def test_removing_the_result_of_a_typo_is_no_new_one():
     command = 'psql -c "create database foobar"'
     mistake = command.replace("foobar", "fobar")
