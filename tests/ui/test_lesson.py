@@ -9,6 +9,7 @@ from dataclasses import replace
 import pytest
 from textual.widgets import Button, Collapsible, OptionList
 
+from pghalab.course.diagnostics import Diagnosis
 from pghalab.course.reading.selection import LESSONS_FOLDER
 from pghalab.course.steps.types import EDIT
 from pghalab.lab.host.paths import layout_file
@@ -456,6 +457,28 @@ async def test_diagnosis_disappears_once_the_mistake_is_fixed(folder, lessons):
         assert "pgha1 is stopped. Run `pghalab up`" in shown(console)
         assert console.app.session.task_runner.run_lab_command("Start", lambda _, report: console.lab.start(report))
         await until(pilot, lambda: "pgha1 is stopped" not in shown(console) and "refused" not in shown(console))
+
+
+async def test_diagnosis_is_withdrawn_at_a_tick_before_the_next_one_has_ended(folder, tmp_path):
+    checks = "checks: [{process: {on: [pgha1, pgha2], name: haproxy}, within: 600}]"
+    write_course(tmp_path / "own", f"id: proxy\nkind: command\nnode: pgha1\ncommand: start\nhints: [a]\n{checks}")
+    console = Console(folder, lessons=tmp_path / "own")
+    processes = console.lab.nodes["pgha1"].processes
+
+    async def diagnose_slowly(step):
+        if "haproxy" in processes:
+            await asyncio.Future()
+        return (Diagnosis("proxy", "The first proxy is down.", "Start it."),)
+
+    async with console.app.run_test(size=(120, 50)) as pilot:
+        await at_step(console, pilot, "proxy")
+        console.app.session.diagnose = diagnose_slowly
+        await pilot.press("r")
+        await until(pilot, lambda: (run := console.app.session.task_runner.runs.get("proxy")) and run.results)
+        await pilot.press("h")
+        await until(pilot, lambda: "The first proxy is down." in shown(console))
+        processes["haproxy"] = "postgres"
+        await until(pilot, lambda: "The first proxy is down." not in shown(console))
 
 
 async def test_error_and_wrong_line_are_shown_while_the_step_waits(folder, tmp_path):

@@ -37,6 +37,8 @@ class HintController(LessonController):
         """Whether the user asked for the last diagnosis. Then an empty result is reported too."""
         self._repeat = False
         """Whether the lab changed during the diagnosis."""
+        self._passed: set[tuple[str, str, str | None]] = set()
+        """The step, name and node of each check that has passed. One that passes on and off counts only once."""
 
     def show_next(self) -> None:
         """Show the next hint. From the second hint on, diagnose the lab too."""
@@ -111,6 +113,21 @@ class HintController(LessonController):
             self._repeat = True
         elif self._screen.step_view.diagnosed:
             self._start(self._asked, scroll=False)
+
+    def withdraw_outdated(self) -> None:
+        """Remove the diagnosis and begin a new one when another check passes, so that it never contradicts a tick."""
+        step = self._screen.step
+        run = self._session.task_runner.runs.get(step.id)
+        results = (*self._session.state.statuses[step.id].results, *(run.results if run else ()))
+        passed = {(step.id, result.check, result.node) for result in results if result.ok}
+        if passed <= self._passed:
+            return
+        self._passed |= passed
+        view = self._screen.step_view
+        is_running = self._diagnosis is not None and not self._diagnosis.is_finished
+        if self._diagnosed_step is step and (is_running or view.diagnoses):
+            self._start(self._asked, scroll=not view.diagnosed)
+            view.show_diagnoses((), asked=False)
 
     def _start(self, asked: bool, *, scroll: bool) -> None:
         self._asked = asked

@@ -260,6 +260,7 @@ class LessonScreen(PaneScreen):
             hides_checks=seeks_fault or session.state.hides_checks(self.step),
             is_checking=session.command_tracker.is_checking(self.step),
         )
+        self.hint_controller.withdraw_outdated()
         self._show_command()
 
     def _show_command(self) -> None:
