@@ -122,7 +122,7 @@ async def assert_numbers(runner, attempt, ended):
 
     moments = {mark.text: mark.at for mark in reversed(attempt.marks)}
     bedtime = moments["You go to bed."]
-    dies = attempt.night.ending.kind.target.command.startswith("power-off")
+    dies = "power-off" in attempt.night.ending.kind.target.command.split()
     failover = (bedtime, moments.get("The phone rings again.", ended)) if dies else (0, 0)
 
     def count_seconds(until):
