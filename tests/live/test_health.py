@@ -39,7 +39,7 @@ async def wait_for_report(lab, status, words=()):
             findings = to_findings(diagnosis, find_alerts(cluster))
             printed = " ".join(f"{finding.found} {finding.todo}" for finding in findings)
             print(exit_status(cluster), printed)
-            if exit_status(cluster) == status and re.search(pattern, printed):
+            if exit_status(cluster) == status and re.search(pattern, printed, re.DOTALL):
                 return
             await rest_after(began, 1)
 
