@@ -344,7 +344,7 @@ class CommandTracker:
         if not (step.reads_output and command.alone):
             return None
         before = self._preceding(step, command)
-        lines = sum(not line.isspace() for line in step_command.splitlines())
+        lines = sum(not line.isspace() for line in step_command.replace("\\\n", "").splitlines())
         own_lines = 0
         while own_lines < min(len(before), lines - 1):
             candidate = before[-1 - own_lines]
