@@ -110,7 +110,7 @@ TROUBLES = {
     "error-without-diagnosis": Trouble(
         sql("alter role replicator noreplication", END_SENDERS),
         DEGRADED,
-        ("The last fatal error", "permission denied to start WAL sender"),
+        ("keeps logging an error", "permission denied to start WAL sender"),
     ),
     "promotion-with-veto": Trouble(
         on(REPLICAS, edit_yaml("s,^postgresql:,&\\n  pre_promote: /bin/false,")), UNKNOWN, ("pre_promote script",)
