@@ -120,13 +120,24 @@ async def _may_rewind(probe: ClusterProbe, node: Node) -> bool:
     config = await cluster_config(probe)
     if config.get("pause") or not get_value(config, "postgresql", "use_pg_rewind"):
         return False
-    if not (await find_process_user(probe, node, "patroni") and await is_server_running(probe, node)):
+    if not await find_process_user(probe, node, "patroni"):
         return False
-    lines = (await read_logs(probe, node, SERVER_LOGS, lines=200)).rpartition(SERVER_STARTED)[2].splitlines()
-    times = [at for line in lines if re.search(_DIVERGED, line) and (at := parse_log_time(line))]
-    is_new = bool(times) and times[-1] - times[0] < MAX_REWIND_DELAY_SECONDS
     attempts = (await read_logs(probe, node, PATRONI_LOG)).rpartition(PATRONI_STARTED)[2]
-    return is_new and not re.search("ERROR: Failed to rewind|no pg_hba.conf entry|authentication failed", attempts)
+    if re.search("ERROR: Failed to rewind|no pg_hba.conf entry|authentication failed", attempts):
+        return False
+    log = (await read_logs(probe, node, SERVER_LOGS, lines=200)).rpartition(SERVER_STARTED)[2]
+    # Patroni stops the server before it starts pg_rewind.
+    if "shutdown request" in log:
+        return True
+    errors = _find_times(log, _DIVERGED)
+    if not errors or not await is_server_running(probe, node):
+        return False
+    waiting_since = max([errors[0], *_find_times(attempts, "INFO: PAUSE:")])
+    return errors[-1] - waiting_since < MAX_REWIND_DELAY_SECONDS
+
+
+def _find_times(log: str, pattern: str) -> list[float]:
+    return [at for line in log.splitlines() if re.search(pattern, line) and (at := parse_log_time(line))]
 
 
 async def other_system(probe: ClusterProbe, node: Node) -> Symptom | None:

@@ -101,6 +101,26 @@ async def test_patroni_that_has_just_started_is_not_told_to_restart(examine, sou
     assert [diagnosis.name for diagnosis in await examine()] == names
 
 
+@pytest.mark.parametrize(
+    ("server", "patroni", "is_reported"),
+    [
+        pytest.param("", "", True, id="no rewind for a minute"),
+        pytest.param("", "2027-01-02 12:00:55,000 INFO: PAUSE: no action.", False, id="just resumed"),
+        pytest.param("LOG:  received fast shutdown request", "", False, id="stopped for the rewind"),
+        pytest.param("LOG:  received fast shutdown request", "ERROR: Failed to rewind", True, id="rewind has failed"),
+    ],
+)
+async def test_replica_that_patroni_may_rewind_needs_no_new_copy(
+    examine, configure, sources, node, server, patroni, is_reported
+):
+    configure({"postgresql": {"use_pg_rewind": True}})
+    sources.patronis["pgha2"] |= {"replication_state": ""}
+    forked = f"{PREFIX}LOG:  new timeline 2 forked off current database system timeline 1\n"
+    node.answers["ls -1tr /pgdata"] = forked + forked.replace("12:00", "12:01") + server
+    node.answers["ls -1tr /var/log/patroni/patroni.log"] = patroni
+    assert [diagnosis.name for diagnosis in await examine()] == ["replica-diverged"] * is_reported
+
+
 async def test_exit_is_not_quoted_after_its_file_was_corrected(examine, node):
     del node.processes["patroni"], node.processes["postgres"]
     put_recorded_logs(node, "patroni", "data-dir")
