@@ -76,8 +76,9 @@ def find_uncorrected_typo(commands: Sequence[str], expected: str) -> tuple[int, 
         if typo := find_typo(command, expected):
             first_typos.setdefault(typo.word, (index, typo))
     for index, typo in reversed(first_typos.values()):
-        uses = [_WORD.findall(command).count(typo.expected) for command in commands[index:]]
-        if max(uses) == uses[0]:
+        own_count, *later_counts = (_WORD.findall(command).count(typo.expected) for command in commands[index:])
+        is_corrected = any(count > own_count for count in later_counts)
+        if not is_corrected:
             return index, typo
     return None
 

@@ -115,7 +115,7 @@ class HintController(LessonController):
             self._start(self._asked, scroll=False)
 
     def withdraw_outdated(self) -> None:
-        """Remove the diagnosis and begin a new one when another check passes, so that it never contradicts a tick."""
+        """Remove the diagnosis and begin a new one when a check first passes, which may have disproved it."""
         step = self._screen.step
         run = self._session.task_runner.runs.get(step.id)
         results = (*self._session.state.statuses[step.id].results, *(run.results if run else ()))
