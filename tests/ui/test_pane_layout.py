@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 from textual.app import App
 from textual.content import Content
+from textual.events import Resize
 from textual.geometry import Offset
 from textual.selection import Selection
 from textual.widgets import Static
@@ -233,6 +234,41 @@ async def test_focus_selection_and_places_survive_a_small_size(folder):
         assert screen.get_selected_text() == selected
 
 
+@pytest.mark.parametrize(("before", "after"), [(LARGE, SMALL), (SMALL, LARGE)])
+async def test_shell_keeps_its_size_until_the_screen_is_resized(folder, before, after):
+    console = Console(folder)
+    async with console.app.run_test(size=before) as pilot:
+        screen = await begun(console, pilot)
+        terminal = await entered(console, pilot)
+        view = area(console).view
+        screen.display_controller.update()
+        await pilot.pause()
+        size = view.content_size
+        # Textual passes a Resize from the app to the screen on a timer. This keeps that gap open.
+        screen.disable_messages(Resize)
+        await pilot.resize_terminal(*after)
+        await until(pilot, lambda: console.app.size == after)
+        screen.display_controller.update()
+        await pilot.pause()
+        assert view.content_size == size
+        screen.enable_messages(Resize)
+        screen.post_message(Resize(console.app.size, console.app.size))
+        await until(pilot, lambda: terminal.sizes[-1][0] == after[0])
+
+
+async def test_lesson_follows_a_resize_behind_another_screen(folder):
+    console = Console(folder)
+    async with console.app.run_test(size=LARGE) as pilot:
+        screen = await begun(console, pilot)
+        await until(pilot, lambda: screen.query_one(PaneColumn).display)
+        await console.app.push_screen(ClusterScreen())
+        await pilot.resize_terminal(*SMALL)
+        await until(pilot, lambda: console.app.screen.outer_size == SMALL)
+        await console.app.pop_screen()
+        await until(pilot, lambda: screen.outer_size == SMALL)
+        assert not screen.query_one(PaneColumn).display
+
+
 async def test_shell_keeps_its_text_and_selection(folder):
     console = Console(folder)
     async with console.app.run_test(size=LARGE) as pilot:
@@ -250,7 +286,7 @@ async def test_shell_keeps_its_text_and_selection(folder):
         selected = view.terminal.selection.text
         for size in (SMALL, LARGE):
             await pilot.resize_terminal(*size)
-            await until(pilot, lambda size=size: console.app.size == size and terminal.sizes[-1] == view.content_size)
+            await until(pilot, lambda size=size: screen.outer_size == size and terminal.sizes[-1] == view.content_size)
             assert console.app.focused is view and screen.query_one(ShellArea).size.width
             assert view.terminal.selection.text == selected == "row 40" and "row 40" in drawn(console)
         assert drawn(console).split("\n")[0] == first

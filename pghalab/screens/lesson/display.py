@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from textual.content import Content
+from textual.geometry import Size
 
 from pghalab.course.goals import list_goals
 from pghalab.course.progress.course_progress import describe_place
@@ -56,6 +57,12 @@ class DisplayController(LessonController):
         super().__init__(screen)
         self._alert_controller = AlertController(screen)
         self._is_typing: bool | None = None
+        self.size = Size(0, 0)
+        """The size for which Textual lays out the screen.
+
+        `app.size` changes before the screen gets its Resize. Rows for the new size in the old frame would briefly give
+        the shell a wrong height, and it would lose its scroll position.
+        """
 
     @property
     def panes(self) -> Panes:
@@ -67,7 +74,7 @@ class DisplayController(LessonController):
         state = self._session.state
         focus = screen.focus_manager
         card = self._step.kind.card
-        width, height = screen.app.size
+        width, height = self.size
         if screen.console.recorded is not None:
             # The mark of the recording has a row of its own.
             height -= 1
@@ -141,7 +148,7 @@ class DisplayController(LessonController):
     def _show_alerts(self) -> int:
         """Show the alerts, and return the number of their rows."""
         alerts = self._alert_controller.list_alerts()
-        width = max(1, self._screen.app.size.width - 2)
+        width = max(1, self.size.width - 2)
         view = self._screen.query_one("#alerts", StableStatic)
         view.set_class(bool(alerts), "-some")
         view.styles.max_height = MAX_ALERT_ROWS
@@ -216,7 +223,7 @@ class DisplayController(LessonController):
     @property
     def _width(self) -> int:
         """The columns of the lesson. A pane that was hidden has none until the next layout."""
-        return self._screen.query_one("#lesson").content_size.width or self._screen.app.size.width
+        return self._screen.query_one("#lesson").content_size.width or self.size.width
 
     def _measure_cluster(self, state: ScreenState, panes: Panes) -> Rows:
         """Return the rows that the title and the cluster need in the lesson's pane."""

@@ -155,6 +155,7 @@ class LessonScreen(PaneScreen):
     def on_mount(self) -> None:
         """Show the step, and update elapsed times every second."""
         self._is_composed = True
+        self.display_controller.size = self.app.size
         self.screen_layout_refresh_signal.subscribe(self, ResizeGuard().check, immediate=True)
         # The areas own this timer: when the console closes, they are removed before the screen.
         self.query_one("#areas").set_interval(1.0, self._tick)
@@ -284,7 +285,11 @@ class LessonScreen(PaneScreen):
         """Return whether a failure is under way."""
         return is_failure_under_way(self.console.session.state, cluster)
 
-    @on(Resize)
+    def on_resize(self, event: Resize) -> None:
+        """Share the rows again, before Textual lays out the screen."""
+        self.display_controller.size = event.size
+        self.display_controller.update()
+
     @on(StepView.Changed)
     @on(PaneScreen.Notified)
     @on_session_event(ObstacleChanged, TaskStarted, StageWorkChanged)
@@ -396,6 +401,7 @@ class LessonScreen(PaneScreen):
 
     def on_screen_resume(self) -> None:
         """Catch up with events that arrived while another screen was open."""
+        self.display_controller.size = self.app.size
         self.console.session.state.shown = self._step_id
         self._show_outline()
         self.show_state()
