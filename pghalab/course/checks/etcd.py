@@ -53,12 +53,16 @@ async def etcd(ctx: CheckContext, params: Mapping[str, Any]) -> Sequence[CheckRe
         unanswered = sum(not is_conclusive(answer) for answer in answers)
         return [await _check_quorum_lost(ctx, members, unanswered, missing)]
     results: list[CheckResult] = []
+    unreported = missing
     if "members" in params:
-        results.append(await _check_members(ctx, int(params["members"]), members, missing))
+        membership = await _check_members(ctx, int(params["members"]), members, missing)
+        results.append(membership)
+        if not membership.ok:
+            unreported = []
     results.append(_check_leader(members, missing))
     if members and ("healthy" in params or "members" in params):
         expected = int(params.get("healthy", params.get("members", 0)))
-        results.append(await _check_health(ctx, expected, members, missing))
+        results.append(await _check_health(ctx, expected, members, unreported))
     if is_conclusive(*answers):
         return results
     return [replace(result, known=result.ok or _is_contradicted(result, members)) for result in results]

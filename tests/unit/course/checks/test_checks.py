@@ -222,6 +222,13 @@ async def test_yaml(lab, sources):
     assert failed(await look(lab, sources, "yaml", on=["pgha1"], path="/x", values=good)) == "/x is not valid YAML"
 
 
+async def test_etcd_names_a_stopped_member_once(lab, sources):
+    cluster_of_three(lab, sources)
+    del lab.nodes["pgha5"].processes["etcd"]
+    finding = failed(await look(lab, sources, "etcd", members=6))
+    assert finding == "5 started members; etcd is not running on pgha5; 4 healthy members"
+
+
 async def test_etcd(lab, sources):
     none = "etcd is not running on pgha1; etcd is not running on pgha2; etcd is not running on pgha3"
     assert failed(await look(lab, sources, "etcd", members=5, healthy=5)) == f"{none}; {none}"
