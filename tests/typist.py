@@ -101,7 +101,7 @@ class Typist(Drawn):
         self.press("s")
         self.until(lambda screen: is_typing(screen) and read_prompt(screen), "a prompt")
         self.press(f"\x1b[200~{command}\x1b[201~")
-        self.until(lambda screen: not read_prompt(screen), "the typed command")
+        self._wait_for_input(command)
         self.press("\r")
         for question, answer in answers:
             self.until(lambda screen, question=question: question in read_last_row(screen), f"“{question}”", 120)
@@ -183,6 +183,21 @@ class Typist(Drawn):
                 self.until(lambda screen, hint=f"Hint {number} of": hint in screen, f"hint {number}")
         self.press("i")
         command = self._names.adapt_text(step.kind.to_shell_command(step.kind.target.command))
+        self._wait_for_input(command)
+        self.press("\r")
+        self.until(
+            lambda screen: _is_prompt(screen, who) or self._leaves_pager(screen),
+            f"a prompt of {who}",
+            max(120, step.kind.timeout),
+        )
+        began = time.monotonic()
+        self.until(is_done_in_shell, f"“{step.id}” done", 180)
+        self.seconds[step.id] = time.monotonic() - began
+        self.press(LEAVE)
+        self.until(_leads, "the keys of the lesson")
+
+    def _wait_for_input(self, command):
+        """Wait until a command stands at the prompt. The console holds keys while it opens another shell."""
         # Placeholders are replaced when the command is inserted.
         end = "".join(command.rpartition("}}")[2].split())[-12:]
         tall = command.count("\n") >= TALL
@@ -195,17 +210,6 @@ class Typist(Drawn):
             return is_typing(screen) and (end in typed or (tall and visible in typed))
 
         self.until(is_there, "the command at a prompt")
-        self.press("\r")
-        self.until(
-            lambda screen: _is_prompt(screen, who) or self._leaves_pager(screen),
-            f"a prompt of {who}",
-            max(120, step.kind.timeout),
-        )
-        began = time.monotonic()
-        self.until(is_done_in_shell, f"“{step.id}” done", 180)
-        self.seconds[step.id] = time.monotonic() - began
-        self.press(LEAVE)
-        self.until(_leads, "the keys of the lesson")
 
     def _leaves_pager(self, screen):
         if read_last_row(screen) in (":", "(END)"):
