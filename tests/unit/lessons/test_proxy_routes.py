@@ -16,6 +16,11 @@ SERVERS = ("192.168.50.10", "192.168.50.11", "192.168.50.12")
     [
         (".11:5432", ".11:5432 check port 8008 # port 1", []),
         (".11:5432", ".11:5432 check port 8009", ["line 14 checks 192.168.50.11 on port 8009, but Patroni uses 8008"]),
+        (
+            "on-marked",
+            "port 80 on-marked",
+            [f"line 12 checks {ip} on port 80, but Patroni uses 8008" for ip in SERVERS],
+        ),
         (".12:5432", ".12:5433", ["line 15 has port 5433, but PostgreSQL uses 5432"]),
         (".12:5432", ".13:5432", ["`writes` has no server with the address of 192.168.50.12, 192.168.50.12"]),
     ],
