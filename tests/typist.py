@@ -160,7 +160,8 @@ class Typist(Drawn):
         end = time.monotonic() + COMPARED
         while True:
             self.press("w")
-            first = shown = self.until(_page, f"the pages of “{step.id}”")
+            # A half-drawn screen has the page's title, and still the keys of the lesson.
+            first = shown = self.until(lambda screen: _page(screen) and not _leads(screen), f"the pages of “{step.id}”")
             number, pages = _page(shown)
             while BESIDE not in shown and number < pages:
                 number += 1
