@@ -96,6 +96,13 @@ class Typist(Drawn):
             self._look_beside(step)
         self._go_on()
 
+    def open_shell(self, who):
+        """Open the step's shell, and return to the lesson. Until it is drawn, the previous shell's prompt is shown."""
+        self.press("s")
+        self.until(lambda screen: is_typing(screen) and _is_prompt(screen, who), f"a prompt of {who}")
+        self.press(LEAVE)
+        self.until(_leads, "the keys of the lesson")
+
     def attempt(self, command, answers=()):
         """Type a command in the shell of the shown step, answer its questions, and return the shell's text."""
         self.press("s")
@@ -198,7 +205,7 @@ class Typist(Drawn):
         self.until(_leads, "the keys of the lesson")
 
     def _wait_for_input(self, command):
-        """Wait until a command stands at the prompt. The console holds keys while it opens another shell."""
+        """Wait until a command stands at the prompt."""
         # Placeholders are replaced when the command is inserted.
         end = "".join(command.rpartition("}}")[2].split())[-12:]
         tall = command.count("\n") >= TALL

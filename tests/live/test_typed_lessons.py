@@ -55,6 +55,8 @@ async def take(typist, lab, name, step, attempt):
     async def fill(command):
         return (await runner.fetch_target(step, runner.names.adapt_command(command.rstrip("\n")))).command
 
+    if attempt:
+        await asyncio.to_thread(typist.open_shell, (await runner.fetch_target(step)).who)
     if mistake := attempt.get("mistake"):
         if isinstance(mistake, list):
             mistake = step.kind.target.command.replace(*mistake)
