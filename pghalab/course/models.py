@@ -170,6 +170,8 @@ class Lesson:
     """The cluster that it needs at its start; by default, the cluster that the lessons in `needs` build."""
     remember: str = ""
     """The rule to remember, in a sentence."""
+    manual: str = ""
+    """The URL of the section of the official manual that covers the rule."""
     end: str = ""
     """The id of the step that puts everything back; empty if the lesson's result stays, or if it changes nothing."""
     causes: tuple[str, ...] | None = None

@@ -46,6 +46,8 @@ MAX_LESSONS: Final = 200
 MAX_FILE_BYTES: Final = 1_000_000
 """The most bytes of a lesson. The longest one has 30,000."""
 NUMBERED: Final = re.compile(r"(\d+)-")
+WEB_URL: Final = re.compile(r"https?://(?![/?#])[!-~]+")
+"""Only printable ASCII, because the URL becomes a part of the escape sequence of a terminal hyperlink."""
 
 
 def list_lesson_files(folder: Path) -> list[Path]:
@@ -86,6 +88,7 @@ _LESSON_KEYS = (
     "begins_with",
     "end",
     "remember",
+    "manual",
     "causes",
     "moments",
     "marks",
@@ -208,8 +211,19 @@ def _build_lesson(path: Path, front: LocatedMapping) -> Lesson:
         part=str(front.data.get("part") or ""),
         begins_with=cast(ClusterCondition | None, begins_with),
         remember=remember.strip(),
+        manual=_read_manual(front),
         causes=_read_names(front, "causes", "a name") if "causes" in front.data else None,
     )
+
+
+def _read_manual(front: LocatedMapping) -> str:
+    if "manual" not in front.data:
+        return ""
+    url = front.data["manual"]
+    if not isinstance(url, str) or not WEB_URL.fullmatch(url.strip()):
+        message = "`manual` must be one URL that begins with `https://` or `http://`, in ASCII and without spaces"
+        raise LessonError(front.line("manual"), message)
+    return url.strip()
 
 
 def _add_steps(lesson: Lesson, front: LocatedMapping, intro: str, sections: list[Section]) -> Lesson:

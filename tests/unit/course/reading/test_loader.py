@@ -70,11 +70,22 @@ def test_lesson_is_loaded(tmp_path):
     assert (second.kind, second.id) == (ReadStep(), "one-only-prose")
 
 
+def test_lesson_links_to_the_manual(tmp_path):
+    write(tmp_path, GOOD.replace("minutes: 5", "manual: https://example.org/ha.html#QUORUM"))
+    (lesson,) = load_course(tmp_path).lessons
+    assert lesson.manual == "https://example.org/ha.html#QUORUM"
+
+
 @pytest.mark.parametrize(
     ("old", "new", "line", "words"),
     [
         ("id: one\n", "id: one\nid: two\n", 3, "duplicate key"),
         ("needs: []", "sneeze: 1", 6, "unknown key `sneeze`"),
+        ("minutes: 5", "manual: javascript:alert(1)", 4, "`manual` must be one URL that begins with `https://`"),
+        ("minutes: 5", "manual: https://", 4, "`manual` must be one URL"),
+        ("minutes: 5", "manual: https://example.org/a b", 4, "`manual` must be one URL"),
+        ("minutes: 5", 'manual: "https://example.org/\\e"', 4, "`manual` must be one URL"),
+        ("minutes: 5", "manual: [https://example.org]", 4, "`manual` must be one URL"),
         ("minutes: 5", "minutes: soon", 4, "`minutes`"),
         ("minutes: 5", "minutes: 601", 4, "`minutes` must be a whole number from 1 to 600"),
         ("minutes: 5", "part: mend", 4, "`part` must be one of build, break, run, diagnose, migrate; found `mend`"),
