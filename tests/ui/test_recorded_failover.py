@@ -1,5 +1,6 @@
 import asyncio
 import re
+from dataclasses import replace
 
 from textual.app import App
 from textual.widgets import Button, Static
@@ -10,13 +11,26 @@ from pghalab.widgets.lesson.recorded_failover import STEP, RecordedFailover, dra
 from tests.shipped import shipped_recording
 
 
-def test_outage_is_the_recorded_one():
-    recorded = shipped_recording()
+def draw_frames(recorded):
     moments = list(find_moments(recorded))
-    measured = float(re.search(r"longest gap +([\d.]+) s", recorded.steps[STEP].output)[1])
-    assert sum(not moment.accepts_writes for moment in moments) == round(measured) > 15
-    assert [moments[at].accepts_writes for at in (0, -1)] == [True, True]
-    assert draw(moments[:1]).plain.endswith("The application is writing.")
+    return [draw(moments[: count + 1]).plain for count in range(len(moments))]
+
+
+def test_orders_stop_and_come_back():
+    captions = dict.fromkeys(frame.splitlines()[-1] for frame in draw_frames(shipped_recording()))
+    assert list(captions) == [
+        "The shop is writing its orders.",
+        "The orders have stopped: no server accepts writes.",
+        "The shop is writing again, to a new leader.",
+    ]
+
+
+def test_frames_do_not_give_the_seconds_away():
+    recorded = shipped_recording()
+    output = re.sub(r"longest gap +[\d.]+ s", "longest gap     99.0 s", recorded.steps[STEP].output)
+    slower = replace(recorded, steps={STEP: replace(recorded.steps[STEP], output=output)})
+    assert draw_frames(slower) == draw_frames(recorded)
+    assert not re.search(r"\b\d", "\n".join(draw_frames(recorded)))
 
 
 async def test_failover_is_played_again(monkeypatch):

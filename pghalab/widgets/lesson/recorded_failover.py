@@ -1,4 +1,7 @@
-"""A failover from the recording of the course, played at the beginning of lesson 1."""
+"""A failover from the recording of the course, played at the beginning of lesson 1.
+
+The outage is cut to a fixed length, because a later lesson asks the learner to predict it.
+"""
 
 from __future__ import annotations
 
@@ -25,23 +28,23 @@ from pghalab.widgets.text import plain
 
 STEP = "failover-measure"
 """The recorded step that reports the outage after the leader was killed."""
-BEFORE = 4
-"""Seconds that are shown before the leader dies."""
-AFTER = 5
-"""Seconds that are shown after another server accepts writes."""
-SPEED = 3
-"""Recorded seconds in each second."""
-_GAP = re.compile(r"^longest gap +([\d.]+) s, .*, (\w+) to (\w+)$", re.MULTILINE)
-"""The line of the writer's report with the outage, the old leader and the new one."""
+_ORDERS = "█" * 8
+_OUTAGE = "×××  ⋯ cut ⋯  ×××"
+"""The strip of the orders gets one of these characters in each frame."""
+FRAMES_PER_SECOND = 4
+_GAP = re.compile(r"^longest gap .*, (\w+) to (\w+)$", re.MULTILINE)
+"""The line of the writer's report with the old leader and the new one."""
 
 Role = Literal["leader", "replica", "dead"]
 
 
 @dataclass(frozen=True, slots=True)
 class Moment:
-    """The role of each server at one second of the recording."""
+    """The role of each server in one frame."""
 
     roles: dict[str, Role]
+    cell: str
+    """The character that the frame adds to the strip of the orders."""
 
     @property
     def accepts_writes(self) -> bool:
@@ -50,39 +53,35 @@ class Moment:
 
 
 def find_moments(recorded: CourseRecording) -> Iterator[Moment]:
-    """Yield each second, from before the crash until after another server accepts writes."""
+    """Yield each frame, from before the crash until after another server accepts writes."""
     match = _GAP.search(recorded.steps[STEP].output)
     if match is None:
         raise LabError("The recording has no failover.")
-    outage = round(float(match[1]))
-    old = match[2]
-    new = match[3]
-    for second in range(-BEFORE, outage + AFTER):
-        roles: dict[str, Role] = dict.fromkeys(recorded.node_names[:3], "replica")
-        roles[old] = "leader" if second < 0 else "dead"
-        if second >= outage:
-            roles[new] = "leader"
-        yield Moment(roles)
+    old = match[1]
+    new = match[2]
+    replicas: dict[str, Role] = dict.fromkeys(recorded.node_names[:3], "replica")
+    yield from (Moment({**replicas, old: "leader"}, cell) for cell in _ORDERS)
+    yield from (Moment({**replicas, old: "dead"}, cell) for cell in _OUTAGE)
+    yield from (Moment({**replicas, old: "dead", new: "leader"}, cell) for cell in _ORDERS)
 
 
 _LOOKS: dict[Role, tuple[str, str]] = {"leader": ("leader", OK), "replica": ("replica", ""), "dead": ("crashed", BAD)}
 
 
 def draw(moments: list[Moment]) -> Content:
-    """Draw the servers in the last of these moments, and a cell for each second."""
+    """Draw the servers in the last of these moments, and a cell for each of them."""
     now = moments[-1]
-    outage = sum(not moment.accepts_writes for moment in moments)
-    if not outage:
-        text = "The application is writing."
-    elif not now.accepts_writes:
-        text = f"No server has accepted writes for {outage} s."
+    if not now.accepts_writes:
+        text = "The orders have stopped: no server accepts writes."
+    elif "dead" in now.roles.values():
+        text = "The shop is writing again, to a new leader."
     else:
-        text = f"The application is writing again, after {outage} s."
+        text = "The shop is writing its orders."
     return Content("\n").join(
         [
             *(Content.assemble(f"{name}  ", _LOOKS[role]) for name, role in now.roles.items()),
             Content(""),
-            Content.assemble(*(("█", OK) if moment.accepts_writes else ("×", BAD) for moment in moments)),
+            Content.assemble(*((moment.cell, OK if moment.accepts_writes else BAD) for moment in moments)),
             Content.styled(text, QUIET),
         ]
     )
@@ -118,7 +117,7 @@ class RecordedFailover(Vertical):
         except LabError as error:
             self._picture.update(plain(str(error), BAD))
             return
-        self._timer = self.set_interval(1 / SPEED, self._advance, pause=True)
+        self._timer = self.set_interval(1 / FRAMES_PER_SECOND, self._advance, pause=True)
         self._play()
 
     def on_worker_state_changed(self, event: Worker.StateChanged) -> None:
