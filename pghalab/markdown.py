@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from functools import cache
 from html import escape
 
@@ -12,8 +13,12 @@ from markdown_it.tree import SyntaxTreeNode
 Tree = str | list["Tree"]
 """A text, or a tag with its children: `["p", "a ", ["code", "b"]]`.
 
-The first child of `a` is its address, and the first child of `ol` its first number.
+The first child of `a` is its address, and the first child of `ol` its first number. A `diagram` has one text.
 """
+DIAGRAM = "diagram"
+"""The language of a fenced block that is a picture."""
+_SYMBOL = re.compile(r"[^\x00-\x7f\u2500-\u257f]")
+"""A character that a monospace font may lack, such as ★. Another font would give it another width."""
 _TAGS = {
     "paragraph": "p", "strong": "strong", "em": "em", "bullet_list": "ul", "list_item": "li",
     "blockquote": "blockquote", "table": "table", "thead": "thead", "tbody": "tbody", "tr": "tr", "th": "th",
@@ -48,6 +53,11 @@ def _convert_line_breaks(state: StateCore) -> None:
                 child.content = ""
 
 
+def is_diagram(info: str) -> bool:
+    """Return whether the words after an opening fence mark a diagram."""
+    return info.split()[:1] == [DIAGRAM]
+
+
 def parse_markdown(text: str) -> list[Tree]:
     """Return the blocks of a Markdown text."""
     return _children(SyntaxTreeNode(create_parser().parse(text)))
@@ -70,6 +80,8 @@ def _convert(node: SyntaxTreeNode) -> list[Tree]:
             return [" " if node.type == "softbreak" else ["br"]]
         case "code_inline":
             return [["code", node.content]]
+        case "fence" if is_diagram(node.info):
+            return [[DIAGRAM, node.content.rstrip("\n")]]
         case "fence" | "code_block":
             return [["pre", node.content.rstrip("\n")]]
         case "hr":
@@ -93,6 +105,9 @@ def to_html(part: Tree) -> str:
     assert isinstance(name, str)
     if name in ("br", "hr"):
         return f"<{name}>"
+    if name == DIAGRAM:
+        drawing = _SYMBOL.sub(r"<span>\g<0></span>", to_html(children[0]))
+        return f'<pre class="diagram">{drawing}</pre>'
     attributes = ""
     if name == "a":
         address, *children = children

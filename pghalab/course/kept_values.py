@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import regex
 
+from pghalab.course.diagrams import find_diagrams
 from pghalab.course.templating import LabNames, fill_placeholders
 from pghalab.text import clean
 
@@ -57,7 +58,9 @@ def name_unknown_values(course: Course, values: Mapping[str, str]) -> dict[str, 
 
 def fill_without_lab(course: Course, text: str) -> str:
     """Return a text to be read, with general words such as “the leader” for its placeholders."""
-    return LabNames().adapt_prose(text, name_unknown_values(course, {})) if "{{" in text else text
+    if "{{" in text or find_diagrams(text):
+        return LabNames().adapt_prose(text, name_unknown_values(course, {}))
+    return text
 
 
 def describe_unknown_value(course: Course, name: str) -> str:

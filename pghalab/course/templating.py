@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any, Literal
 
 from pghalab.advice import add_lab_option
 from pghalab.cluster.etcd_ids import TOKEN, compute_member_id
+from pghalab.course.diagrams import Diagram, replace_words, rewrite
 from pghalab.lab.types import Lab, LabError
 from pghalab.text import map_texts
 
@@ -61,13 +62,22 @@ class LabNames:
 
     def adapt_text(self, text: str) -> str:
         """Adapt the lesson's node names, addresses, network and pghalab commands to this lab."""
+        return rewrite(text, lambda part: add_lab_option(self._replace_names(part)), self._adapt_diagram)
+
+    def _adapt_diagram(self, diagram: Diagram) -> Diagram:
+        prefix = diagram.prefix or LabNames().prefix
+        names = re.compile(rf"(?<![\w.])(?:(?:pgha|{re.escape(prefix)})[1-9]\d*|192\.168\.50\.\d+|pghanet)(?!\w)")
+        adapted = replace_words(diagram, names, lambda name: self._replace_names(replace_node_names(name, prefix)))
+        return replace(adapted, prefix="")
+
+    def _replace_names(self, text: str) -> str:
         if self.prefix != "pgha":
             text = _NODE.sub(lambda _: self.prefix, text)
         if self.subnet != "192.168.50":
             text = _NETWORK.sub(lambda _: self.subnet, text)
         if self.network != "pghanet":
             text = _NETWORK_NAME.sub(lambda _: self.network, text)
-        return add_lab_option(text)
+        return text
 
     def adapt_prose(self, text: str, members: Mapping[str, str] | None = None) -> str:
         """Adapt a text to be read, and insert the current members. Unknown ones become “the leader” and “a replica”."""
@@ -99,6 +109,17 @@ def list_lesson_nodes(number: int) -> tuple[str, ...]:
 def replace_node_names(text: str, prefix: str, new: str = LabNames().prefix) -> str:
     """Replace the prefix in the names of nodes, by default with the one that all lessons have when they are loaded."""
     return re.sub(rf"(?<![A-Za-z0-9_]){re.escape(prefix)}(?=[1-9][0-9]*(?![A-Za-z0-9_]))", new, text)
+
+
+def use_lesson_prefix(lines: list[str], prefix: str) -> list[str]:
+    """Return the lines of a lesson file with the prefix that all lessons have when they are loaded.
+
+    A diagram may have no room for that prefix. So it keeps its names and notes their prefix, for `LabNames.adapt_text`.
+    """
+    text = rewrite(
+        "\n".join(lines), lambda part: replace_node_names(part, prefix), lambda diagram: replace(diagram, prefix=prefix)
+    )
+    return text.split("\n")
 
 
 def use_lesson_names(text: str, names: LabNames) -> str:

@@ -12,6 +12,7 @@ from collections.abc import Sequence
 
 from pghalab.course.asides import split_text
 from pghalab.course.command_lines import break_lines, split_commands
+from pghalab.course.diagrams import find_diagrams
 from pghalab.course.models import Course, Step
 from pghalab.course.steps import EVERY_NODE, WaitStep, is_page
 from pghalab.presenter.measurements import has_figures
@@ -39,6 +40,8 @@ def get_caption(step: Step) -> str:
     if not step.kind.acts or step.kind.exercise or step.widget or runs_at_once(step):
         return ""
     prose = split_text(step).prose
+    if find_diagrams(prose):
+        return ""
     command = count_command_rows(step.kind.target.command, USUAL_COLUMNS) if is_typed(step) else 0
     limit = MAX_SHORT_TEXT_ROWS if has_map(step) else MAX_TEXT_ROWS - command
     return prose if _count_text_rows(prose) <= limit else ""

@@ -33,6 +33,8 @@ h3 { margin-top: 2rem }
 code, pre { font: .85rem/1.4 ui-monospace, "DejaVu Sans Mono", Menlo, Consolas, monospace; background: var(--code) }
 code { padding: .1em .25em }
 pre { padding: .6rem .8rem; white-space: pre-wrap; overflow-wrap: anywhere }
+pre.diagram { white-space: pre; overflow-x: auto; line-height: 1.15; font-size: min(.85rem, 2.2vw); background: none }
+pre.diagram span { display: inline-block; width: 1ch; line-height: 1 }
 pre.command { border-left: 3px solid var(--accent) }
 table { border-collapse: collapse }
 th, td { padding: .25rem .6rem; border: 1px solid var(--line); text-align: left; vertical-align: top }

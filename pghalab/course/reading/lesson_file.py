@@ -37,7 +37,7 @@ from pghalab.course.steps.base import (
     parse_seconds,
     read_choice,
 )
-from pghalab.course.templating import replace_node_names
+from pghalab.course.templating import use_lesson_prefix
 from pghalab.course.yaml_lines import LessonError, LocatedMapping, YamlError, normalize_spaces, parse_yaml
 from pghalab.lab.host.files import read_text
 from pghalab.text import join_words
@@ -143,7 +143,7 @@ def load_lesson(path: Path, node_prefix: str = "") -> Lesson:
     """
     lines = read_lines(path)
     if node_prefix:
-        lines = [replace_node_names(line, node_prefix) for line in lines]
+        lines = use_lesson_prefix(lines, node_prefix)
     try:
         front, body_start = read_front_matter(lines, _LESSON_KEYS)
         intro, sections = split_sections(lines, body_start)

@@ -6,6 +6,7 @@ import re
 from collections.abc import Mapping
 
 from pghalab.course.asides import split_text
+from pghalab.course.diagrams import find_diagrams, remove_diagrams
 from pghalab.course.models import Lesson, Step
 from pghalab.course.steps import EstimateStep, QuestionStep
 
@@ -18,12 +19,16 @@ MAX_OUTPUT_WORDS = 60
 """The most words of an output that an audience reads."""
 THINKING_SECONDS = 10
 """Seconds for the audience to think about a question."""
+DIAGRAM_SECONDS = 15
+"""Seconds for the audience to take in a diagram."""
 _WORD = re.compile(r"\w[\w'’.-]*")
 
 
 def reading_time(*texts: str) -> float:
     """Return how many seconds an audience needs to read these texts."""
-    return sum(len(_WORD.findall(text)) for text in texts) / WORDS_PER_SECOND
+    words = sum(len(_WORD.findall(remove_diagrams(text))) for text in texts)
+    diagrams = sum(len(find_diagrams(text)) for text in texts)
+    return words / WORDS_PER_SECOND + diagrams * DIAGRAM_SECONDS
 
 
 def talk_time(step: Step) -> int:

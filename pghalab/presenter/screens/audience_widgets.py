@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-import math
+from bisect import bisect_left
 from collections.abc import Sequence
+from itertools import takewhile
 
 from rich.cells import cell_len
 from textual.app import ComposeResult
@@ -17,6 +18,7 @@ from textual.widgets import Static
 from pghalab.course.command_lines import split_commands
 from pghalab.course.models import Step
 from pghalab.course.steps import QuestionStep
+from pghalab.presenter.paging import find_page_starts, is_split
 from pghalab.presenter.recorded_playback import StepRecording
 from pghalab.session.live_run import LiveRun
 from pghalab.session.state import SessionState
@@ -134,10 +136,6 @@ def _format_row(row: OutputRow) -> Content:
     return Content.styled(row.text, "bold on $accent 25%") if row.is_marked else Content(row.text)
 
 
-REPEATED_ROWS = 2
-"""The rows of one page that the next page repeats."""
-
-
 class AudiencePage(VerticalScroll, can_focus=False):
     """Shows some widgets, centered, one page at a time."""
 
@@ -209,29 +207,49 @@ class AudiencePage(VerticalScroll, can_focus=False):
             least += min(output.whole_rows, MIN_OUTPUT_ROWS) - output.outer_size.height
         if self._shows_end:
             self.scroll_end(animate=False, immediate=True)
+        self._hide_split_diagrams()
         if (wanted, least) != (self.wanted_rows, self.least_rows):
             self.wanted_rows = wanted
             self.least_rows = least
             self.post_message(self.Measured())
 
+    def _locate_diagrams(self) -> dict[Widget, range]:
+        """Return the rows of the content that each diagram has."""
+        rows_by_diagram = {}
+        for diagram in self.query(".-diagram"):
+            parents = takewhile(lambda node: node is not self, diagram.ancestors_with_self)
+            top = sum(node.virtual_region.y for node in parents if isinstance(node, Widget))
+            rows_by_diagram[diagram] = range(top, top + diagram.virtual_region.height)
+        return rows_by_diagram
+
+    def _hide_split_diagrams(self) -> None:
+        """Leave out a diagram of which this page has only a part. Another page has it whole."""
+        for diagram, rows in self._locate_diagrams().items():
+            is_hidden = is_split(rows, round(self.scroll_y), self.scrollable_content_region.height)
+            # The block itself stays visible, because an invisible widget has no region to measure.
+            for drawing in diagram.children:
+                drawing.visible = not is_hidden
+
     @property
-    def _page_rows(self) -> int:
-        return max(1, self.scrollable_content_region.height - REPEATED_ROWS)
+    def _page_starts(self) -> list[int]:
+        diagrams = list(self._locate_diagrams().values())
+        return find_page_starts(self.max_scroll_y, self.scrollable_content_region.height, diagrams)
 
     @property
     def pages(self) -> int:
         """The number of pages."""
-        return 1 + math.ceil(self.max_scroll_y / self._page_rows)
+        return len(self._page_starts)
 
     def turn(self, by: int) -> bool:
         """Show the next page, or the previous one. Return False if there is none."""
         self._shows_end = False
-        # The last page can be shorter, and going back from it must show the same pages as before.
-        number = math.ceil(self.scroll_y / self._page_rows) + by
-        to = min(max(0, number * self._page_rows), self.max_scroll_y)
+        starts = self._page_starts
+        number = bisect_left(starts, self.scroll_y) + by
+        to = starts[min(max(0, number), len(starts) - 1)]
         if to == self.scroll_y:
             return False
         self.scroll_to(y=to, animate=False, immediate=True)
+        self._hide_split_diagrams()
         return True
 
 

@@ -5,13 +5,16 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import accumulate
 
+from markdown_it.token import Token
 from rich.cells import cell_len
 from textual.app import ComposeResult
 from textual.content import Content
 from textual.widgets import Label, Markdown
 from textual.widgets._markdown import MarkdownFence, MarkdownTable, MarkdownTableContent
 
-from pghalab.markdown import create_parser
+from pghalab.course.diagrams import LINES
+from pghalab.markdown import create_parser, is_diagram
+from pghalab.theme import QUIET
 from pghalab.widgets.lesson.output_layout import wrap_line
 
 _PADDING = 2
@@ -47,11 +50,22 @@ class FairTable(MarkdownTable):
 
 
 class WrappedFence(MarkdownFence):
-    """A block of code. Textual's own breaks an address in the middle of a word."""
+    """A block of code. Textual's own breaks an address in the middle of a word. A diagram is never wrapped."""
+
+    DEFAULT_CSS = """
+    WrappedFence.-diagram, WrappedFence.-diagram:light { color: $foreground; background: transparent; }
+    WrappedFence.-diagram > #code-content { width: auto; padding: 0; text-wrap: nowrap; text-overflow: clip; }
+    """
+
+    def __init__(self, markdown: Markdown, token: Token, code: str) -> None:
+        super().__init__(markdown, token, code)
+        self.set_class(is_diagram(token.info), "-diagram")
 
     @classmethod
     def highlight(cls, code: str, language: str, ansi: bool = False, dark: bool = False) -> Content:
         """Return the code in colours. Textual's own has none for the lines of a diff."""
+        if is_diagram(language):
+            return draw_diagram(code)
         if language != "diff":
             return super().highlight(code, language, ansi, dark)
         return Content("\n").join(Content.styled(line, _DIFF_STYLES.get(line[:1], "")) for line in code.splitlines())
@@ -66,9 +80,16 @@ class WrappedFence(MarkdownFence):
         self._wrap()
 
     def _wrap(self) -> None:
+        if is_diagram(self.lexer):
+            return
         for code in self.query_children(Label):
             width = self.size.width - code.styles.padding.width
             code.update(Content("\n").join(wrap_code(line, width) for line in self._highlighted_code.split("\n")))
+
+
+def draw_diagram(text: str) -> Content:
+    """Return a diagram with dim lines, like those of the map."""
+    return Content(text).highlight_regex(LINES, style=QUIET)
 
 
 def wrap_code(line: Content, width: int) -> Content:

@@ -11,6 +11,7 @@ from itertools import pairwise, takewhile
 import regex
 from rich.cells import cell_len, set_cell_size
 
+from pghalab.course.diagrams import remove_diagrams
 from pghalab.course.kept_values import TIMEOUT_SECONDS
 from pghalab.course.models import Lesson, Step
 from pghalab.course.steps import EstimateStep
@@ -150,7 +151,7 @@ def find_output_words(lesson: Lesson, step: Step, text: Callable[[str], str] = s
 
     `text` fills in the lab's names.
     """
-    prose = text(f"{step.prose}\n{step.after}")
+    prose = text(remove_diagrams(f"{step.prose}\n{step.after}"))
     words = {" ".join(match[2].split()) for match in _CODE.finditer(prose)}
     specs = [spec.params for spec in step.checks if spec.name == "output"]
     words.update(text(str(word)) for params in specs for word in params.get("contains", ()))

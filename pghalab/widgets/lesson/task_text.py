@@ -1,4 +1,4 @@
-"""Fit the text of a step into few rows. Its prose can be left out, its values never."""
+"""Fit the text of a step into few rows. Its prose and diagrams can be left out, its values never."""
 
 from __future__ import annotations
 
@@ -8,11 +8,12 @@ from functools import lru_cache
 
 from textual.content import Content
 
+from pghalab.course.diagrams import remove_diagrams
 from pghalab.markdown import Tree, parse_markdown
 from pghalab.session.steps.step_command import StepCommand
 from pghalab.theme import ACCENT
 from pghalab.widgets.lesson.command import count_command_rows
-from pghalab.widgets.lesson.lesson_text import wrap_code
+from pghalab.widgets.lesson.lesson_text import draw_diagram, wrap_code
 from pghalab.widgets.text import plain, wrap_after
 
 MAX_PROSE_COLUMNS = 96
@@ -33,9 +34,10 @@ class TaskText:
         self.command_rows = 0 if command is None else count_command_rows(command, width - 1)
         columns = max(2, min(width - 2, MAX_PROSE_COLUMNS))
         self._blocks = _draw_blocks(prose, columns)
+        self._text_blocks = _draw_blocks(remove_diagrams(prose), columns)
         self._all_blocks = (*_draw_blocks(intro, columns), *self._blocks)
-        self._required = _find_required(self._blocks, command)
-        self.min_rows = sum(len(self._blocks[index]) for index in self._required) + self.command_rows
+        self._required = _find_required(self._text_blocks, command)
+        self.min_rows = sum(len(self._text_blocks[index]) for index in self._required) + self.command_rows
         """The rows of the values."""
         self.whole_rows = sum(map(len, self._all_blocks)) + self.command_rows
         self.max_rows = self.whole_rows + len(self._all_blocks) + min(1, self.command_rows)
@@ -44,13 +46,16 @@ class TaskText:
     def draw_prose(self, rows: int) -> list[Content]:
         """Return the rows above the command, so that both have at most `rows`, or else `min_rows`.
 
-        The empty rows go first, then the lesson's introduction, and then the step's blocks from the last to the first.
+        The empty rows go first, then the lesson's introduction, then the diagrams, and then the step's other blocks
+        from the last to the first.
         """
         if rows >= self.max_rows:
             return [row for block in self._all_blocks for row in (*block, _EMPTY_ROW)]
         if rows >= self.whole_rows:
             return [row for block in self._all_blocks for row in block]
-        blocks = list(self._blocks)
+        if rows >= sum(map(len, self._blocks)) + self.command_rows:
+            return [row for block in self._blocks for row in block]
+        blocks = list(self._text_blocks)
         for index in reversed(range(len(blocks))):
             if index not in self._required and sum(map(len, blocks)) + self.command_rows > rows:
                 del blocks[index]
@@ -76,11 +81,15 @@ def _find_required(blocks: Sequence[Block], command: StepCommand | None) -> set[
 
 @lru_cache(maxsize=8)
 def _draw_blocks(markdown: str, width: int) -> tuple[Block, ...]:
-    return tuple(tuple(_draw_block(block, width)) for block in parse_markdown(markdown))
+    blocks = (tuple(_draw_block(block, width)) for block in parse_markdown(markdown))
+    return tuple(block for block in blocks if block)
 
 
 def _draw_block(block: Tree, width: int) -> list[Content]:
     match block:
+        case ["diagram", str(text)]:
+            rows = draw_diagram(text).split("\n", allow_blank=True)
+            return rows if all(row.cell_length <= width for row in rows) else []
         case ["pre", str(code)]:
             return [row for line in code.splitlines() for row in wrap_code(plain(line, ACCENT), width).split("\n")]
         case ["ul", *items]:

@@ -9,15 +9,25 @@ const SHAPES = {
   "├": ["line", "m5 0v20m0-10h5"], "┤": ["line", "m5 0v20m0-10h-5"],
   "┬": ["line", "m0 10h10m-5 0v10"], "┴": ["line", "m0 10h10m-5 0v-10"], "┼": ["line", "m0 10h10m-5-10v20"],
   "▲": ["solid", "m5 7l6 13h-12z"], "▼": ["solid", "m5 13l6-13h-12z"],
+  "▶": ["solid", "m10 10l-10-6v12z"], "◀": ["solid", "m0 10l10-6v12z"],
   "△": ["line", "m5 8l5 11h-10z"], "▽": ["line", "m5 12l5-11h-10z"],
   "█": ["solid", "m0 3h10v14h-10z"], "▄": ["solid", "m0 10h10v7h-10z"], "░": ["faint", "m0 3h10v14h-10z"],
 };
+const LINE = /([\u2500-\u257f▲▼△▽▶◀]+)/;
 
 function create(tag, attributes, ...children) {
   const element = document.createElementNS("http://www.w3.org/2000/svg", tag);
   for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
   element.append(...children);
   return element;
+}
+
+// A lesson's diagram has the look of the map, and shrinks with the page instead of wrapping.
+export function drawDiagram(text) {
+  const toCell = (run) => ({ text: run, tone: LINE.test(run) ? "quiet" : "" });
+  const picture = drawMap(text.split("\n").map((row) => row.split(LINE).map(toCell)), "");
+  picture.style.maxWidth = `${picture.getAttribute("viewBox").split(" ")[2]}px`;
+  return picture;
 }
 
 export function drawMap(lines, className) {

@@ -1,5 +1,5 @@
 // Shows the presenter's steps. Text is only ever set as text, never as HTML.
-import { drawMap } from "./map.js";
+import { drawDiagram, drawMap } from "./map.js";
 
 const byId = (id) => document.getElementById(id);
 const entries = new Map(); // step id -> {data, element}
@@ -118,6 +118,12 @@ function render(node) {
   if (tag === "a") {
     const [href, ...text] = children;
     return create("a", { href, target: "_blank", rel: "noreferrer" }, ...text.map(render));
+  }
+  if (tag === "diagram") {
+    const figure = create("figure", { className: "diagram" }, drawDiagram(children[0]));
+    figure.setAttribute("role", "img");
+    figure.setAttribute("aria-label", `Diagram: ${children[0].replace(/[\s\u2500-\u257f]+/g, " ").trim()}`);
+    return figure;
   }
   if (tag === "ol") {
     const [start, ...items] = children;
