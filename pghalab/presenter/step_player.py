@@ -136,7 +136,9 @@ class EnteredCommand:
         self._session.command_tracker.unfinished_step = ""
 
     def enter_next(self) -> None:
-        """Enter the step's next command if the shell shows a new prompt."""
+        """Enter the step's next command if the shell shows a new prompt, unless `patronictl` has failed."""
+        if self._session.command_tracker.unfinished_step != self._step.id:
+            self._following.clear()
         if self._following and self._board.prompts > self._prompts and not self._board.problem:
             self._board.type_text(self._board.fit_command(self._following.pop(0)))
             self.press_enter()

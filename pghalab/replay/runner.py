@@ -149,7 +149,7 @@ class RecordedRunner(Runner):
         return "" if not step.kind.acts or self._recorded_step(step) is not None else describe_missing_step(step)
 
     async def judge(
-        self, step_id: str, command: CommandResult | None, output: str, *, waited: float
+        self, step_id: str, command: CommandResult | None, output: str, *, waited: float, refusal: str = ""
     ) -> AsyncGenerator[RunEvent, None]:
         """Return the recorded result: a typed command replays the step's own run."""
         status = await self.evaluate(step_id)

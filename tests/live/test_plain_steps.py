@@ -4,7 +4,8 @@ import asyncio
 
 import pytest
 
-from pghalab.course.events import explain
+from pghalab.course.events import Printed, StepEnded, explain
+from pghalab.course.running.run_options import RunOptions
 from pghalab.course.templating import fill_placeholders
 
 pytestmark = pytest.mark.soak
@@ -97,3 +98,44 @@ async def test_backup_survives_interruptions(cluster):
     cluster.pghalab("goto", "backup-replica")
     await attempt(cluster, "backup-replica", "sudo systemctl start patroni", wrong="was not restored")
     cluster.pghalab("run", "--lesson", "backup")
+
+
+BASE_CONF = "/pgdata/17/data/postgresql.base.conf"
+START_TIME = "psql -Atc 'select pg_postmaster_start_time()'"
+
+
+async def run_step(runner, step_id, command=None):
+    """Run a step, and return its end and its output."""
+    events = [event async for event in runner.run(step_id, RunOptions(command=command))]
+    output = "".join(event.output.text for event in events if isinstance(event, Printed))
+    (end,) = [event for event in events if isinstance(event, StepEnded)]
+    print(output, end)
+    return end, output
+
+
+async def test_refusal_of_patronictl_fails_the_step_at_once(cluster):
+    cluster.pghalab("goto", "week-replicas")
+    async with cluster.open_runner() as runner:
+        target = await runner.fetch_target(runner.course.step("week-replicas"))
+        first, second = target.command.strip().splitlines()
+        (name,) = [word for word in first.split() if word in runner.lab.nodes]
+        replica = runner.lab.nodes[name]
+        others = [node for node in list(runner.lab.nodes.values())[:3] if node is not replica]
+        started = [(await node.run(START_TIME, user="postgres")).stdout for node in others]
+        assert all(started) and "--role replica" in second
+        await replica.run(f"echo 'no_such_setting = 1' >> {BASE_CONF}", user="postgres")
+        try:
+            end, output = await run_step(runner, "week-replicas")
+            assert (end.outcome, end.code) == ("failed", "command")
+            assert f"Failed: restart for member {name}, status code=503" in end.reason
+            assert "Success" not in output
+            assert [(await node.run(START_TIME, user="postgres")).stdout for node in others] == started
+            end, _ = await run_step(runner, "week-replicas", f"patronictl switchover --candidate {name} --force")
+            assert (end.outcome, end.code) == ("failed", "command")
+            assert "Switchover failed, details: 412" in end.reason
+            assert end.seconds < 30, "the checks would wait as long"
+        finally:
+            await replica.run(f"sed -i /no_such_setting/d {BASE_CONF}*", user="postgres")
+            await replica.run("heal", user="postgres", timeout=180)
+    cluster.pghalab("run", "week-replicas")
+    cluster.pghalab("run", "week-end")

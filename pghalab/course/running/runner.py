@@ -297,12 +297,16 @@ class Runner:
         return execution.execute(is_done)
 
     async def judge(
-        self, step_id: str, command: CommandResult | None, output: str, *, waited: float
+        self, step_id: str, command: CommandResult | None, output: str, *, waited: float, refusal: str = ""
     ) -> AsyncGenerator[RunEvent, None]:
         """Decide whether a command that the user typed has completed a step, in the same way as after a run.
 
         `command` is None if its result is unknown. `waited` is the number of seconds since it ended.
+        With a `refusal` of `patronictl`, the step fails without any check.
         """
+        if refusal:
+            yield StepEnded(step_id, "failed", 0.0, refusal, "command")
+            return
         step = self.course.step(step_id)
         # A command that is typed for its output leaves nothing to put back.
         if step.disrupts or not step.reads_output:

@@ -44,6 +44,7 @@ from pghalab.course.running.evaluator import (
 )
 from pghalab.course.running.hand_work import Results
 from pghalab.course.running.needed_commands import keep_needed_commands
+from pghalab.course.running.patronictl_refusals import find_patronictl_refusal, stop_at_refusal
 from pghalab.course.running.program_exit import CHECK_EXIT_EVERY, describe_awaited_exit, list_starting
 from pghalab.course.running.reference_update import update_references
 from pghalab.course.running.run_options import RunOptions
@@ -278,10 +279,11 @@ class StepExecution:
                     target = await keep_needed_commands(self.step, target, self._evaluator)
                 if not target.command:
                     return
+                script = stop_at_refusal(self.step, target.command)
                 if node == EVERY_NODE:
-                    source = run_on_all([*self.lab.nodes.values()], target.command, user=target.user, timeout=timeout)
+                    source = run_on_all([*self.lab.nodes.values()], script, user=target.user, timeout=timeout)
                 else:
-                    source = self._find_node(target).stream(target.command, user=target.user, timeout=timeout)
+                    source = self._find_node(target).stream(script, user=target.user, timeout=timeout)
             case EditStep():
                 target = await self._fetch_target()
                 changes = await self._fetch_changes(target)
@@ -369,6 +371,8 @@ class StepExecution:
         yield self.report(CommandEnded(step, result))
         if result.how == "stopped":
             yield self.end("stopped", "it was stopped", code="stopped")
+        elif refusal := find_patronictl_refusal(self.step, target.command, self._output.text()):
+            yield self.end("failed", refusal, code="command")
         elif measured := await self.measure(target, self._output.text()):
             yield measured
 

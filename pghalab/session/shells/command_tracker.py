@@ -23,6 +23,7 @@ from pghalab.course.events import ChecksSeen, CommandEnded, CommandStarted
 from pghalab.course.models import Step
 from pghalab.course.progress.progress import Progress
 from pghalab.course.run import split_command
+from pghalab.course.running.patronictl_refusals import find_patronictl_refusal, is_watched
 from pghalab.course.steps import AS_POSTGRES, CommandTarget
 from pghalab.course.templating import find_placeholders
 from pghalab.lab.types import CommandResult
@@ -228,6 +229,8 @@ class CommandTracker:
         if command.status:
             for mistake in self._find_mistakes(step, command):
                 state.bus.notice(f"{mistake.problem} {mistake.todo}", "warning")
+        if step and step == self.unfinished_step and _stops_step(state.course.step(step), command):
+            self.unfinished_step = ""
         is_unfinished = bool(step) and step == self.unfinished_step
         if state.backend is not None and not is_unfinished:
             self._unchecked.append((step, command))
@@ -271,6 +274,8 @@ class CommandTracker:
         whole = matching
         if whole is None and is_right_shell:
             whole = self._find_own_command(step, command)
+        if whole is None and _is_refused(step, target, command) and not state.is_done(step_id):
+            whole = command
         # Before its fault exists, the checks of an exercise pass whatever was typed.
         is_early = step.kind.exercise and state.find_missing_cause(step) is not None
         if whole is not None and not state.read_only and not is_early:
@@ -321,7 +326,8 @@ class CommandTracker:
         """Apply the course's judgement of a finished command to its run, and return whether the step is done."""
         state = self._state
         runs = self._task_runner.runs
-        async with aclosing(backend.runner.judge(run.step, ended, output, waited=waited)) as events:
+        refusal = find_patronictl_refusal(state.course.step(run.step), run.command, output)
+        async with aclosing(backend.runner.judge(run.step, ended, output, waited=waited, refusal=refusal)) as events:
             async for event in events:
                 if runs.get(run.step) is not run:
                     # Another command followed.
@@ -517,6 +523,18 @@ def _list_possible_outputs(step: Step, command: ShellCommand) -> list[str]:
         if _is_own(step, command):
             outputs.append(command.read_with_echo())
     return list(dict.fromkeys(outputs))
+
+
+def _is_refused(step: Step, target: CommandTarget, command: ShellCommand) -> bool:
+    """Return whether Patroni has refused a typed command in a step whose own command asks it for such an action."""
+    return is_watched(step, target.command) and bool(find_patronictl_refusal(step, command.command, command.output))
+
+
+def _stops_step(step: Step, command: ShellCommand) -> bool:
+    """Return whether the step's later commands must not follow this one."""
+    if not is_watched(step, command.command):
+        return False
+    return bool(command.status or find_patronictl_refusal(step, command.command, command.output))
 
 
 def _is_own(step: Step, command: ShellCommand) -> bool:

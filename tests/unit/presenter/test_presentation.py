@@ -25,6 +25,7 @@ from tests.fake_lab.shell import FakeTerminal
 from tests.shipped import shipped_course
 from tests.substitution import substitute
 from tests.ui import views
+from tests.unit.course.running.test_patronictl_refusals import RESTART, RESTART_FAILED
 from tests.unit.session.test_session import READ, START, opened
 from tests.waiting import until
 
@@ -224,6 +225,16 @@ async def test_each_command_has_its_prompt_and_the_last_one_ends_the_step(bench,
         await tester.wait_for("seen")
         assert tester.shell.entered == ["echo first", "echo second"]
         assert [line for line in tester.session.task_runner.runs["two"].buffer.lines if line] == ["1", "2", "1", "2"]
+
+
+async def test_no_command_follows_a_refusal_of_patronictl(bench, monkeypatch):
+    monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: f"{RESTART_FAILED}\n"))
+    async with presentation(bench, substitute(TWO_COMMANDS, {"echo first": RESTART, '"1", "2"': "Success"})) as tester:
+        await tester.wait_for("say")
+        await tester.run_command()
+        await tester.until(lambda: tester.is_at("stopped"))
+        assert tester.shell.entered == [RESTART]
+        assert any(RESTART_FAILED in warning for warning in tester.status.warnings)
 
 
 async def test_no_command_follows_in_a_shell_that_the_presenter_took(bench, monkeypatch):

@@ -6,6 +6,7 @@ from pghalab.session.events import Noticed
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.sources import cluster_of_three
 from tests.substitution import substitute
+from tests.unit.course.running.test_patronictl_refusals import NEVER_PASSES, NO_CANDIDATE, SWITCHOVER
 from tests.unit.session.shells.test_open_shells import PRINTS, shell_tester
 from tests.unit.session.test_session import START
 
@@ -189,3 +190,19 @@ async def test_typo_is_pointed_at_unless_that_gives_an_exercise_away(bench, kind
         _, shell = await tester.open("pgha2", "postgres")
         await tester.type(shell, "etcdctl membr list", "Error: unknown command\n", 1)
         assert [diagnosis.name for diagnosis in await tester.session.diagnose("prints")] == names
+
+
+SWITCHES = f"id: switch\nkind: command\nnode: pgha1\ncommand: {SWITCHOVER}\n{NEVER_PASSES}"
+
+
+@pytest.mark.parametrize("typed", [SWITCHOVER, "patronictl switchover"])
+async def test_typed_refusal_is_the_reason_at_once(bench, typed):
+    async with shell_tester(bench, SWITCHES) as tester:
+        tester.session.progress_actions.open_step("switch")
+        _, terminal = await tester.open("pgha1")
+        await tester.type(terminal, typed, f"{NO_CANDIDATE}\n")
+        run = tester.session.task_runner.runs["switch"]
+        assert run.outcome == "failed" and NO_CANDIDATE in run.reason
+        bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+        await tester.type(terminal, typed, "")
+        assert tester.session.state.is_done("switch")
