@@ -82,8 +82,10 @@ patroni-yaml-pgha1: |
   patroni --validate-config --ignore-listen-port /pgha/config/patroni.yaml && echo "patroni.yaml is valid"
 patroni-read-identity: |
   awk -v RS= -v ORS='\n\n' '/^(namespace|log|restapi|etcd3|postgresql|tags):/' /pgha/config/patroni.yaml | sed 's/password: .*/password: (not shown)/'
+  grep -v password /pgha/config/patroni.yaml
 patroni-read-bootstrap: |
   awk -v RS= '/^bootstrap:/' /pgha/config/patroni.yaml
+  grep -v password /pgha/config/patroni.yaml
 leader-log: |
   cd /var/log/patroni
   cat patroni.log
