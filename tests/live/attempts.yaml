@@ -46,6 +46,8 @@ etcd-back:
   names: pgha4
   solution: for n in pgha4 pgha5; do ssh $n sudo systemctl start etcd; done
 patroni-roles-copy: {mistake: cp /createRoles.sh /pgha/, names: does not exist, undo: rm /pgha/createRoles.sh}
+patroni-read-server: {mistake: [-A16, -A2], names: has not printed}
+patroni-read-tags: {mistake: [tail, head], names: has not printed}
 patroni-empty: {mistake: rm /pgdata/17/data/*, names: is not empty, solution: rm -rf /pgdata/17/data/*}
 leader-start: {mistake: [patroni.yaml, patroni.yml], names: file name}
 leader-roles: {mistake: psql -c \du, names: syntax error}
@@ -138,6 +140,12 @@ member-second:
     sed -i '/^initial-cluster-state/d' /pgha/config/etcd.yaml; echo 'initial-cluster-state: existing' >> /pgha/config/etcd.yaml
     nohup etcd --config-file /pgha/config/etcd.yaml > /var/log/etcd/etcd-standalone.log 2>&1 &
 
+back-stop-replicas: {mistake: "ssh {{first_replica}} sudo systemctl stop patroni", names: patroni is running, solution: "ssh {{second_replica}} killall -w patroni"}
+back-stop-etcd: {mistake: sudo systemctl stop etcd, names: etcd is running}
+back-start-leader:
+  mistake: for n in pgha1 pgha2; do ssh $n sudo systemctl start etcd; done
+  names: does not have five healthy members
+  solution: for n in pgha3 pgha4 pgha5; do ssh $n sudo systemctl start etcd; done; sudo systemctl start patroni
 back-ports: {mistake: [":8008", ":8080"], names: has not printed}
 
 lost-crash: {mistake: "iptables -I OUTPUT -p tcp --sport 5432 -d pgha1,pgha2,pgha3 -j DROP", names: No rule on}

@@ -43,7 +43,8 @@ NOTED_STEPS = 3
 ASKED = "Asked: "
 """The start of a paragraph in the notes with a question that audiences often ask, and its answer."""
 LAST_BUILDING_LESSON = 13
-"""Up to this lesson, a command may reach other nodes with `ssh` and a loop, as the tutorial does."""
+SSH_LESSONS = (*range(1, LAST_BUILDING_LESSON + 1), 17)
+"""These lessons build, stop or start the whole cluster. So a command may reach other nodes with `ssh` and a loop."""
 _ETCD_MEMBERS = 5
 _WAITS_FOR_ALL = re.compile(r"(?:^|[;&|])[ \t]*wait[ \t]*(?:$|[;&|])", re.MULTILINE)
 _IN_CHECKS = ("node", "address")
@@ -171,7 +172,7 @@ def find_faults(lesson: Lesson, definition: CourseDefinition) -> Iterator[tuple[
 
 def _check_plain_commands(lesson: Lesson) -> Iterator[tuple[int, str]]:
     """Check that the lesson shows only commands that a DBA would type."""
-    allows_ssh = lesson.number <= LAST_BUILDING_LESSON
+    allows_ssh = lesson.number in SSH_LESSONS
     for step in lesson.steps:
         command = step.kind.target.command
         parts = list(find_script_parts(command, is_solution=step.kind.exercise, allows_ssh=allows_ssh))

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pghalab.course.reading.lint import LAST_BUILDING_LESSON
+from pghalab.course.reading.lint import SSH_LESSONS
 from pghalab.course.reading.plain_commands import LAB_PROGRAMS, find_script_parts
 from tests.paths import ROOT
 from tests.shipped import shipped_course
@@ -77,7 +77,7 @@ def test_tutorial_may_reach_other_nodes_with_plain_commands(command, parts):
 
 def test_no_lesson_shows_a_script():
     for lesson in shipped_course().lessons:
-        allows_ssh = lesson.number <= LAST_BUILDING_LESSON
+        allows_ssh = lesson.number in SSH_LESSONS
         for step in lesson.steps:
             parts = find_script_parts(step.kind.target.command, is_solution=step.kind.exercise, allows_ssh=allows_ssh)
             assert step.kind.stage_work or not list(parts), step.id
