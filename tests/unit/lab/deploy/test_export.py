@@ -1,6 +1,7 @@
 """Exported files match the deployment, for any password."""
 
 import os
+import re
 import subprocess
 from dataclasses import replace
 
@@ -11,6 +12,7 @@ from pghalab.lab.deploy import export
 from pghalab.lab.deploy.planning import plan_deployment
 from pghalab.lab.settings import NodeLimits, default_settings
 from pghalab.lab.types import LabError
+from tests.shipped import shipped_course
 
 KEY = "ssh-ed25519 AAAAC3Nza console"
 PASSWORDS = ["a$b${c}$$'\"`x`\\#{!}%*&|;<>", "-n", "null"]
@@ -162,3 +164,14 @@ def test_printed_export_creates_no_key(tmp_path, monkeypatch):
     assert "-e PGHALAB_AUTHORIZED_KEY \\\n" in export.to_shell_script(plan)
     services = yaml.safe_load(export.to_compose_file(plan))["services"]
     assert services["pgha1"]["environment"]["PGHALAB_AUTHORIZED_KEY"].startswith("${PGHALAB_AUTHORIZED_KEY:?")
+
+
+def test_docker_run_of_the_lesson_has_the_options_of_a_real_node():
+    shown = re.search(r"docker run -d (.*?)\n\n", shipped_course().step("deploy-up").prose, re.DOTALL)[1]
+    *options, image = shown.replace("\\", "").split()
+    script = export.to_shell_script(plan(nodes=5))
+    first_node = script.partition("docker create")[2].partition("docker create")[0]
+    assert len(options) == 16
+    for name, value in zip(options[::2], options[1::2], strict=True):
+        assert f" {name} {value} " in first_node
+    assert f" {image}:latest" in first_node
