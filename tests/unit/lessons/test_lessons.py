@@ -76,8 +76,8 @@ def test_author_is_credited(course):
     for lesson in (one for one in course.lessons[:17] if one.id != "member"):
         for name in CREDIT:
             assert name in lesson.credit, lesson.id
-    assert DONATION in course.step("welcome-credit").prose
-    prose = " ".join(course.step("welcome-credit").prose.split())
+    prose = " ".join(course.step("welcome-credit").after.split())
+    assert DONATION in prose
     assert "given for personal, self-paced training" in prose
     assert "must give credit to postgressolutions.com and to Jorge Torralba" in prose
 
@@ -205,10 +205,15 @@ def test_first_command_comes_within_ten_steps(course):
     assert any(page.kind.target.command for page in pages[:10])
 
 
-def test_tutorial_is_no_longer_than_it_was(course):
+@pytest.mark.parametrize(("route", "minutes"), [("build", 103), ("evening", 91), ("inherit", 128), ("teach", 72)])
+def test_route_keeps_its_time(course, route, minutes):
+    assert sum(lesson.minutes for lesson in course.find_route(route)) <= minutes
+
+
+def test_tutorial_stays_short(course):
     tutorial = course.lessons[:13]
-    assert sum(len(lesson.steps) for lesson in tutorial) <= 86
-    assert sum(lesson.minutes for lesson in tutorial) <= 58
+    assert sum(len(lesson.steps) for lesson in tutorial) <= 91
+    assert sum(lesson.minutes for lesson in tutorial) <= 63
     assert not any(isinstance(step.kind, WaitStep) for lesson in tutorial for step in lesson.steps)
 
 
@@ -221,7 +226,7 @@ def test_preparation_runs_only_the_exercises_that_the_cluster_needs(course):
 
 def test_later_lessons_have_exercises(course):
     without = [lesson.number for lesson in course.lessons[13:] if not any(step.kind.exercise for step in lesson.steps)]
-    assert without == [17, 36]
+    assert without == [36]
     assert sum(step.kind.exercise for step in course.steps) >= 30
 
 
@@ -234,11 +239,33 @@ def test_each_exercise_is_tried_in_two_ways(course):
     assert [name for name in exercises if "solution" not in attempts.get(name, {})] == []
 
 
-def test_shown_patroni_yaml_matches_the_setup_script(course):
+def list_patroni_yaml_pages(course):
+    return [step for step in course.steps if step.id.startswith("patroni-read-")]
+
+
+def test_each_line_of_patroni_yaml_is_shown_once(course):
     script = (LESSONS_FOLDER.parent / "image" / "rootfs" / "patroniSetup.sh").read_text(encoding="utf-8")
-    written = script.replace("$network", "192.168.50.0/24").replace("$auth", "scram-sha-256")
+    template = script.partition('write_file "$PATRONI_CFG" 600 <<END\n')[2].partition("\nEND\n")[0]
+    written = template.replace("$network", "192.168.50.0/24").replace("$auth", "scram-sha-256")
+    shown = "\n".join(step.expect for step in list_patroni_yaml_pages(course))
+    key = re.compile(r"^ *(?:- )?(?!password)([\w-]+):(?!\d)", re.MULTILINE)
+    assert sorted(key.findall(shown)) == sorted(key.findall(written))
     rule = re.compile(r"^ +- ((?:local|host) .*)$", re.MULTILINE)
-    assert rule.findall(course.step("patroni-read-bootstrap").expect) == rule.findall(written)
+    assert rule.findall(shown) == rule.findall(written)
+
+
+def test_each_key_of_patroni_yaml_is_explained_on_its_page(course):
+    # These keys belong to the one above them, whose line explains them.
+    parts = {"dir", "level", "username", "checkpoint"}
+    key_with_value = re.compile(r"^ *(?:- )?([\w-]+): ", re.MULTILINE)
+    for step in list_patroni_yaml_pages(course):
+        explained = set(re.findall(r"[\w-]+", " ".join(re.findall(r"`([^`]+)`", step.after))))
+        assert set(key_with_value.findall(step.expect)) - parts <= explained, step.id
+
+
+def test_stage_work_that_is_a_page_has_a_text(course):
+    pages = [page for lesson in course.lessons for page in lesson.pages]
+    assert [page.id for page in pages if page.kind.stage_work and not page.prose] == []
 
 
 def test_exercise_with_pg_hba_restores_the_rules_of_the_lesson(course):

@@ -83,7 +83,7 @@ def test_route_explains_a_term_before_it_uses_it(route):
 
 
 def test_route_without_its_first_lesson_lacks_terms():
-    assert {"etcd", "quorum", "leader key"} <= find_unexplained(COURSE.find_route("evening")[1:]).keys()
+    assert {"etcd", "Patroni(?! Training)", "leader key"} <= find_unexplained(COURSE.find_route("evening")[1:]).keys()
 
 
 def test_term_in_a_hint_before_its_explanation_is_found():
