@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection
+from itertools import pairwise
 
 from pghalab.course.models import Step
 from pghalab.course.run import split_command
@@ -13,6 +14,7 @@ _SEPARATOR = re.compile(r"[;&|\n]")
 _DOES_MORE = re.compile(r"[;&\n]|\|\||<<|\s>")
 """A second line, a second command or a redirection, none of which the purpose of a listed command describes."""
 _OPTION = re.compile(r"(?<![\w-])--?\w[\w-]*")
+_REDIRECTION = re.compile(r"\s\d?>.*")
 
 
 def list_named(by_heart: Collection[str], text: str) -> list[str]:
@@ -22,26 +24,38 @@ def list_named(by_heart: Collection[str], text: str) -> list[str]:
 
 
 def list_practised(by_heart: Collection[str], text: str) -> set[str]:
-    """Return the listed commands in a text, alone and with each further option: `patronictl restart --force`.
-
-    Values are left out, because one may be a password.
-    """
-    practised = set()
+    """Return the forms of the listed commands in a text."""
+    practised: set[str] = set()
     for command in _SEPARATOR.split(text.replace("\\\n", "")):
         for listed in list_named(by_heart, command):
-            practised.add(listed)
-            practised.update(f"{listed} {option}" for option in _list_options(command) - _list_options(listed))
+            practised |= _list_forms(listed, _REDIRECTION.sub("", command))
     return practised
 
 
-def can_recall(listed: str, step: Step, command: str, practised: Collection[str]) -> bool:
-    """Return whether the user has typed a command, and has typed each option with it or can read it in the step.
+def can_recall(listed: str, command: str, practised: Collection[str]) -> bool:
+    """Return whether the user has typed every form of a command. No purpose describes a filter after a pipe."""
+    return "|" not in command and _list_forms(listed, command).issubset(practised)
 
-    A filter after a pipe does not count, because the step is done without it too.
+
+def _list_forms(listed: str, command: str) -> set[str]:
+    """Return a listed command alone, with each further option, and with the place of each further argument.
+
+    `patronictl restart shop pgha2 --force` has `patronictl restart --force`, `… <1>` and `… <2>`. Values are left out,
+    because one may be a password. The word after an option counts as its value.
     """
-    task = "\n".join((listed, step.title, step.prose, *(spec.goal for spec in step.checks)))
-    unnamed = _list_options(command.partition("|")[0]) - _list_options(task)
-    return listed in practised and all(f"{listed} {option}" in practised for option in unnamed)
+    required = _list_words(listed)
+    arguments = [
+        word
+        for before, word in pairwise(_list_words(command))
+        if word not in required and not word.startswith("-") and not _takes_value(before)
+    ]
+    options = _list_options(command) - _list_options(listed)
+    places = (f"<{place}>" for place in range(1, len(arguments) + 1))
+    return {listed, *(f"{listed} {part}" for part in (*options, *places))}
+
+
+def _takes_value(word: str) -> bool:
+    return word.startswith("-") and "=" not in word
 
 
 def find_listed(by_heart: Collection[str], step: Step, command: str) -> str:

@@ -33,7 +33,7 @@ checks:
 STEPS = [
     ("pgha1", "Begin.", "start haproxy"),
     ("pgha2", "Once more.", "start haproxy"),
-    ("pgha3", "Prepare it first, and add `-D`.", r'"cd /etc\nstart haproxy -D"'),
+    ("pgha3", "Prepare it first.", r'"cd /etc\nstart haproxy -v"'),
     ("pgha4", "A long text.\n\n" * 20, "start haproxy"),
 ]
 ASKED = "From memory: run the proxy"
@@ -55,7 +55,7 @@ def console(folder, tmp_path):
 def known(console):
     """The console of a user who has typed the command on an earlier day."""
     progress = Progress(console.folder / "progress.json")
-    progress.record("own/pgha1").by_heart = ["start haproxy"]
+    progress.record("own/pgha1").by_heart = ["start haproxy", "start haproxy -v"]
     progress.save()
     return console
 
@@ -102,7 +102,7 @@ async def test_typed_command_is_asked_for_and_enter_shows_it_before_it_runs(cons
         # The step shows our command once the user's own has reached the goal.
         console.lab.nodes["pgha3"].processes["haproxy"] = "postgres"
         screen.action_look()
-        await until(pilot, lambda: "start haproxy -D" in command(console))
+        await until(pilot, lambda: "start haproxy -v" in command(console))
 
         await at_page(console, pilot, "pgha4")
         await until(pilot, lambda: "Enter: show the task" in offered(console))
@@ -144,7 +144,7 @@ async def test_other_keys_need_no_second_press(known, monkeypatch):
         await until(pilot, lambda: isinstance(known.app.screen, EditCommand))
         await pilot.press("escape")
         await until(pilot, lambda: not isinstance(known.app.screen, EditCommand))
-        assert "start haproxy -D" in command(known)
+        assert "start haproxy -v" in command(known)
         await press_at("pgha2", "r")
         await until(pilot, lambda: ran(known) == ["own/pgha2"])
         assert "start haproxy" in command(known)

@@ -71,7 +71,7 @@ class Record:
     values: dict[str, str] = field(default_factory=dict)
     """The values that the step has kept from its output, by name."""
     by_heart: list[str] = field(default_factory=list)
-    """The commands of the course's `by_heart` that the user has typed at this step, alone and with each option."""
+    """The commands of the course's `by_heart` that the user has typed at this step, in each of their forms."""
     outage: float | None = None
     """The seconds of the outage that the step has measured. Earlier releases saved only the output."""
     lost: int | None = None

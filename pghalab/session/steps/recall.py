@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
 
 from pghalab.course.by_heart import can_recall, find_listed, list_practised
@@ -35,6 +36,8 @@ def ask_for_known(state: SessionState, step: Step, command: StepCommand) -> Step
     asked = {}
     for part in split_commands(command.text):
         listed = find_listed(by_heart, step, part)
-        if listed and can_recall(listed, step, part, practised):
+        if listed and can_recall(listed, part, practised):
             asked[part] = by_heart[listed]
-    return replace(command, asked=asked)
+    # One purpose cannot stand for two different commands.
+    uses = Counter(asked.values())
+    return replace(command, asked={part: purpose for part, purpose in asked.items() if uses[purpose] == 1})

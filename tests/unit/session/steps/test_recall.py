@@ -12,6 +12,9 @@ from pghalab.session.steps.step_command import StepCommand
 from tests.shipped import shipped_course
 
 START = "sudo systemctl start patroni"
+RESTART = "patronictl restart pgha_patroni_cluster"
+BY_ROLE = f"{RESTART} --role replica --force"
+BY_NAME = f"{RESTART} pgha3 --force"
 
 
 @pytest.fixture
@@ -50,18 +53,40 @@ def test_replay_shows_every_command(state):
     assert list_asked(state, "failover-return") == []
 
 
+def list_asked_after(state, typed, command):
+    save_typed(state, state.course.step("hba-proof"), Run(command=typed, typed=True, status=0))
+    return list(ask_for_known(state, state.course.step("week-replicas"), StepCommand("postgres@pgha1", command)).asked)
+
+
 @pytest.mark.parametrize(
-    ("typed", "step_id", "is_asked"),
+    ("typed", "command", "is_asked"),
     [
-        ("patronictl restart pgha_patroni_cluster pgha2 --force", "switchover-replicas", False),
-        ("patronictl restart pgha_patroni_cluster; patronictl list --role replica", "switchover-replicas", False),
-        # The step's text names `--force`.
-        ("patronictl restart pgha_patroni_cluster --role=replica", "switchover-replicas", True),
-        ("patronictl list", "replicas-list-final", False),
-        ("patronictl -c /pgha/config/patroni.yaml list", "replicas-list-final", True),
-        ("pgbackrest info", "backup-daily", True),
+        (f"{RESTART} pgha2 --force", BY_ROLE, False),
+        (f"{RESTART} --force; patronictl list --role replica", BY_ROLE, False),
+        (f"{RESTART} --role=replica", BY_ROLE, False),
+        (f"{RESTART} --force --role=replica", BY_ROLE, True),
+        (BY_ROLE, f"{BY_ROLE} --pending", False),
+        (BY_ROLE, BY_NAME, False),
+        (f"{BY_ROLE} > /tmp/restart 2>&1", BY_NAME, False),
+        (f"{RESTART} pgha2 --force", BY_NAME, True),
+        (f"{RESTART} pgha2 --force", f"{RESTART} <replica> --force", True),
+        ("patronictl list", "patronictl -c /pgha/config/patroni.yaml list", False),
+        ("patronictl -c /pgha/config/patroni.yaml list", "patronictl -c /pgha/config/patroni.yaml list", True),
+        ("patronictl -c /pgha/config/patroni.yaml list", "patronictl list", True),
+        ("killall -9 patroni postgres", "killall -9 patroni postgres etcd", False),
+        ("pgbackrest info", "pgbackrest info | grep status", False),
     ],
 )
-def test_command_with_a_new_option_is_shown(state, typed, step_id, is_asked):
-    save_typed(state, state.course.step("hba-proof"), Run(command=typed, typed=True, status=0))
-    assert bool(list_asked(state, step_id)) == is_asked
+def test_command_with_a_new_form_is_shown(state, typed, command, is_asked):
+    assert bool(list_asked_after(state, typed, command)) == is_asked
+
+
+def test_different_commands_with_one_purpose_are_shown(state):
+    both = f"{BY_ROLE}\n{BY_NAME}"
+    assert list_asked_after(state, both, f"{both}\n{START}") == [START]
+
+
+def test_values_are_not_saved(state):
+    list_asked_after(state, "patronictl edit-config shop -s password=secret", START)
+    saved = state.backend.runner.progress.record("hba-proof").by_heart
+    assert saved == ["patronictl edit-config", "patronictl edit-config -s", "patronictl edit-config <1>"]
