@@ -8,13 +8,14 @@ import sys
 import textwrap
 from collections.abc import Sequence
 from contextlib import closing
+from dataclasses import replace
 from typing import Final
 
 from pghalab.commands.course_problems import report_problems
 from pghalab.commands.parser import CommandParser
 from pghalab.course.answers.pages import Part, format_page, split_page
 from pghalab.course.definition import to_local_id
-from pghalab.course.models import Answer, Course
+from pghalab.course.models import Answer, Course, Lesson
 from pghalab.course.places import find_practice_lesson
 from pghalab.course.reading.course_folder import parse_course
 from pghalab.course.search import MAX_TEXT_CHARACTERS, CourseSearch, Results, quote_line
@@ -58,6 +59,8 @@ def run(arguments: argparse.Namespace) -> int:
         # A lesson may have the words that no answer has.
         with closing(CourseSearch(course)) as search:
             results = search.search(text)
+    if results.lesson is not None and not results.is_exact:
+        results = replace(results, notes=(_describe_lesson(results.lesson), *results.notes))
     if arguments.json:
         _say_json(course, results.answers[: max(MAX_JSON_GUESSES, len(results.messages))], results)
     elif not results.answers:
@@ -72,6 +75,11 @@ def run(arguments: argparse.Namespace) -> int:
     else:
         _show_closest(course, results)
     return 0 if results.answers else 1
+
+
+def _describe_lesson(lesson: Lesson) -> str:
+    number = lesson.number
+    return f"Lesson {number} is “{one_line(lesson.title)}”. To open it, press / in the console and type {number}."
 
 
 def _read_question(words: Sequence[str]) -> str:

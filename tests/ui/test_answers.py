@@ -92,3 +92,15 @@ async def test_question_can_be_typed_before_the_index_is_ready(folder, monkeypat
         finally:
             may_index.set()
         await until(pilot, lambda: "system ID mismatch" in list_hits(console)[0])
+
+
+async def test_lesson_is_first_for_its_number_or_title(folder):
+    console = Console(folder, lessons=LESSONS_FOLDER)
+    async with console.app.run_test(size=(80, 24)) as pilot:
+        await opened(console, pilot)
+        await open_first_hit(console, pilot, "11", "11 Two replicas")
+        await until(pilot, lambda: isinstance(console.app.screen, LessonScreen))
+        assert console.app.screen.lesson.number == 11
+        await type_question(console, pilot, "Switchover")
+        await until(pilot, lambda: len(list_hits(console)) > 1 and list_hits(console)[0].startswith("14 Switchover\n"))
+        assert sum(hit.startswith("14 Switchover\n") for hit in list_hits(console)) == 1

@@ -9,8 +9,9 @@ from functools import partial
 from typing import Final
 
 from pghalab.course.kept_values import fill_without_lab
-from pghalab.course.models import Answer, Course
+from pghalab.course.models import Answer, Course, Lesson
 from pghalab.course.search.answers import AnswerIndex
+from pghalab.course.search.lessons import find_lesson_by_beginning, find_named_lesson
 from pghalab.course.search.messages import KnownMessage, Recognition, recognize, to_words
 from pghalab.course.search.query import list_terms
 from pghalab.course.search.steps import StepHit, StepIndex
@@ -41,6 +42,8 @@ class Results:
     """Sentences about the parts of the text that no answer covers."""
     has_unknown_error: bool = False
     """The text has an error that no answer explains, and one of the notes quotes it."""
+    lesson: Lesson | None = None
+    """The lesson that the text names by its number, its title, or a clear beginning of that."""
 
     @property
     def is_exact(self) -> bool:
@@ -97,6 +100,9 @@ class CourseSearch:
             for term in terms
             if term.is_significant and not self._answers.mentions(term) and not self._steps.mentions(term)
         ]
+        lesson = find_named_lesson(self._course.lessons, text)
+        if lesson is None and not exact:
+            lesson = find_lesson_by_beginning(self._course.lessons, text)
         notes = [CUT_NOTE] if is_cut else []
         return Results(
             answers=answers,
@@ -107,6 +113,7 @@ class CourseSearch:
             messages=() if named else messages,
             notes=(*notes, *_describe_unknown_lines(lines)),
             has_unknown_error=lines.has_unknown_alarm,
+            lesson=lesson,
         )
 
     def _find_named(self, text: str) -> Answer | None:

@@ -65,6 +65,11 @@ def count_words(phrase: str) -> int:
     return len(set(split_words(phrase)) - _SMALL_WORDS)
 
 
+def has_significant_word(text: str) -> bool:
+    """Return whether a word of a text shows what it is about."""
+    return bool(set(split_words(text)) - _SMALL_WORDS - _COMMON_WORDS)
+
+
 def list_terms(query: str, synonyms: Sequence[Sequence[str]]) -> list[Term]:
     """Return each word, and each pair of words, with their synonyms."""
     words = split_words(query)[:MAX_WORDS]

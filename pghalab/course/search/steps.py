@@ -43,6 +43,11 @@ def list_questions(course: Course) -> Iterator[StepHit]:
             yield StepHit(question, step, _format_title(course.lesson_of(step.id)))
 
 
+def to_lesson_hit(lesson: Lesson) -> StepHit:
+    """Return the hit that opens a lesson at its beginning."""
+    return StepHit(_format_title(lesson), lesson.steps[0], f"Lesson, {lesson.minutes} min")
+
+
 class StepIndex:
     """Finds the questions, lessons and steps of a course."""
 
@@ -109,7 +114,7 @@ def _list_entries(course: Course) -> Iterator[tuple[StepHit, tuple[str, str, str
         name = _format_title(course.lesson_of(step.id))
         yield StepHit(f"{name} › {step.title}" if step is place else name, step, phrase), (phrase, "", "")
     for lesson in course.lessons:
-        hit = StepHit(_format_title(lesson), lesson.steps[0], f"Lesson, {lesson.minutes} min")
+        hit = to_lesson_hit(lesson)
         yield hit, (hit.title, f"{lesson.intro} {lesson.remember}", "")
         for step in lesson.steps:
             details = [step.expect, step.notes, *step.hints, "" if step.kind.stage_work else step.kind.target.command]

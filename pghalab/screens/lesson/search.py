@@ -13,7 +13,7 @@ from textual.command import CommandPalette, DiscoveryHit, Hit, Hits, Provider
 from pghalab.course.models import Answer, Course
 from pghalab.course.places import find_practice_lesson
 from pghalab.course.search import CourseSearch, Results, quote_line
-from pghalab.course.search.steps import list_questions
+from pghalab.course.search.steps import StepHit, list_questions, to_lesson_hit
 from pghalab.screens.answer import AnswerScreen
 from pghalab.screens.base_app import BaseApp
 from pghalab.theme import WARN
@@ -31,7 +31,7 @@ class _Entry(NamedTuple):
 
 
 class LessonSearch(Provider):
-    """Offers the answers for a text, and below them the lessons and steps."""
+    """Offers the lesson that a text names, then the answers, and below them other lessons and steps."""
 
     _indexing: asyncio.Task[CourseSearch] | None = None
 
@@ -70,7 +70,9 @@ class LessonSearch(Provider):
             yield Hit(_BEST_SCORE / rank, title, entry.open, entry.title, escape(entry.description))
 
     def _list_entries(self, course: Course, results: Results) -> Iterator[_Entry]:
-        text = self._console.session.state.text
+        named = None if results.lesson is None else to_lesson_hit(results.lesson)
+        if named is not None:
+            yield self._to_entry(named)
         lines = {message.answer.id: quote_line(message.line) for message in results.messages}
         for answer in results.answers:
             notes = list(results.notes)
@@ -81,7 +83,12 @@ class LessonSearch(Provider):
                 description = _describe_answer(course, answer, results)
             yield _Entry(answer.question, description, partial(self._open_answer, course, answer, notes))
         for hit in results.steps:
-            yield _Entry(text(hit.title), text(hit.description), partial(self._console.open_step, hit.step.id))
+            if named is None or hit.title != named.title:
+                yield self._to_entry(hit)
+
+    def _to_entry(self, hit: StepHit) -> _Entry:
+        text = self._console.session.state.text
+        return _Entry(text(hit.title), text(hit.description), partial(self._console.open_step, hit.step.id))
 
     def _open_answer(self, course: Course, answer: Answer, notes: list[str]) -> None:
         screen = AnswerScreen(course, answer, notes)
@@ -97,7 +104,7 @@ class QuestionSearch(LessonSearch):
     def _list_entries(self, course: Course, results: Results) -> Iterator[_Entry]:
         entries = list(super()._list_entries(course, results))
         # Without an answer, no page shows the notes.
-        if not results.answers:
+        if not results.answers and results.lesson is None:
             for note in filter(None, (*results.notes, results.notice)):
                 yield _Entry(note, "Enter lists all questions", self._console.open_search, WARN)
         yield from entries or super()._list_entries(course, _list_all_questions(course))

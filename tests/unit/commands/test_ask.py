@@ -131,3 +131,9 @@ def test_unknown_error_is_quoted_and_opens_no_page(capsys, line):
     assert cli.main(["ask", "--json", line]) == 0
     printed = json.loads(capsys.readouterr().out)
     assert printed["answers"] and not printed["exact"]
+
+
+@pytest.mark.parametrize("question", ["24", "Rolling restarts"])
+def test_lesson_is_named_for_its_number_or_title(capsys, question):
+    cli.main(["ask", question])
+    assert "Lesson 24 is “Rolling restarts and maintenance mode”." in "".join(capsys.readouterr())

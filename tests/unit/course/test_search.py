@@ -268,3 +268,37 @@ def test_question_with_an_unknown_answer_is_left_out():
 def test_excerpt_has_no_part_of_a_placeholder(index, query):
     texts = [f"{hit.title} {hit.description}" for hit in index.search(query).steps]
     assert [text for text in texts if "{{" in text or "}}" in text] == []
+
+
+@pytest.mark.parametrize("lesson", shipped_course().lessons, ids=lambda lesson: lesson.id)
+def test_lesson_is_found_by_number_and_title(index, lesson):
+    number = lesson.number
+    title = lesson.title
+    queries = [f"{number}", f" {number:02} ", f"Lesson {number}", f"{number} {title}", title, title.upper()]
+    if " " in title:
+        # The user is still typing.
+        queries.append(title.lower()[:-2])
+    assert {query: index.search(query).lesson for query in queries} == dict.fromkeys(queries, lesson)
+
+
+@pytest.mark.parametrize(
+    ("query", "lesson"),
+    [
+        ("Rolling restarts", "maintenance"),
+        ("rolling", "maintenance"),
+        ("failover", "failover"),
+        ("lost rows", "lost-rows"),
+        ("configuring", None),
+        ("replica", None),
+        ("replication", None),
+        ("postgresql", None),
+        ("the", None),
+        ("0", None),
+        ("2379", None),
+        ("3 nodes", None),
+        ("?", None),
+    ],
+)
+def test_only_a_clear_beginning_names_a_lesson(index, query, lesson):
+    named = index.search(query).lesson
+    assert (named and named.id) == lesson
