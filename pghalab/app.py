@@ -81,13 +81,16 @@ class PghalabApp(PresentingApp):
         policy: ConsolePolicy = UNRESTRICTED,
         notice: str = "",
         presents: bool = False,
+        on_forced_exit: Callable[[PghalabApp], object] = lambda _: None,
     ) -> None:
         """`on_open` is called once the lab is open; `recorded` describes the recording that `connect` opens, if it is
-        one. `notice` is an error to show at the start. `presents`: `on_open` starts a presentation."""
+        one. `notice` is an error to show at the start. `presents`: `on_open` starts a presentation. `on_forced_exit`
+        is called instead of returning from `run`, if the program ends without waiting for the lab to close."""
         super().__init__(lab_name, connect=connect, lessons=lessons, recorded=recorded, policy=policy)
         self._on_open = on_open
         self._notice = notice
         self._presents = presents
+        self._on_forced_exit = on_forced_exit
         self._on_the_way_out = False
         self._gives_up = False
         for theme in (DARK, LIGHT, *PRESENTATION_THEMES.values()):
@@ -346,6 +349,7 @@ class PghalabApp(PresentingApp):
         """Run the console, and exit even if something cannot be stopped in time."""
         result = await super().run_async(*args, **kwargs)
         if self._gives_up:
+            self._on_forced_exit(self)
             # Otherwise the event loop and Python would wait for the remaining tasks and threads.
             logging.shutdown()
             os._exit(self.return_code or 0)

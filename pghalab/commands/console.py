@@ -39,7 +39,14 @@ def console(
     `notice` is an error to show at the start. `presents`: `on_open` starts a presentation. `demo_arguments` are
     repeated in the command that continues it.
     """
-    app = _run_console(lab, on_open, connect=connect, recorded=recorded, notice=notice, presents=presents)
+
+    def print_leaving(closed: PghalabApp) -> None:
+        if not closed.return_code and connect is None and not closed.is_web:
+            _print_leaving(closed, lab, demo_arguments)
+
+    app = _run_console(
+        lab, print_leaving, on_open, connect=connect, recorded=recorded, notice=notice, presents=presents
+    )
     with ExitStack() as chosen_course:
         while not app.return_code:
             match app.next_app:
@@ -54,20 +61,21 @@ def console(
                     notice = ""
                 case OpenRecording() | None as recording:
                     status = 0 if recording is None else open_recording(step_id=recording.step_id)
-                    if status == 0 and connect is None and not app.is_web:
-                        _print_leaving(app, lab, demo_arguments)
+                    if status == 0:
+                        print_leaving(app)
                     return status
             if status:
                 return status
             # The arguments apply only to the first console.
             connect = None
             demo_arguments = ()
-            app = _run_console(lab, notice=notice)
+            app = _run_console(lab, print_leaving, notice=notice)
         return app.return_code
 
 
 def _run_console(
     lab: str,
+    on_forced_exit: Callable[[PghalabApp], object],
     on_open: Callable[[PghalabApp], object] | None = None,
     *,
     connect: Connect | None = None,
@@ -84,7 +92,15 @@ def _run_console(
 
     # A missing course is reported here, where the message stays visible.
     find_chosen_course()
-    app = PghalabApp(lab, on_open=on_open, connect=connect, recorded=recorded, notice=notice, presents=presents)
+    app = PghalabApp(
+        lab,
+        on_open=on_open,
+        connect=connect,
+        recorded=recorded,
+        notice=notice,
+        presents=presents,
+        on_forced_exit=on_forced_exit,
+    )
     app.run()
     return app
 

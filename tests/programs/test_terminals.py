@@ -61,6 +61,25 @@ def test_signal_ends_the_console_and_restores_the_terminal(tmp_path, code):
         assert b"\x1b[?1049l" in terminal.seen and b"Traceback" not in terminal.seen
 
 
+OPENS_AS_COMMAND = """
+from pghalab.commands.console import console as open_console
+
+def create_app(lab, on_forced_exit=None, **options):
+    console.app._on_forced_exit = on_forced_exit
+    return console.app
+
+pghalab.app.PghalabApp = create_app
+sys.exit(open_console("pgha"))
+"""
+
+
+def test_console_that_closes_slowly_prints_how_to_continue(tmp_path):
+    with Terminal(console_with(tmp_path, HANGING_CLOSE + OPENS_AS_COMMAND), env={"PYTHONPATH": str(ROOT)}) as terminal:
+        terminal.wait_for("First things")
+        terminal.press("Q")
+        terminal.wait_for("To continue where you left off")
+
+
 def test_console_ends_when_its_terminal_is_closed_without_a_signal(tmp_path):
     master, slave = pty.openpty()
     process = subprocess.Popen(
