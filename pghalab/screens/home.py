@@ -23,6 +23,7 @@ from pghalab.lab.host.paths import lab_folder
 from pghalab.night.listing import list_playable_nights
 from pghalab.screens.base import FREQUENT, ActivityLine, ConsoleScreen, SessionMessage, on_session_event
 from pghalab.screens.own_cluster import offer_own_cluster
+from pghalab.screens.routes import ask_for_route, follow_route
 from pghalab.session.events import (
     ClusterSeen,
     ControlChanged,
@@ -35,10 +36,9 @@ from pghalab.session.events import (
     SessionEvent,
     StatesChanged,
 )
-from pghalab.session.home.home_menu import START, HomeMenu, ListedNight, begins_with_failure, format_time
+from pghalab.session.home.home_menu import START, HomeMenu, ListedNight, begins_with_failure
 from pghalab.session.repair import Repair, find_repair
 from pghalab.session.steps.retake import offer_retakes
-from pghalab.text import format_count
 from pghalab.theme import ACCENT, QUIET, WARN
 from pghalab.widgets.banner import describe_problem
 from pghalab.widgets.common import StableStatic
@@ -280,30 +280,15 @@ class HomeScreen(ConsoleScreen):
         else:
             self._start_at(lesson.steps[0])
 
-    @work(group="route", exclusive=True, exit_on_error=False)
-    async def action_route(self) -> None:
+    def action_route(self) -> None:
         """Ask which lessons Continue should follow."""
-        from pghalab.screens.dialogs import Choose
-
         state = self.console.state
         if not state.is_course_loaded:
             self._postponed = self.action_route
             return
-        course = state.course
-        routes = {"": ("Everything", course.find_route(""))} | {
-            name: (route.title, course.find_route(name)) for name, route in course.definition.routes.items()
-        }
-        choices = [
-            (name, f"{title}: {format_count(len(lessons), 'lesson')}, {format_time(lessons)}")
-            for name, (title, lessons) in routes.items()
-        ]
-        choice = await self.app.push_screen_wait(Choose("Choose your route through the course", choices))
-        if choice is not None:
-            self._follow_route(choice)
+        ask_for_route(self.console, ["", *state.course.definition.routes], self._show_route)
 
-    def _follow_route(self, name: str) -> None:
-        self.console.session.progress_actions.follow_route(name)
-        self.console.pane_layout.choose_route(name)
+    def _show_route(self) -> None:
         self._has_chosen = True
         self._show()
         self.query_one(HomeList).action_first()
@@ -314,7 +299,8 @@ class HomeScreen(ConsoleScreen):
         if state.opening:
             self._postponed = partial(self._take_route, name)
             return
-        self._follow_route(name)
+        follow_route(self.console, name)
+        self._show_route()
         if (place := next_step(state.course, state.steps, "", state.skipped, name)) is not None:
             self._start_at(place[1])
 

@@ -1,5 +1,7 @@
 """The user's progress and place in the built-in course, on a cluster that pghalab has built."""
 
+import pytest
+
 from pghalab.course.progress.course_progress import lesson_state
 from pghalab.course.progress.progress import Progress
 from pghalab.course.reading.selection import LESSONS_FOLDER
@@ -10,6 +12,7 @@ from pghalab.screens.lesson.screen import LessonScreen
 from pghalab.session import lab_tasks
 from tests.shipped import shipped_course
 from tests.ui.console import Console, at_step, open_first_hit, opened, shown, until
+from tests.ui.night import see
 from tests.ui.test_home import continue_label, list_lines, list_step_ids, select
 
 COURSE = shipped_course()
@@ -117,3 +120,43 @@ async def test_building_lesson_can_begin_from_its_snapshot(folder):
             state.place
         )
         assert state.place == lesson.steps[0].id
+
+
+async def at_end_of_first_failure(console, pilot):
+    """Open the last page, and press Enter."""
+    page = COURSE.first_failure.pages[-1]
+    screen = await at_step(console, pilot, page.id)
+    await until(pilot, lambda: screen.step_view.ready and not screen.has_unseen_rows())
+    await pilot.press("enter")
+    return screen
+
+
+@pytest.mark.parametrize(
+    ("keys", "route", "lesson"),
+    [((), "evening", "switchover"), (("down", "down"), "build", "welcome"), (("end",), "", "welcome")],
+)
+async def test_route_is_chosen_after_the_first_failure(folder, keys, route, lesson):
+    console = console_after(folder, "first-failure")
+    async with console.app.run_test(size=(100, 40)) as pilot:
+        screen = await at_end_of_first_failure(console, pilot)
+        await asks(console, pilot, Choose)
+        await see(console.app, "One evening: 7 lessons", "The lessons that matter most")
+        await pilot.press("escape")
+        await until(pilot, lambda: console.app.screen is screen)
+        assert screen.lesson is console.app.state.course.first_failure
+        await pilot.press("n")
+        await asks(console, pilot, Choose)
+        await pilot.press(*keys, "enter")
+        await until(pilot, lambda: screen.lesson.id == lesson)
+        assert console.app.state.route == console.app.pane_layout.route == route
+        assert console.app.state.next_step()[0].id == lesson
+
+
+async def test_user_on_a_route_continues_after_the_first_failure(folder):
+    console = console_after(folder, "first-failure")
+    async with console.app.run_test(size=(100, 40)) as pilot:
+        await opened(console, pilot)
+        console.app.session.progress_actions.follow_route("inherit")
+        screen = await at_end_of_first_failure(console, pilot)
+        await until(pilot, lambda: screen.lesson.id == "failover")
+        assert console.app.screen is screen

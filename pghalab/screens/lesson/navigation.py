@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from pghalab.course.models import Step
 from pghalab.screens.lesson.controller import LessonController
+from pghalab.screens.routes import ask_for_route
+from pghalab.session.home.first_failure import list_next_routes
 
 
 class Navigator(LessonController):
@@ -11,6 +15,9 @@ class Navigator(LessonController):
 
     def show_next_page(self) -> None:
         """Go to the next page without running anything."""
+        self._ask_for_route_before(self._show_next_page)
+
+    def _show_next_page(self) -> None:
         self._session.progress_actions.pass_page(self._step)
         self._move_on_to(self._session.stage_work.find_page(self._step, 1))
 
@@ -49,8 +56,20 @@ class Navigator(LessonController):
 
     def go_on(self) -> None:
         """Go to the next page, and run the stage work on the way."""
+        self._ask_for_route_before(self._go_on)
+
+    def _go_on(self) -> None:
         self._session.progress_actions.pass_page(self._step)
         self._move_on_to(self._session.stage_work.go_on(self._step, self._screen.console.prepare_lesson))
+
+    def _ask_for_route_before(self, move: Callable[[], None]) -> None:
+        """Call `move`. At the end of the first failure, a user without a route chooses one first."""
+        console = self._screen.console
+        names = list_next_routes(self._session.state, self._step)
+        if names and console.policy.allows("home.route"):
+            ask_for_route(console, names, move)
+        else:
+            move()
 
     def _move_on_to(self, page: Step | None) -> None:
         """Show the next page. After the last one, open the end of the course."""

@@ -79,6 +79,16 @@ def format_time(lessons: Sequence[Lesson]) -> str:
     return format_minutes(sum(lesson.minutes for lesson in lessons))
 
 
+def describe_route(course: Course, name: str) -> str:
+    """Return a route's title, size and summary, for a choice between routes. The empty name is the whole course."""
+    lessons = course.find_route(name)
+    size = f"{format_count(len(lessons), 'lesson')}, {format_time(lessons)}"
+    route = course.definition.routes.get(name)
+    if route is None:
+        return f"Everything: {size}"
+    return f"{route.title}: {size}\n  {route.summary}".rstrip()
+
+
 def begins_with_failure(course: Course) -> bool:
     """Return whether new users are offered the first failure first. An own course begins as its author wrote it."""
     return course.first_failure is not None and course.definition.id == BUILTIN
