@@ -109,6 +109,14 @@ replication-create: |
 why-night: |
   writer start > /dev/null && touch /tmp/night && fault night && echo "Last evening, {{leader}} was the leader." &&
     writer report --wait | grep 'longest gap'
+two-restart: |
+  patronictl switchover --candidate {{stopped_leader}} --force | grep Success
+trap-test: |
+  patronictl restart pgha_patroni_cluster {{replica}} --force | grep Success
+clients-switchover: |
+  patronictl switchover --candidate {{replica}} --force | grep Success
+clients-retry: |
+  patronictl switchover --candidate {{replica}} --force | grep Success
 backup-start: |
   pg_ctl start -s -D /pgha/data/restored -l /tmp/restored.log \
     -o "-c listen_addresses= -c hba_file=/pgha/data/restored/pg_hba.conf" \
@@ -130,11 +138,18 @@ backup-prices: |
   END
 week-replicas: |
   patronictl restart pgha_patroni_cluster --role replica --pending --force | grep Success
+  patronictl restart pgha_patroni_cluster {{replica}} --force | grep Success
+week-switchover: |
+  patronictl switchover --candidate {{replica}} --force | grep Success
 week-buffers: |
   patronictl edit-config --pg shared_buffers=160MB --force --quiet
   psql -h {{replica}} -At <<< "select from pg_settings where name = 'shared_buffers' and not pending_restart \watch min_rows=1"
   patronictl restart pgha_patroni_cluster --role replica --force | grep Success
   patronictl switchover --candidate {{replica}} --force | grep Success
+  patronictl restart pgha_patroni_cluster {{replica}} --force | grep Success
+  patronictl restart pgha_patroni_cluster --role replica --pending --force | grep Success
+week-reinit: |
+  patronictl reinit pgha_patroni_cluster {{replica}} --force --wait | grep -i reinit
 faults-4-repair: |
   etcdctl compact {{last_revision}}
   etcdctl defrag --cluster
