@@ -23,6 +23,10 @@ def test_pages_work_as_printed_and_change_nothing(engine, image, tmp_path):
 
 def check_pages(cluster, reader):
     add_troubles_to_logs(cluster, reader)
+    # The checks before planned work list only the slots of clients.
+    cluster.configure(reader.leader, "-s slots.barman.type=physical")
+    for name in SERVERS:
+        cluster.wait(name, "psql -Atc 'table pg_replication_slots' | grep barman")
     reader.values |= {"SETTING": "max_wal_size", "TIME": datetime.now(UTC).isoformat(" ", "seconds")}
     before = read_state(cluster)
     problems = [problem for answer in COURSE.answers for problem in follow_page(reader, answer)]

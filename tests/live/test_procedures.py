@@ -7,13 +7,15 @@ that the owner has lost nothing.
 import json
 import re
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
 from unittest.mock import patch
 
 import pytest
+import yaml
 
 from pghalab.course.answers.pages import TESTED_ON, split_page
-from pghalab.course.reading.builtin_answer_lint import CHANGE, ONLY_IF, RESULT, RESUME
+from pghalab.course.reading.builtin_answer_lint import CHANGE, ONLY_IF, RESULT, RESUME, SAVE_FIRST
 from tests.live.answers.building import build_cluster
 from tests.live.answers.cluster import (
     BACKUP_MACHINE,
@@ -38,6 +40,11 @@ RELEASED = Path(__file__).parent / "answers/released"
 IS_IN_RECOVERY = "select pg_is_in_recovery()"
 MISSPELLED_LIBRARY = {"SETTING": "shared_preload_libraries", "VALUE": "pg_stat_statemnts"}
 WRITE_3_MB = "pg_logical_emit_message(false, 'test', repeat('x', 3000000), true)"
+UNKNOWN_SLOTS = "ignore_slots"
+"""A text that only the check for slots that Patroni does not know has."""
+COPIED_SLOTS = "wal_status"
+"""A text that only the check for slots that the replica lacks has."""
+DEBIAN_CONFIG_DIR = "/etc/postgresql/17/main"
 NEW_PASSWORD = "n3w-Pa55word"
 # Each transaction adds 128 values of 2 kB, until etcd refuses one.
 FILL_ETCD = """\
@@ -112,6 +119,30 @@ def stop_for_rule_by_hand(reader, features, name):
     features.move_rule_to_list(reader.leader)
 
 
+def stop_for_unknown_slot(reader, features, name):
+    """The page stops its reader, who then names the slot below `ignore_slots`."""
+    assert_stops(reader, name, at=UNKNOWN_SLOTS)
+    features.ignore_slot(reader.leader)
+
+
+@contextmanager
+def keeping_unlogged_rows(cluster, reader):
+    """Follow `unlogged-tables` around some planned work, which empties the table."""
+    with patch.dict(reader.values, SAVE_DIR=f"{SAVED}/unlogged"):
+        reader.follow_sections("unlogged-tables", ONLY_IF, SAVE_FIRST)
+    yield
+    assert cluster.ask_shop("select count(*) from carts") == "0"
+    assert cluster.ask_shop("select last_value from carts_id_seq") == "1"
+    leader, *_ = cluster.find_roles()
+    with patch.dict(reader.values, SAVE_DIR=f"{SAVED}/unlogged", LEADER_HOST=cluster.addresses[leader]):
+        reader.follow_sections("unlogged-tables", CHANGE, RESULT)
+    assert cluster.ask_shop("select last_value from carts_id_seq") == str(CARTS)
+
+
+def list_slots(cluster, name):
+    return cluster.query(name, "select slot_name from pg_replication_slots").split()
+
+
 @contextmanager
 def without_replication(cluster, reader, name):
     """Keep a replica running, but not streaming."""
@@ -156,37 +187,105 @@ def read_saved_orders(cluster, name):
 
 
 def test_switchover(cluster, reader, features):
+    stop_for_rule_by_hand(reader, features, "switchover")
+    stop_for_unknown_slot(reader, features, "switchover")
+    # An ignored slot survives a restart, but the replica does not have it.
+    assert_stops(reader, "switchover", at=COPIED_SLOTS)
+    features.copy_slot_to_replicas(reader.leader)
     with without_replication(cluster, reader, reader.replica):
         assert_stops(reader, "switchover", at="pg_stat_replication")
-    assert_stops(reader, "switchover", at="pg_replication_slots")
-    # This restarts the replicas, so only the leader keeps its rule.
-    features.copy_slot_to_replicas(reader.leader)
-    stop_for_rule_by_hand(reader, features, "switchover")
-    with losing_nothing(cluster, features):
+    with losing_nothing(cluster, features), keeping_unlogged_rows(cluster, reader):
         assert ["carts"] in reader.follow("switchover")
         assert cluster.query(reader.replica, IS_IN_RECOVERY) == "f"
-        assert cluster.ask_shop("select count(*) from carts") == "0"
-        assert cluster.ask_shop("select last_value from carts_id_seq") == "1"
         reader.finish("switchover")
-        assert cluster.ask_shop("select last_value from carts_id_seq") == str(CARTS)
+
+
+def test_unlogged_tables(cluster, reader):
+    cluster.ask_shop(f"insert into carts select from generate_series(1, {CARTS})")
+    assert_stops(reader, "unlogged-tables", at="relpersistence", UNLOGGED_TABLE="totals")
+    # A restart of the replicas has not emptied the table.
+    assert_stops(reader, "unlogged-tables", CHANGE, at="exists")
+    with keeping_unlogged_rows(cluster, reader):
+        reader.follow("switchover")
+    assert cluster.ask_shop("select count(*) from carts") == str(CARTS)
+
+
+def test_physical_slot_is_checked_and_copied(cluster, reader):
+    old_leader = reader.leader
+    for slot in ("barman", "forgotten"):
+        receive = f"pg_receivewal -D {SAVED}/{slot} -S {slot} --no-loop"
+        cluster.run(old_leader, f"mkdir {SAVED}/{slot}")
+        # Patroni would drop the slot before its client connects.
+        cluster.configure(old_leader, f"-s 'ignore_slots=[{{name: {slot}}}]'")
+        cluster.query(old_leader, f"select pg_create_physical_replication_slot('{slot}', true)")
+        login = f"-h 127.0.0.1 -U replicator -d password={read_replication_password(cluster)}"
+        cluster.run_as_root(old_leader, f"systemd-run -p User=postgres {receive} {login}")
+        cluster.wait(old_leader, f"psql -Atc 'select slot_name from pg_replication_slots where active' | grep {slot}")
+    cluster.configure(old_leader, "-s ignore_slots=null")
+    for name in ("switchover", "stop-and-start"):
+        assert_stops(reader, name, at=UNKNOWN_SLOTS)
+    cluster.configure(old_leader, "-s 'ignore_slots=[{name: barman}, {name: forgotten}]'")
+    assert_stops(reader, "switchover", at=COPIED_SLOTS)
+
+    # The checks are needed: a reader who skips them loses the slot that is not declared.
+    cluster.configure(old_leader, "-s slots.barman.type=physical -s ignore_slots=null")
+    wait_until(lambda: "barman" in list_slots(cluster, reader.replica), "a copy of the slot")
+    reader.follow_sections("switchover", CHANGE, RESULT)
+    wait_until(lambda: all("forgotten" not in list_slots(cluster, name) for name in SERVERS), "the end of the slot")
+    reader.follow("switchover", LEADER=reader.replica, REPLICA=old_leader)
+    assert "barman" in list_slots(cluster, old_leader)
+
+
+def read_replication_password(cluster):
+    return cluster.read_config(SERVERS[0])["postgresql"]["authentication"]["replication"]["password"]
+
+
+def edit_patroni_yaml(cluster, name, **settings):
+    """Add settings below `postgresql:` in a server's patroni.yaml."""
+    config = cluster.read_config(name)
+    config["postgresql"] |= settings
+    cluster.run_as_root(name, f"cat > {PATRONI_YAML} <<'END'\n{yaml.safe_dump(config)}END")
+
+
+def test_local_rules_pass_the_shared_check(cluster, reader):
+    rules = yaml.safe_load(cluster.run(reader.leader, "patronictl show-config"))["postgresql"]["pg_hba"]
+    for name in SERVERS:
+        edit_patroni_yaml(cluster, name, pg_hba=rules)
+        cluster.run_as_root(name, "systemctl reload patroni")
+    cluster.configure(reader.leader, "-s postgresql.pg_hba=null")
+    # Without its condition, the comparison would stop this healthy cluster.
+    assert_stops(reader, "hba-differs", "", at="HBA_FILE")
+
+    # The local list also undoes an edit by hand, which is why the page has its reader compare them.
+    features = Features(cluster)
+    features.add_rule_by_hand()
+    reader.follow("restart")
+    cluster.run(reader.replica, f"test -z \"$(grep 'By hand' {HBA_FILE})\"")
+    reader.follow("switchover")
 
 
 def test_failover_slot_is_checked_copied_and_dropped(cluster, reader):
     old_leader = reader.leader
     create = "select pg_create_logical_replication_slot('reports', 'test_decoding', failover => true)"
     cluster.query(old_leader, create, "-d shop")
-    assert_stops(reader, "switchover", at="pg_replication_slots")
+    assert_stops(reader, "switchover", at=COPIED_SLOTS)
     cluster.add_rule(old_leader, "hostssl postgres replicator samenet scram-sha-256")
     cluster.configure(old_leader, "-p sync_replication_slots=on -p hot_standby_feedback=on")
     wait_for_synced_slot(cluster, old_leader, reader.replica)
-    reader.follow("switchover", SAVE_DIR=f"{SAVED}/switchover")
+    reader.follow("switchover")
 
     # The old leader has a slot of that name, but it is outdated.
-    assert_stops(reader, "switchover", at="pg_replication_slots", LEADER=reader.replica, REPLICA=old_leader)
+    assert_stops(reader, "switchover", at=COPIED_SLOTS, LEADER=reader.replica, REPLICA=old_leader)
     reader.finish("switchover")
     wait_for_synced_slot(cluster, reader.replica, old_leader)
+
+    # A promoted copy stays synced, so the way back leaves no outdated slot.
+    reader.follow("switchover", LEADER=reader.replica, REPLICA=old_leader)
+    assert cluster.query(reader.replica, "select synced from pg_replication_slots where failover") == "t"
+    reader.finish("switchover")
+    wait_for_synced_slot(cluster, old_leader, reader.replica)
     reader.take_roles(*cluster.find_roles())
-    reader.follow("drop-slot", SLOT="reports", SAVE_DIR=f"{SAVED}/drop-slot")
+    reader.follow("drop-slot", SLOT="reports")
 
 
 def wait_for_synced_slot(cluster, leader, replica):
@@ -208,6 +307,7 @@ def test_setting(cluster, reader, features):
         refuse_all_logins_and_go_back(cluster, reader)
         assert not features.list_lost(reader.leader)
         features.move_rule_to_list(reader.leader)
+        features.ignore_slot(reader.leader)
         restart_with_misspelled_library(cluster, reader, follow_setting_and_restart)
         reader.follow("setting", VALUE="pg_stat_statements")
 
@@ -225,8 +325,8 @@ def refuse_all_logins_and_go_back(cluster, reader):
 
 
 def test_patroni_setting(cluster, reader, features):
-    for name, value in [("synchronus_mode", "true"), ("ttl", "20s"), ("max_connections", "150")]:
-        assert_stops(reader, "patroni-setting", at="grep", PATRONI_SETTING=name, VALUE=value)
+    with without_replication(cluster, reader, reader.replica):
+        assert_stops(reader, "patroni-setting", at="patronictl list", PATRONI_SETTING="synchronous_mode", VALUE="true")
     with losing_nothing(cluster, features):
         for name, value in [("loop_wait", "4"), ("retry_timeout", "8"), ("ttl", "25"), ("failsafe_mode", "false")]:
             reader.follow("patroni-setting", PATRONI_SETTING=name, VALUE=value)
@@ -238,6 +338,7 @@ def test_patroni_setting(cluster, reader, features):
             states = "select max(sync_state) from pg_stat_replication"
             cluster.wait(reader.leader, f"psql -Atc '{states}' | grep -x {state}")
         reader.follow("patroni-setting", PATRONI_SETTING="synchronous_mode_strict", VALUE="true")
+        reader.follow("patroni-setting", PATRONI_SETTING="maximum_lag_on_failover", VALUE="2097152")
 
 
 def read_leader_lease(cluster, name):
@@ -273,9 +374,10 @@ def is_running(cluster, name):
 
 
 def test_restart(cluster, reader, features):
+    stop_for_rule_by_hand(reader, features, "restart")
+    stop_for_unknown_slot(reader, features, "restart")
     with without_replication(cluster, reader, reader.other_replica):
         assert_stops(reader, "restart", at="patronictl list")
-    stop_for_rule_by_hand(reader, features, "restart")
     with losing_nothing(cluster, features):
         reader.follow("patroni-setting", PATRONI_SETTING="synchronous_mode", VALUE="true")
         standby = cluster.query(reader.leader, "show synchronous_standby_names")
@@ -284,11 +386,31 @@ def test_restart(cluster, reader, features):
         reader.follow("restart")
         cluster.run_as_root(standby, "journalctl -u patroni | grep 'Waiting for primary to release us'")
         reader.follow("patroni-setting", VALUE="false")
-        assert_stops(reader, "switchover", at="pg_replication_slots")
+        assert_stops(reader, "switchover", at=COPIED_SLOTS)
         features.copy_slot_to_replicas(reader.leader)
-        reader.follow("switchover")
-        reader.finish("switchover")
-        assert {cluster.query(name, "show max_connections") for name in SERVERS} == {"150"}
+        with keeping_unlogged_rows(cluster, reader):
+            reader.follow("switchover")
+            reader.finish("switchover")
+        assert read_max_connections(cluster) == {"150"}
+
+
+def read_max_connections(cluster):
+    return {cluster.query(name, "show max_connections") for name in SERVERS}
+
+
+def test_lower_max_connections_needs_the_leader_first(cluster, reader):
+    reader.follow("setting", SETTING="max_connections", VALUE="80")
+    cluster.wait(reader.leader, "patronictl list | grep -c max_connections | grep -x 3")
+    reader.follow("restart")
+    reader.follow("switchover")
+    reader.take_roles(*cluster.find_roles())
+    assert read_max_connections(cluster) == {"100"}
+
+    reader.finish("restart")
+    cluster.find_roles()
+    assert read_max_connections(cluster) == {"80", "100"}
+    reader.follow("restart")
+    assert read_max_connections(cluster) == {"80"}
 
 
 def test_allow_login(cluster, reader):
@@ -467,8 +589,8 @@ def test_paused_cluster_gets_a_leader(cluster, reader):
 
 
 def test_passwords(cluster, reader, features):
-    assert_stops(reader, "passwords", at="username", REPLICATION_USER="shop")
     stop_for_rule_by_hand(reader, features, "passwords")
+    assert_stops(reader, "passwords", at="username", REPLICATION_USER="shop")
     reader.answers |= {
         EDITOR: f"/^    replication:\r/password:\rCpassword: {NEW_PASSWORD}\x1b:wq\r",
         "Enter new password.*: $": f"{NEW_PASSWORD}\n",
@@ -485,12 +607,12 @@ def assert_new_password_works(cluster, reader):
 
 
 def test_maintenance_mode(cluster, reader, features):
+    stop_for_rule_by_hand(reader, features, "maintenance-mode")
     folder = "/etc/systemd/system/patroni.service.d"
     override = f"mkdir {folder}; printf '[Service]\\nKillMode=control-group\\n' > {folder}/kill.conf"
     cluster.run_as_root(reader.leader, f"{override}; systemctl daemon-reload")
     assert_stops(reader, "maintenance-mode", at="KillMode")
     cluster.run_as_root(reader.leader, f"rm -r {folder}; systemctl daemon-reload")
-    stop_for_rule_by_hand(reader, features, "maintenance-mode")
     with losing_nothing(cluster, features):
         started = read_start_times(cluster)
         reader.follow("maintenance-mode")
@@ -530,12 +652,14 @@ def test_etcd_full(cluster, reader, features):
 
 
 def test_patch(cluster, reader, features):
+    stop_for_rule_by_hand(reader, features, "patch")
+    assert_stops(reader, "patch", at=UNKNOWN_SLOTS)
+    features.copy_slot_to_replicas(reader.leader)
     # The reboot would cost etcd its majority.
     cluster.run_as_root(reader.other_replica, KILL_ETCD)
     assert_stops(reader, "patch", at="endpoint health")
     cluster.run_as_root(reader.other_replica, "systemctl start etcd")
     cluster.wait(reader.leader, "etcdctl endpoint health")
-    stop_for_rule_by_hand(reader, features, "patch")
     with losing_nothing(cluster, features):
         cluster.run_as_root(reader.replica, "touch /run/before-reboot")
         reader.follow("patch")
@@ -579,12 +703,11 @@ def test_drop_slot(cluster, reader, features):
 
 
 def test_stop_and_start(cluster, reader, features):
+    stop_for_rule_by_hand(reader, features, "stop-and-start")
+    stop_for_unknown_slot(reader, features, "stop-and-start")
     # After a power cut, the reader may take the wrong server for the leader.
     assert_stops(reader, "stop-and-start", at="patronictl list", LEADER=reader.replica)
-    assert_stops(reader, "stop-and-start", at="pg_replication_slots")
-    cluster.configure(reader.leader, f"-s 'ignore_slots=[{{name: {SLOT}}}]'")
-    stop_for_rule_by_hand(reader, features, "stop-and-start")
-    with losing_nothing(cluster, features):
+    with losing_nothing(cluster, features), keeping_unlogged_rows(cluster, reader):
         reader.follow("stop-and-start")
         for name in SERVERS:
             cluster.machines.cut_power(name)
@@ -616,6 +739,43 @@ def test_restore_practice(cluster, reader, features):
         # The table still exists, so it must not be loaded again.
         assert_stops(reader, "restore-table", at="psql -d")
         reader.finish("restore-practice")
+
+
+def test_copy_starts_with_debians_layout(cluster, reader):
+    cluster.run(reader.leader, "patronictl pause --wait")
+    for name in SERVERS:
+        move_config_to_etc(cluster, name)
+    cluster.run(reader.leader, f"patronictl resume --wait; patronictl restart {NAME} --force")
+    reader.take_roles(*cluster.find_roles())
+    cluster.run_as_root(BACKUP_MACHINE, "systemctl start pgbackrest-backup")
+    confirmed = cluster.read_confirmed()
+    reader.values["TIME"] = make_mistake(cluster, "drop table orders")
+    reader.values["HBA_FILE"] = f"{DEBIAN_CONFIG_DIR}/pg_hba.conf"
+    assert_stops(reader, "restore-practice", at="postgresql.conf")
+
+    # The check is needed: without the options, the start fails after the whole restore.
+    with pytest.raises(Stopped, match="could not start server"):
+        reader.follow_sections("restore-practice", SAVE_FIRST, CHANGE)
+    page = print_page("restore-practice")
+    options = next(part.text for part in split_page(page) if part.language == "text")
+    start = next(one for one in read_instructions(page) if "pg_ctl start" in one.commands)
+    reader.carry_out(replace(start, commands=f"{start.commands} {options}"))
+    reader.follow_sections("restore-practice", RESULT)
+    reader.follow("restore-table")
+    reader.finish("restore-practice")
+    cluster.find_roles()
+    cluster.assert_rows_remain(confirmed)
+
+
+def move_config_to_etc(cluster, name):
+    """Give a server of a paused cluster the layout of Debian's packages, from its next start."""
+    edit_patroni_yaml(cluster, name, config_dir=DEBIAN_CONFIG_DIR)
+    cluster.run_as_root(name, f"systemctl stop patroni; install -d -o postgres {DEBIAN_CONFIG_DIR}")
+    files = "postgresql.conf postgresql.base.conf pg_hba.conf pg_ident.conf"
+    cluster.run(name, f"cd {DATA_DIR}; mv {files} {DEBIAN_CONFIG_DIR}")
+    cluster.run(name, f"echo \"data_directory = '{DATA_DIR}'\" >> {DEBIAN_CONFIG_DIR}/postgresql.base.conf")
+    cluster.run_as_root(name, "systemctl start patroni")
+    cluster.wait(name, f"curl -ksS https://{cluster.addresses[name]}:8008/patroni | grep running")
 
 
 def test_copy_with_a_newer_tablespace_is_not_started(cluster, reader):

@@ -51,10 +51,15 @@ class Features:
         """Add the rule to the dynamic configuration."""
         self._cluster.add_rule(leader, self.rule)
 
+    def ignore_slot(self, leader):
+        """Name the slot below `ignore_slots`."""
+        self._cluster.configure(leader, f"-s 'ignore_slots=[{{name: {SLOT}}}]'")
+
     def copy_slot_to_replicas(self, leader):
         """Name the slot below `slots`, and wait until the replicas have restarted with it."""
         cluster = self._cluster
-        cluster.configure(leader, f"-s 'slots.{SLOT}={{type: logical, database: shop, plugin: test_decoding}}'")
+        slot = f"slots.{SLOT}={{type: logical, database: shop, plugin: test_decoding}}"
+        cluster.configure(leader, f"-s '{slot}' -s ignore_slots=null")
         for name in SERVERS:
             cluster.wait(name, f"psql -Atc 'table pg_replication_slots' | grep {SLOT}")
         cluster.find_roles()

@@ -6,10 +6,10 @@ All of it comes from the sentence before the block, so the tests know nothing th
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from pghalab.course.answers.pages import split_page
-from pghalab.course.reading.builtin_answer_lint import split_sections
+from pghalab.course.reading.builtin_answer_lint import ONLY_IF, split_sections
 
 PLACE = re.compile(
     r"\bon (`[A-Z_]+`(?: and `[A-Z_]+`)?|the (?:old )?leader|the replica|each replica|(?:any|that|each) server"
@@ -21,6 +21,8 @@ _TERM = re.compile(
     rf"(?P<word>each replica as |not? |at least (?:two|three) lines with )?(?:`(?P<row>[^`]+)` as )?(?P<texts>{_TEXTS})"
 )
 REPLICAS = 2
+SHARED_PAGE = "planned-work"
+_SHARED_CHECKS = re.compile(rf"checks? 1(?: (?:and|to) (\d))? of `pghalab ask {SHARED_PAGE}`")
 
 
 @dataclass(frozen=True)
@@ -65,11 +67,28 @@ def read_instructions(markdown):
     return instructions
 
 
+def count_shared_checks(markdown):
+    """Return how many checks of the shared page a procedure demands before its first command."""
+    introduction = " ".join(markdown.partition("```")[0].split())
+    demand = _SHARED_CHECKS.search(introduction)
+    return int(demand[1] or 1) if demand else 0
+
+
+def read_shared_checks(markdown, shared_markdown):
+    """Return the instructions of the shared page that a procedure demands, as part of its own checks."""
+    headings = tuple(f"{number}. " for number in range(1, count_shared_checks(markdown) + 1))
+    instructions = read_instructions(shared_markdown)
+    return [replace(one, heading=ONLY_IF) for one in instructions if one.heading.startswith(headings)]
+
+
 def is_as_expected(expectation, printed, replicas=REPLICAS):
     """Return whether one machine's output is what the page promises."""
     lines = printed.splitlines()
     if expectation == "nothing":
         return not lines
+    if expectation == "the same":
+        # Only the outputs of all machines together decide that.
+        return True
     if not lines or ("only one line" in expectation and len(lines) != 1):
         return False
     return all(_has_term(term, lines, replicas) for term in _TERM.finditer(expectation))

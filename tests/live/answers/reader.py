@@ -15,7 +15,7 @@ from pghalab import cli
 from pghalab.course.answers.pages import to_pattern
 from pghalab.course.reading.builtin_answer_lint import AFTERWARDS
 from tests.live.answers import cluster as exported
-from tests.live.answers.instructions import REPLICAS, is_as_expected, read_instructions
+from tests.live.answers.instructions import REPLICAS, SHARED_PAGE, is_as_expected, read_instructions, read_shared_checks
 from tests.live.subjects import COURSE
 
 CONFIRMATIONS = {r"\[y/N\]: $": "y\n", r"Primary \[\w+\]: $": "\n", r"\[now\]: $": "\n", r"\[\]: $": "\n"}
@@ -103,15 +103,20 @@ class Reader:
         self.values["LEADER_HOST"] = self.cluster.addresses[leader]
 
     def follow(self, name, **values):
-        """Follow a page up to its result, and return the outputs; raises Stopped."""
+        """Follow a page and its shared checks up to its result, and return the outputs; raises Stopped."""
         self._pages += 1
         self.values |= values
-        instructions = read_instructions(print_page(name))
+        page = print_page(name)
+        instructions = read_shared_checks(page, print_page(SHARED_PAGE)) + read_instructions(page)
         return [self.carry_out(instruction) for instruction in instructions if instruction.heading != AFTERWARDS]
 
     def finish(self, name):
         """Follow the last section of a procedure; raises Stopped."""
-        instructions = [one for one in read_instructions(print_page(name)) if one.heading == AFTERWARDS]
+        self.follow_sections(name, AFTERWARDS)
+
+    def follow_sections(self, name, *headings):
+        """Follow only some sections of a procedure; raises Stopped."""
+        instructions = [one for one in read_instructions(print_page(name)) if one.heading in headings]
         assert instructions
         for instruction in instructions:
             self.carry_out(instruction)

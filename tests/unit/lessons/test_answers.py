@@ -10,7 +10,13 @@ from pghalab.course.answers.pages import TESTED_ON, format_page, list_commands
 from pghalab.course.reading.builtin_answer_lint import ONLY_IF, RESULT
 from tests import answer_reference
 from tests.live import test_procedures
-from tests.live.answers.instructions import is_as_expected, read_instructions
+from tests.live.answers.instructions import (
+    SHARED_PAGE,
+    count_shared_checks,
+    is_as_expected,
+    read_instructions,
+    read_shared_checks,
+)
 from tests.messages import RECORDING, find_lines, list_messages, read_outputs
 from tests.paths import DATA
 from tests.shipped import shipped_course
@@ -76,9 +82,27 @@ def test_each_procedure_that_rewrites_the_rules_compares_them_first():
     names = [answer.id for answer in PROCEDURES if any(map(rewrites.search, list_commands(answer)))]
     assert len(names) == 7
     for name in names:
-        assert comparison in takewhile(
-            lambda block: not rewrites.search(block), list_commands(COURSE.find_answer(name))
-        )
+        answer = COURSE.find_answer(name)
+        shared = [check.commands for check in read_shared_checks(answer.text, COURSE.find_answer(SHARED_PAGE).text)]
+        assert comparison in takewhile(lambda block: not rewrites.search(block), shared + list_commands(answer)), name
+
+
+@pytest.mark.parametrize(
+    ("name", "risks"),
+    [
+        ("passwords", ["pg_hba.conf"]),
+        ("maintenance-mode", ["pg_hba.conf"]),
+        ("restart", ["pg_hba.conf", "slots"]),
+        ("stop-and-start", ["pg_hba.conf", "slots", "unlogged"]),
+        ("patch", ["pg_hba.conf", "slots", "unlogged"]),
+        ("switchover", ["pg_hba.conf", "slots", "unlogged"]),
+    ],
+)
+def test_planned_procedure_names_its_risks_before_its_first_command(name, risks):
+    text = COURSE.find_answer(name).text
+    introduction = text.partition("```")[0]
+    assert [risk for risk in risks if risk not in introduction] == []
+    assert count_shared_checks(text) >= len(risks)
 
 
 def test_each_procedure_has_its_test():
