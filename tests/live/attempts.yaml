@@ -431,13 +431,21 @@ existing-slot:
   names: is not that of the existing slot
   solution: sed -i s/wal2json/pgoutput/ /pgha/config/patroni.yaml
 existing-patroni: {mistake: ["sudo ", ""], names: No Patroni on}
-existing-restart: {mistake: [restart shop, restart pgha_patroni_cluster], names: "off"}
+existing-restart:
+  mistake: [restart shop, restart pgha_patroni_cluster]
+  names: "off"
+  solution: patronictl restart shop pgha4
+  answers: {When should the restart: "", Are you sure: "y", Restart if the PostgreSQL version: ""}
 existing-replica:
   mistake: |
     scp -qp pgha4:/pgha/config/patroni.yaml /pgha/config/
     sed -i 's/name: pgha4/name: pgha5/; s/192.168.50.13:8008/pgha5:8008/' /pgha/config/patroni.yaml
   names: postgresql.connect_address is
-existing-switchover: {mistake: [pgha5, pgha2], names: does not accept writes}
+existing-switchover:
+  mistake: [pgha5, pgha2]
+  names: does not accept writes
+  solution: patronictl switchover
+  answers: {"Primary [": "", "Candidate [": pgha5, When should the switchover: "", Are you sure: "y"}
 
 upgrade-copy: {mistake: pg_basebackup -h pgha4 -U replicator -c fast -D /pgdata/17/copy, names: was never started, undo: rm -r /pgdata/17/copy}
 upgrade-rehearse: {mistake: [/opt/postgresql/18/bin/initdb, initdb], names: was not upgraded, undo: rm -r /pgdata/18/copy}
@@ -445,7 +453,7 @@ upgrade-prepare: {mistake: ["{pg_hba,pg_ident,postgresql.{base,auto}}.conf", pg_
 upgrade-stop: {mistake: [" -D /pgdata/17/shop", ""], names: PostgreSQL is still running}
 upgrade-stop-replica: {mistake: sudo systemctl stop patroni, names: PostgreSQL is still running}
 upgrade-run: {mistake: [--link, --check --link], names: was not upgraded}
-upgrade-keys: {mistake: ["{d,z}", status], names: still has the identifier}
+upgrade-keys: {mistake: ["initialize\n", ""], names: still has the identifier}
 upgrade-new: {mistake: "sed -i 's|pgdata/17/|pgdata/18/|' /pgha/config/patroni.yaml", names: bin_dir}
 upgrade-replica:
   mistake: sed -i 's|pgdata/17/|pgdata/18/|' /pgha/config/patroni.yaml

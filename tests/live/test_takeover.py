@@ -73,7 +73,8 @@ async def test_slots_and_an_old_replica_survive_the_takeover(lab, state):
 
     await take("existing-replica")
     await wait_on_node(old, f"{ACTIVE_SLOTS} | grep -x {new.name}")
-    await read(old, find_command(lesson, "patronictl edit-config --force").replace("NAME", "old_replica"))
+    remove_slot = find_command(lesson, "patronictl edit-config -s").replace("NAME", "old_replica")
+    await read(old, f"{remove_slot} --force")
     for node in (old, new):
         await wait_on_node(node, f"! {SLOTS} | grep -x old_replica")
     await take("existing-switchover")

@@ -177,3 +177,37 @@ lag-checkpoint: |
   psql -c checkpoint
   du -sh /pgdata/17/data/pg_wal
   psql -c "select wal_status, invalidation_reason from pg_replication_slots where not active"
+faults-3-repair: |
+  /patroniSetup.sh
+  sudo systemctl reload patroni
+existing-restart: |
+  patronictl restart shop pgha4 --force | grep Success
+  psql -Atc "show max_connections"
+existing-switchover: |
+  patronictl switchover --candidate pgha5 --force | grep Success
+upgrade-rehearse: |
+  cd /tmp
+  /opt/postgresql/18/bin/initdb -A peer -D /pgdata/18/copy | grep Success
+  /opt/postgresql/18/bin/pg_upgrade --link -b /opt/postgresql/17/bin \
+    -o "-c archive_mode=off -c max_logical_replication_workers=0" \
+    -d /pgdata/17/copy -D /pgdata/18/copy | tail
+upgrade-prepare: |
+  /opt/postgresql/18/bin/initdb -A peer -c wal_level=logical \
+    -D /pgdata/18/shop | grep Success
+  cp /pgdata/17/shop/{pg_hba,pg_ident,postgresql.{base,auto}}.conf /pgdata/18/shop/
+  /opt/postgresql/18/bin/pg_upgrade --check --link -b /opt/postgresql/17/bin \
+    -d /pgdata/17/shop -D /pgdata/18/shop | tail -n 1
+upgrade-run: |
+  cd /tmp
+  /opt/postgresql/18/bin/pg_upgrade --link -b /opt/postgresql/17/bin \
+    -d /pgdata/17/shop -D /pgdata/18/shop | grep Complete
+upgrade-keys: |
+  etcdctl del --range /pgha/shop/{d,z}
+  patronictl edit-config -s pause=null --force --quiet
+upgrade-stop-new: |
+  for n in pgha5 pgha4; do ssh $n "sudo systemctl stop patroni"; done
+  etcdctl del --range /pgha/shop/{d,z} > /dev/null
+why-repair: |
+  grep -o 'demot.*DCS.*' /var/log/patroni/patroni.log | tail -n 1
+  sudo iptables -S OUTPUT
+  sudo iptables -F OUTPUT
