@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from pghalab.course.models import Step
-from pghalab.course.reading.timing import pause_time, reading_time, talk_time
-from pghalab.course.steps import ReadStep
+from pghalab.course.predictions import list_tested_questions
+from pghalab.course.reading.timing import MIN_PAUSE_SECONDS, pause_time, reading_time, talk_time
+from pghalab.course.steps import QuestionStep, ReadStep
 from pghalab.presenter.pages import get_caption
 from pghalab.presenter.playlist import Playlist
+from pghalab.presenter.recap import Rule
 from pghalab.presenter.status import Phase
 
 READY_SECONDS = 1.0
@@ -66,12 +68,30 @@ def phase_seconds(phase: Phase, step: Step, playlist: Playlist) -> float | None:
     match phase:
         case "say" if get_caption(step):
             return reading_time(*playlist.list_texts(step))
-        case "say":
+        case "say" if isinstance(step.kind, ReadStep):
             # A step that is only read has no page with a result.
-            return float(pause_time(step) if isinstance(step.kind, ReadStep) else talk_time(step))
+            return pause_time(step) + _time_additions(step, playlist)
+        case "say":
+            return float(talk_time(step))
         case "ready":
             return READY_SECONDS + reading_time(get_caption(step))
         case "seen":
-            return float(pause_time(step))
+            return pause_time(step) + _time_additions(step, playlist)
         case _:
             return None
+
+
+def _time_additions(step: Step, playlist: Playlist) -> float:
+    """Return the seconds for the answers that a step reveals, and for the rule on the last page of a lesson."""
+    texts = []
+    for asked in list_tested_questions(playlist.course, step):
+        if isinstance(question := asked.kind, QuestionStep):
+            texts += [question.text, question.choices[question.right], question.explain[question.right]]
+    if playlist.ends_lesson(step):
+        texts.append(playlist.course.lesson_of(step.id).remember)
+    return reading_time(*texts)
+
+
+def time_rules(rules: Iterable[Rule]) -> float:
+    """Return how many seconds a page of rules stays."""
+    return max(MIN_PAUSE_SECONDS, reading_time(*(f"{rule.lesson} {rule.text}" for rule in rules)))

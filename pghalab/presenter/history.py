@@ -46,6 +46,15 @@ class PresentationHistory:
         """The earlier page on the screen, if any."""
         return None if self.back is None else self._pages[self.back]
 
+    def has_shown(self, step: Step, phase: Phase) -> bool:
+        """Return whether a step was shown in this phase."""
+        return (step, phase) in self._pages
+
+    @property
+    def step_ids(self) -> set[str]:
+        """The steps that were shown."""
+        return {step.id for step, _ in self._pages}
+
     def backward(self, *, here: bool) -> None:
         """Go one page back; with `here`, the last page is already on the screen."""
         self.moved_backward = True

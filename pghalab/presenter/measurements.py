@@ -12,14 +12,12 @@ from pghalab.course.failures import read_figures
 from pghalab.course.figures import Figures
 from pghalab.course.models import Course, Step
 from pghalab.course.places import is_measuring_step
-from pghalab.course.steps import EstimateStep, QuestionStep
+from pghalab.course.predictions import has_report, list_estimates, list_tested_questions
+from pghalab.course.steps import QuestionStep
 from pghalab.course.steps.types import Unit
 
 if TYPE_CHECKING:
     from pghalab.session.state import SessionState
-
-_REPORT_START = "confirmed rows"
-"""The first words of `writer report`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,7 +46,9 @@ class Guess:
     """Index into `choices`."""
     votes: tuple[int, ...] = ()
     explanation: str = ""
-    """Explains the measured value."""
+    """Explains the measured value, or the right choice."""
+    right_label: str = ""
+    """The word before the right choice."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,43 +57,6 @@ class Measurement:
 
     figures: tuple[Figure, ...]
     guesses: tuple[Guess, ...]
-
-
-def has_figures(course: Course, step: Step) -> bool:
-    """Return whether a step measures a failure or an estimate, or prints the shop's report."""
-    return _has_report(course, step) or bool(_list_estimates(course, step))
-
-
-def _has_report(course: Course, step: Step) -> bool:
-    if is_measuring_step(course, step):
-        return True
-    # An output that compares several reports has no single outage.
-    is_one_report = step.expect.startswith(_REPORT_START) and step.expect.count(_REPORT_START) == 1
-    # The figures come from the saved output, and only an output that a check reads is saved.
-    return is_one_report and step.reads_output
-
-
-def _list_estimates(course: Course, step: Step) -> list[EstimateStep]:
-    kinds = (other.kind for other in course.lesson_of(step.id).steps)
-    return [kind for kind in kinds if isinstance(kind, EstimateStep) and kind.measured_by == step.id]
-
-
-def find_prediction(course: Course, step: Step) -> Step | None:
-    """Return the question that a step's result answers; None if there is none.
-
-    Its author names that step. A question that repeats an estimate asks for a number, so by default it is answered by
-    the next figures.
-    """
-    steps = course.lesson_of(step.id).steps
-    for at, asked in enumerate(steps):
-        if not isinstance(asked.kind, QuestionStep):
-            continue
-        evidence = asked.kind.answered_by
-        if asked.kind.repeats and not evidence:
-            evidence = next((later.id for later in steps[at:] if has_figures(course, later)), "")
-        if evidence == step.id:
-            return asked
-    return None
 
 
 def build_measurement(
@@ -116,15 +79,15 @@ def build_measurement(
             if not any((figure.value, figure.unit) == (value, question.unit) for figure in figures):
                 figures.append(Figure("Measured", value, question.unit))
             guesses.append(_build_estimate_guess(prediction, value, estimates.get(prediction.step, ())))
-    if not guesses and (asked := find_prediction(course, step)) is not None:
+    for asked in list_tested_questions(course, step):
         guesses.append(_build_choice_guess(state, asked, figures, estimates, votes.get(asked.id, ())))
     return Measurement(tuple(figures), tuple(guesses))
 
 
 def _list_report_figures(course: Course, step: Step, figures: Figures) -> list[Figure]:
-    if not _has_report(course, step):
+    if not has_report(course, step):
         return []
-    is_estimated = any(estimate.unit == "seconds" for estimate in _list_estimates(course, step))
+    is_estimated = any(estimate.unit == "seconds" for estimate in list_estimates(course, step))
     # Any other report can cover several failures.
     label = "Outage" if is_estimated or is_measuring_step(course, step) else "Longest outage"
     return [Figure(label, figures.outage, "seconds"), Figure("Lost", figures.lost, "rows")]
@@ -145,6 +108,20 @@ def _build_estimate_guess(prediction: Prediction, value: float | None, estimates
     )
 
 
+def build_answer(asked: Step, votes: Sequence[int]) -> Guess:
+    """Return a question with its votes, its right choice and the explanation."""
+    question = asked.kind
+    assert isinstance(question, QuestionStep)
+    return Guess(
+        question.text,
+        choices=question.choices,
+        right=question.right,
+        votes=tuple(votes),
+        explanation=question.explain[question.right],
+        right_label=question.right_label,
+    )
+
+
 def _build_choice_guess(
     state: SessionState,
     asked: Step,
@@ -153,8 +130,7 @@ def _build_choice_guess(
     votes: Sequence[int],
 ) -> Guess:
     """Return a question with its votes, and with the answers to the estimate that it repeats."""
-    assert isinstance(asked.kind, QuestionStep)
-    guess = Guess(asked.kind.text, choices=asked.kind.choices, right=asked.kind.right, votes=tuple(votes))
+    guess = build_answer(asked, votes)
     repeated = find_repeated_estimate(state.course, asked)
     if repeated is None:
         return guess
@@ -163,6 +139,4 @@ def _build_choice_guess(
     unit = prediction.question.unit
     value = next((figure.value for figure in figures if figure.unit == unit), None)
     compared = _compare(estimates.get(repeated.id, ()), value, unit)
-    # A measured number seldom equals the expected one, so the audience needs the reason beside it.
-    explanation = "" if value is None else asked.kind.explain[asked.kind.right]
-    return replace(guess, unit=unit, estimates=compared, own_estimate=prediction.estimate, explanation=explanation)
+    return replace(guess, unit=unit, estimates=compared, own_estimate=prediction.estimate)

@@ -14,8 +14,8 @@ from pghalab.course.asides import split_text
 from pghalab.course.command_lines import break_lines, split_commands
 from pghalab.course.diagrams import find_diagrams
 from pghalab.course.models import Course, Step
+from pghalab.course.predictions import has_figures
 from pghalab.course.steps import EVERY_NODE, WaitStep, is_page
-from pghalab.presenter.measurements import has_figures
 
 MAP = "map"
 """The name of the map among the live panes."""

@@ -45,6 +45,10 @@ class Playlist:
         """Return whether a step is the first page of its lesson."""
         return step is self.list_pages(self.course.lesson_of(step.id))[0]
 
+    def ends_lesson(self, step: Step) -> bool:
+        """Return whether a step is the last page of its lesson."""
+        return step is self.list_pages(self.course.lesson_of(step.id))[-1]
+
     def list_texts(self, step: Step) -> list[str]:
         """Return the texts of the page before a step's command. The first page of a lesson has its introduction."""
         intro = self.course.lesson_of(step.id).intro if self.begins_lesson(step) else ""

@@ -16,12 +16,13 @@ from random import Random
 from pghalab.course.events import SUCCESSFUL
 from pghalab.course.models import Lesson, Step
 from pghalab.course.steps import EstimateStep, QuestionStep
-from pghalab.presenter.countdown import READY_SECONDS, Countdown, phase_seconds
+from pghalab.presenter.countdown import READY_SECONDS, Countdown, phase_seconds, time_rules
 from pghalab.presenter.history import PresentationHistory
 from pghalab.presenter.lab_preparation import LabPreparation
 from pghalab.presenter.notices import Notices
 from pghalab.presenter.pages import is_typed
 from pghalab.presenter.playlist import Playlist
+from pghalab.presenter.recap import Rule, paginate_rules
 from pghalab.presenter.recorded_playback import RecordedPlayback
 from pghalab.presenter.saved_places import SavedPlace, SavedPlaces
 from pghalab.presenter.status import Phase, PresentationChanged, PresentationStatus, build_status
@@ -86,6 +87,8 @@ class Presentation(PresentationSwitches):
         self.phase: Phase = "moving"
         self.index = 0
         """The index of the current step in the playlist."""
+        self.recap_index = 0
+        """The index of the page of rules that is shown at the end."""
         self._start = start
         self._lessons = playlist.lessons
         self._places: SavedPlaces | None = None
@@ -134,16 +137,35 @@ class Presentation(PresentationSwitches):
         return self.votes_by_step.get(self.step.id, ())
 
     @property
+    def has_ended(self) -> bool:
+        """Whether the last step is over."""
+        return self.phase in ("recap", "over")
+
+    @property
+    def recap(self) -> list[list[Rule]]:
+        """The pages with the rules of the lessons that were shown."""
+        shown = self.history.step_ids
+        lessons = (lesson for lesson in self.playlist.lessons if any(step.id in shown for step in lesson.steps))
+        return paginate_rules(lessons, self.session.state.text)
+
+    @property
+    def shown_rules(self) -> list[Rule]:
+        """The rules on the current page; none before the end. They cover the stage work after the last step."""
+        is_cleaning_up = self.is_staging and not self.is_preparing and self.playlist.find_page(self.index) is None
+        pages = self.recap if self.phase == "recap" or is_cleaning_up else []
+        return pages[self.recap_index] if self.recap_index < len(pages) else []
+
+    @property
     def unfinished_lessons(self) -> tuple[Lesson, ...]:
         """The lessons whose next presentation continues this one; none if no page is left, or if it is a loop."""
         is_last_result = self.phase == "seen" and self.playlist.find_page(self.index + 1) is None
-        is_finished = self.phase == "over" or is_last_result or self.playlist.find_page(self.index) is None
+        is_finished = self.has_ended or is_last_result or self.playlist.find_page(self.index) is None
         return () if is_finished or self.loop else self._lessons
 
     @property
     def is_staging(self) -> bool:
         """Whether the current step is mere stage work: a line of progress on the page that follows it."""
-        return self.phase != "over" and not self.playlist.is_page(self.step)
+        return not self.has_ended and not self.playlist.is_page(self.step)
 
     @property
     def page(self) -> Step | None:
@@ -251,9 +273,13 @@ class Presentation(PresentationSwitches):
     def _continue(self) -> None:
         match self.phase:
             case "running" if self.is_staging:
-                self.board.next_page()
-            case "say" | "seen" if not self.is_staging and self.board.next_page():
+                if not self.board.next_page():
+                    self._turn_rules(1)
+            case "say" | "seen" | "recap" if not self.is_staging and self.board.next_page():
                 self._countdown.start_page()
+            case "recap":
+                if not self._turn_rules(1):
+                    self._finish()
             case "say" if not self.player.preparing:
                 self._begin_step()
             case "typing":
@@ -278,9 +304,20 @@ class Presentation(PresentationSwitches):
             self.cluster = False
         elif self.phase == "stopped" and self.history.back is None:
             self._retry()
-        elif not self.board.previous_page():
+        elif self.phase == "over" and self.history.back is None and self.recap:
+            self._set_phase("recap")
+        elif not self.board.previous_page() and not self._turn_rules(-1):
             self.history.backward(here=self._last_page_is_shown)
         self._publish_change()
+
+    def _turn_rules(self, by: int) -> bool:
+        """Show the next page of rules, or the previous one. Return False if there is none, or no rules are shown."""
+        if self.history.back is not None or not self.shown_rules or not 0 <= self.recap_index + by < len(self.recap):
+            return False
+        self.recap_index += by
+        if self.phase == "recap":
+            self._set_phase("recap")
+        return True
 
     def _retry(self) -> None:
         """Go back to the beginning of the step, or repeat its preparation."""
@@ -303,7 +340,9 @@ class Presentation(PresentationSwitches):
             self.session.auto_snapshots.stop()
             return
         self._stop_run()
-        if self.phase not in ("moving", "over"):
+        if self.phase == "recap":
+            self._finish()
+        elif self.phase not in ("moving", "over"):
             self._leave_step()
             self._advance()
         self._publish_change()
@@ -325,7 +364,7 @@ class Presentation(PresentationSwitches):
             if self._interrupted is None:
                 self._interrupted = (self.index, self.phase)
             self._open_step(self.playlist.steps.index(page[0]))
-        elif self.phase == "over":
+        elif self.has_ended:
             return
         self._retry()
         if self.phase == "say" and self.step.kind.acts:
@@ -382,7 +421,7 @@ class Presentation(PresentationSwitches):
     def repair(self) -> None:
         """Repair the lab, then run the current step again, so that the audience sees it succeed."""
         self.present()
-        if self.phase in ("moving", "over"):
+        if self.phase == "moving" or self.has_ended:
             return
         self._leave_step()
         self.is_preparing = True
@@ -444,6 +483,7 @@ class Presentation(PresentationSwitches):
     def _prepare_step(self, position: int, *, keeps_failure: bool = False, entered: float = 0.0) -> None:
         """Run the missing steps before a step, then show it; the options are those of `LabPreparation.prepare`."""
         self.index = position
+        self.recap_index = 0
         self.is_preparing = True
         self._interrupted = None
         self.repair_reason = ""
@@ -506,14 +546,20 @@ class Presentation(PresentationSwitches):
         if self._interrupted is not None:
             position, phase = self._interrupted
             self._interrupted = None
-            self._open_step(position, phase if phase in ("seen", "over") else "say")
+            self._open_step(position, phase if phase in ("seen", "recap", "over") else "say")
         elif self.index + 1 < len(self.playlist.steps):
             following = self.index + 1
             if self.playlist.is_consecutive(following):
                 self._open_step(following)
             else:
                 self._prepare_step(following)
-        elif self.loop:
+        elif self.recap:
+            self._set_phase("recap")
+        else:
+            self._finish()
+
+    def _finish(self) -> None:
+        if self.loop:
             self._repeat()
         else:
             self._set_phase("over")
@@ -523,7 +569,11 @@ class Presentation(PresentationSwitches):
         if isinstance(step.kind, (QuestionStep, EstimateStep)):
             self.session.bus.publish(QuestionHidden(step.id))
         if isinstance(step.kind, QuestionStep):
-            self.session.progress_actions.answer(step.id, step.kind.right)
+            if step.kind.is_prediction:
+                # The presenter has made no prediction.
+                self.session.progress_actions.mark_read(step.id)
+            else:
+                self.session.progress_actions.answer(step.id, step.kind.right)
             self._set_phase("seen")
         elif not step.kind.acts:
             self.session.progress_actions.mark_read(step.id)
@@ -548,14 +598,15 @@ class Presentation(PresentationSwitches):
         if phase == "running":
             self._lost_nodes.begin()
         self._countdown.stop()
-        if (wait := phase_seconds(phase, self.step, self.playlist)) is not None:
+        wait = time_rules(self.shown_rules) if phase == "recap" else phase_seconds(phase, self.step, self.playlist)
+        if wait is not None:
             if phase == "ready" and self._enters_alone:
                 # The audience has read the text before the repair.
                 wait = READY_SECONDS
             self._countdown.start(0.0 if self.typing_speed.instant or self.is_staging else wait)
         if phase == "say":
             self._ask_audience()
-        if phase in ("say", "running", "seen", "over"):
+        if phase in ("say", "running", "seen", "recap", "over"):
             self._save_place()
         self._publish_change()
 
@@ -563,7 +614,7 @@ class Presentation(PresentationSwitches):
         """Save where the next presentation continues: at this step, or after it once its result was shown."""
         if self._places is None or self._interrupted is not None:
             return
-        first_unseen = self.index + 1 if self.phase in ("seen", "over") else self.index
+        first_unseen = self.index + 1 if self.phase == "seen" or self.has_ended else self.index
         rest = self.playlist.steps[first_unseen:]
         entered = time.time() if self.phase == "running" else 0.0
         first = self.playlist.list_steps(self._lessons[0])[0]

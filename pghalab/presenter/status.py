@@ -16,8 +16,10 @@ from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import EstimateStep, QuestionStep, WaitStep
 from pghalab.course.templating import find_placeholders
+from pghalab.presenter.answers import describe_kept_answer
 from pghalab.presenter.pages import is_typed, only_reports
 from pghalab.presenter.playlist import has_result
+from pghalab.presenter.recap import format_title
 from pghalab.presenter.shown_cluster import hide_bootstrap_alarms, hide_countdown
 from pghalab.presenter.time_slot import Omission, suggest_omissions
 from pghalab.presenter.waits import WaitStatus, find_wait
@@ -29,13 +31,14 @@ if TYPE_CHECKING:
     from pghalab.session.session import Session
     from pghalab.session.state import SessionState
 
-Phase = Literal["say", "typing", "ready", "running", "seen", "stopped", "moving", "over"]
+Phase = Literal["say", "typing", "ready", "running", "seen", "stopped", "moving", "recap", "over"]
 """What the audience sees of a step, in this order.
 
 - `say`: its title and text, or the question with its choices; `typing`: the command being typed; `ready`: the complete
   command; `running`: its output; `seen`: the result, or the answer.
 - `stopped`: a problem; the presenter decides how to continue.
-- `moving`: missing steps are running, or a snapshot is being restored; `over`: the presentation is over.
+- `moving`: missing steps are running, or a snapshot is being restored.
+- `recap`: the rules of the lessons, after the last step; `over`: the presentation is over.
 """
 
 
@@ -248,8 +251,8 @@ def build_status(presentation: Presentation) -> PresentationStatus:
         for command in presentation.player.commands[-MAX_COMMANDS:]
     )
     elapsed = float(int(presentation.clock() - presentation.began))
-    remaining = 0.0 if presentation.phase == "over" else playlist.planned_from(presentation.index)
-    return PresentationStatus(
+    remaining = 0.0 if presentation.has_ended else playlist.planned_from(presentation.index)
+    status = PresentationStatus(
         lesson=lesson.id,
         number=lesson.number,
         lesson_title=state.text(lesson.title),
@@ -286,6 +289,20 @@ def build_status(presentation: Presentation) -> PresentationStatus:
         slot=_build_slot(presentation, elapsed + remaining),
         wait=find_wait(presentation),
     )
+    return _add_recap(status, presentation)
+
+
+def _add_recap(status: PresentationStatus, presentation: Presentation) -> PresentationStatus:
+    """Return the status with the rules that the projector shows at the end, in place of the last step."""
+    rules = presentation.shown_rules
+    if not rules:
+        return status
+    notes = "\n\n".join(f"{rule.lesson}: {rule.text}" for rule in rules)
+    if presentation.phase != "recap":
+        # The presenter still needs the state of the stage work.
+        return replace(status, notes=notes)
+    title = format_title(presentation.recap_index, len(presentation.recap))
+    return replace(status, title=title, notes=notes, command=None, question=None, estimates=0, checks=(), goals=())
 
 
 def _join_notes(step: Step) -> str:
@@ -310,7 +327,7 @@ def _build_slot(presentation: Presentation, needed_seconds: float) -> SlotStatus
 def _has_run(presentation: Presentation) -> bool:
     """Return whether the command of the current step was entered."""
     phase = presentation.phase
-    return phase in ("running", "seen", "over") or (phase == "stopped" and not presentation.is_refused)
+    return phase in ("running", "seen", "recap", "over") or (phase == "stopped" and not presentation.is_refused)
 
 
 def _shows_checks(presentation: Presentation) -> bool:
@@ -325,7 +342,7 @@ def list_shown_goals(presentation: Presentation, step: Step) -> tuple[GoalStatus
     run = session.task_runner.runs.get(step.id)
     if presentation.history.page == (step, "ready") or (step is presentation.page and presentation.is_staging):
         status = StepStatus()
-    elif step is presentation.step and presentation.phase in ("seen", "over"):
+    elif step is presentation.step and presentation.phase in ("seen", "recap", "over"):
         status = StepStatus("done")
     elif step is presentation.step:
         has_run = _has_run(presentation)
@@ -432,6 +449,8 @@ def _describe_next_action(presentation: Presentation) -> str:
             return "nothing until the step is ready"
         case "say" if presentation.is_staging:
             return "run the stage work for the page on the screen"
+        case "say" if describe_kept_answer(presentation, step):
+            return "close the vote; the answer waits for the experiment"
         case "say":
             if not step.kind.acts:
                 return "reveal the answer" if isinstance(step.kind, QuestionStep) else _describe_next_step(presentation)
@@ -455,6 +474,8 @@ def _describe_next_action(presentation: Presentation) -> str:
             return f"{_describe_next_step(presentation)}, although this one failed"
         case "moving":
             return "nothing until the lab is ready"
+        case "recap":
+            return "next page" if presentation.recap_index + 1 < len(presentation.recap) else "end the presentation"
         case "over":
             return "nothing: the presentation is over"
 
@@ -470,7 +491,9 @@ def _describe_beginning(step: Step) -> str:
 
 
 def _describe_next_step(presentation: Presentation) -> str:
-    return "next step" if presentation.playlist.find_page(presentation.index + 1) else "end the presentation"
+    if presentation.playlist.find_page(presentation.index + 1):
+        return "next step"
+    return "show the rules to remember" if presentation.recap else "end the presentation"
 
 
 def _build_question(presentation: Presentation) -> QuestionStatus | None:
@@ -478,7 +501,7 @@ def _build_question(presentation: Presentation) -> QuestionStatus | None:
     text = presentation.session.state.text
     if not isinstance(kind, QuestionStep):
         return None
-    revealed = presentation.phase not in ("moving", "say")
+    revealed = presentation.phase not in ("moving", "say") and not describe_kept_answer(presentation, presentation.step)
     choices = tuple(map(text, kind.choices))
     explain = tuple(map(text, kind.explain))
     return QuestionStatus(text(kind.text), choices, kind.right, explain, revealed, presentation.votes)

@@ -14,6 +14,7 @@ from pghalab.course.failures import MeasuredFailure, list_failures
 from pghalab.course.figures import Figures
 from pghalab.course.kept_values import describe_unknown_value, fill_without_lab, name_unknown_values
 from pghalab.course.models import Course, Lesson, Step, StepState
+from pghalab.course.predictions import find_experiment
 from pghalab.course.progress.concealment import Concealment, get_concealment, get_setup_concealment, has_concealed_fault
 from pghalab.course.progress.course_progress import find_own_states, next_step
 from pghalab.course.progress.exercises import describe_effort, find_effort
@@ -137,8 +138,20 @@ class SessionState:
         return not self.is_done(step_id) or self.get_record(step_id).is_due_again
 
     def hides_answer(self, step_id: str) -> bool:
-        """Return whether the right answer to a question is not shown yet, because the instructor presents it."""
-        return step_id == self.presented_question and not self.is_done(step_id)
+        """Return whether the right answer to a question is not shown yet.
+
+        It waits for the instructor who presents it, or for its experiment.
+        """
+        if step_id == self.presented_question and not self.is_done(step_id):
+            return True
+        return self.find_pending_experiment(self.course.step(step_id)) is not None
+
+    def find_pending_experiment(self, asked: Step) -> Step | None:
+        """Return the experiment that tests a prediction, unless it is done or the user has skipped it."""
+        experiment = find_experiment(self.course, asked)
+        if experiment is None or self.is_done(experiment.id) or self.get_record(experiment.id).skipped:
+            return None
+        return experiment
 
     def describe_completion(self, step_id: str) -> str:
         """Return which command completed a step, or what an exercise took; empty if unknown."""

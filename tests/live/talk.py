@@ -64,7 +64,7 @@ async def open_projector(lab, *arguments, size=(120, 40)):
 
 
 def awaits_click(status):
-    return status.phase in ("say", "ready", "seen", "over") and not status.does.startswith("nothing until")
+    return status.phase in ("say", "ready", "seen", "recap", "over") and not status.does.startswith("nothing until")
 
 
 @dataclass

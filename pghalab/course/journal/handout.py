@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from html import escape
 
 from pghalab.course.audience_answers import AudienceAnswers, compare_estimates, count_estimates
+from pghalab.course.conclusion import build_conclusion
 from pghalab.course.estimates import Prediction, find_measurement, format_value
 from pghalab.course.failures import HEADINGS, LIMITS
 from pghalab.course.journal.attempts import Attempt, choose_attempts, is_lesson_command
@@ -14,6 +15,7 @@ from pghalab.course.journal.failure_table import measure_failures
 from pghalab.course.journal.reader import GivenAnswer, GivenEstimate
 from pghalab.course.kept_values import collect_values, find_values, name_unknown_values, quote_values
 from pghalab.course.models import Lesson, Step
+from pghalab.course.predictions import find_experiment, list_tested_questions
 from pghalab.course.run import Run
 from pghalab.course.steps import EVERY_NODE, EstimateStep, QuestionStep
 from pghalab.course.templating import fill_placeholders, find_placeholders
@@ -42,11 +44,14 @@ ul.contents { list-style: none; padding: 0 }
 small, .where { color: var(--quiet) }
 .where { margin-bottom: -.6rem; font-size: .9rem }
 a { color: var(--accent) }
+aside { margin: 2rem 0 1rem; padding: .8rem 1rem; border: 1px solid var(--accent); border-radius: .5rem }
+aside h4 { margin: 0; color: var(--accent) }
+aside p { margin: .5rem 0 0; overflow-wrap: anywhere }
 @media print {
   body { max-width: none; margin: 0; font-size: 10pt }
   h2[id] { break-before: page; border: 0 }
   h2, h3, .where { break-after: avoid }
-  pre, table, ul { break-inside: avoid }
+  pre, table, ul, aside { break-inside: avoid }
 }
 """
 
@@ -82,6 +87,7 @@ class _Handout:
                     self._answers.setdefault(step.id, []).append(entry.choice)
                 case GivenEstimate():
                     self._estimates[step.id] = entry.value
+        self._failures = measure_failures(export)
         self._kept = collect_values(export.course, self._find_values)
         self._values = name_unknown_values(export.course, self._kept)
 
@@ -114,17 +120,13 @@ class _Handout:
                     continue
                 yield f"<h3>{self._line(step.title)}</h3>\n{self._prose(step.prose)}"
                 yield from self._render_kind(step)
+            yield from self._render_conclusion(lesson)
             yield f"<p><small>{self._line(lesson.credit)}</small></p>\n"
         yield "</html>\n"
 
     def _summarize(self, lessons: Sequence[Lesson]) -> Iterator[str]:
         """Yield what to keep: the numbers that the user measured, and the rule of each lesson."""
-        predictions = [
-            self._predict(step.id, step.kind)
-            for lesson in lessons
-            for step in lesson.steps
-            if isinstance(step.kind, EstimateStep)
-        ]
+        predictions = [prediction for lesson in lessons for prediction in self._list_predictions(lesson)]
         measured = [prediction for prediction in predictions if prediction.measured is not None]
         if measured:
             yield "<h2>What you measured</h2>\n<table>\n<tr><th></th><th>You said</th><th>It was</th></tr>\n"
@@ -135,7 +137,7 @@ class _Handout:
                     cells.append("" if value is None else format_value(value, unit))
                 yield f"<tr><td>{'</td><td>'.join(cells)}</td></tr>\n"
             yield "</table>\n"
-        if failures := [failure for failure in measure_failures(self._export) if failure.is_measured]:
+        if failures := [failure for failure in self._failures if failure.is_measured]:
             yield f"<h2>What each failure cost</h2>\n<table>\n<tr><th>{'</th><th>'.join(HEADINGS)}</th></tr>\n"
             for failure in failures:
                 yield f"<tr><td>{'</td><td>'.join(map(self._line, failure.format_cells()))}</td></tr>\n"
@@ -144,6 +146,24 @@ class _Handout:
             yield "<h2>What to remember</h2>\n<ul>\n"
             yield from (f"<li>{self._line(rule)}</li>\n" for rule in rules)
             yield "</ul>\n"
+
+    def _render_conclusion(self, lesson: Lesson) -> Iterator[str]:
+        predictions = self._list_predictions(lesson)
+        conclusion = build_conclusion(self._export.course, lesson, predictions, self._failures, self._is_own)
+        if conclusion is None:
+            return
+        yield f"<aside>\n<h4>{conclusion.title}</h4>\n"
+        if conclusion.rule:
+            yield f"<p><strong>{self._line(conclusion.rule)}</strong></p>\n"
+        if figures := [f"{self._line(figure.label)} <strong>{figure.value}</strong>" for figure in conclusion.figures]:
+            yield f"<p><small>You measured</small><br>{'<br>'.join(figures)}</p>\n"
+        if conclusion.manual:
+            yield f"<p><small>In the manual</small><br>{to_html(['a', conclusion.manual, conclusion.manual])}</p>\n"
+        yield "</aside>\n"
+
+    def _is_own(self, step: str) -> bool:
+        attempt = self._attempts.get(step)
+        return attempt is not None and attempt.done and not attempt.prepares
 
     def _describe(self) -> str:
         """Describe when and on what the user worked."""
@@ -159,13 +179,19 @@ class _Handout:
 
     def _render_kind(self, step: Step) -> Iterator[str]:
         if isinstance(step.kind, QuestionStep):
-            yield from self._render_question(step.id, step.kind)
+            if (experiment := find_experiment(self._export.course, step)) is None:
+                yield from self._render_question(step.id, step.kind)
+            else:
+                yield from self._render_prediction(step.id, step.kind, experiment)
         elif isinstance(step.kind, EstimateStep):
             result = self._predict(step.id, step.kind).describe()
             yield f"<p>{self._line(step.kind.text)}</p>\n<p>{self._line(result)}</p>\n"
             yield from self._render_estimates(step.id, step.kind)
         elif step.kind.acts:
             yield from self._render_attempt(step, self._attempts.get(step.id))
+            for asked in list_tested_questions(self._export.course, step):
+                if isinstance(asked.kind, QuestionStep):
+                    yield from self._render_question(asked.id, asked.kind)
             yield self._prose(step.after)
 
     def _render_attempt(self, step: Step, attempt: Attempt | None) -> Iterator[str]:
@@ -221,6 +247,15 @@ class _Handout:
         yield f'<p class="where">The lesson’s command{escape(where)}</p>\n'
         yield f'<pre class="command">{escape(command)}</pre>\n'
 
+    def _render_prediction(self, step: str, question: QuestionStep, experiment: Step) -> Iterator[str]:
+        """Yield a question without its answer, which follows the experiment."""
+        yield f"<p>{self._line(question.text)}</p>\n<ul>\n"
+        given = self._answers.get(step, [])
+        for index, choice in enumerate(question.choices):
+            note = " (your prediction)" if given[-1:] == [index] else ""
+            yield f"<li>{self._line(choice)}{note}</li>\n"
+        yield f"</ul>\n<p>The answer follows the step “{self._line(experiment.title)}”.</p>\n"
+
     def _render_question(self, step: str, question: QuestionStep) -> Iterator[str]:
         yield f"<p>{self._line(question.text)}</p>\n<ul>\n"
         given = self._answers.get(step, [])
@@ -261,6 +296,9 @@ class _Handout:
             else:
                 parts.append(escape(value.text))
         yield f"<p>The class estimated: {', '.join(parts)}.</p>\n"
+
+    def _list_predictions(self, lesson: Lesson) -> list[Prediction]:
+        return [self._predict(step.id, step.kind) for step in lesson.steps if isinstance(step.kind, EstimateStep)]
 
     def _predict(self, step: str, question: EstimateStep) -> Prediction:
         """Return the estimate with the measured value."""

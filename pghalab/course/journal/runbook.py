@@ -172,7 +172,11 @@ def _render_answer(export: JournalExport, answer: GivenAnswer | GivenEstimate) -
     choice = ""
     if isinstance(question, QuestionStep) and 0 <= answer.choice < len(question.choices):
         choice = f" “{escape_markdown(export.names.adapt_text(question.choices[answer.choice]))}”"
-    yield f"Answered{choice}: {'right' if answer.right else 'wrong'}.\n\n"
+    if isinstance(question, QuestionStep) and question.is_prediction:
+        # Its experiment follows in the runbook, or has yet to run.
+        yield f"Predicted{choice}.\n\n"
+    else:
+        yield f"Answered{choice}: {'right' if answer.right else 'wrong'}.\n\n"
 
 
 def code_block(text: str, language: str) -> str:

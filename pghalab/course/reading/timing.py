@@ -54,7 +54,8 @@ def pause_time(step: Step) -> int:
     text = split_text(step)
     seconds = reading_time(text.after, step.correction)
     if isinstance(step.kind, QuestionStep):
-        seconds += reading_time(*step.kind.explain)
+        # The explanation of a prediction waits for its experiment.
+        seconds += 0 if step.kind.is_prediction else reading_time(*step.kind.explain)
     elif step.kind.acts:
         seconds += min(reading_time(step.expect), MAX_OUTPUT_WORDS / WORDS_PER_SECOND)
     elif not isinstance(step.kind, EstimateStep):

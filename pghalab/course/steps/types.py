@@ -95,7 +95,7 @@ _CHOICE_KEYS = {"text", "explain", "right"}
 
 @dataclass(frozen=True, slots=True)
 class QuestionStep(StepType):
-    """Asks a question. It is done after a correct answer."""
+    """Asks a question. It is done after a correct answer; a prediction is done after any."""
 
     text: str
     choices: tuple[str, ...]
@@ -106,7 +106,7 @@ class QuestionStep(StepType):
     repeats: str = ""
     """The id of an estimate that asks the same. A user who gave that estimate is not asked again."""
     answered_by: str = ""
-    """The id of the later step whose result is the evidence. A presentation repeats the question there."""
+    """The id of the later step whose result is the evidence. The answer is hidden until then."""
 
     name: ClassVar[str] = "question"
     keys: ClassVar[dict[str, Types]] = {"question": MAPPING, "repeats": TEXT, "answered_by": TEXT}
@@ -141,8 +141,20 @@ class QuestionStep(StepType):
             answered_by=block.data.get("answered_by", ""),
         )
 
+    @property
+    def is_prediction(self) -> bool:
+        """Whether it asks for the result of an experiment."""
+        return bool(self.answered_by or self.repeats)
+
+    @property
+    def right_label(self) -> str:
+        """The word before the right choice. A measured number seldom equals the expected one."""
+        return "Expected" if self.repeats else "Answer"
+
     def is_completed(self, record: Record) -> bool:
-        """Return whether the question was answered correctly."""
+        """Return whether the question was answered correctly, or the prediction was made or passed."""
+        if self.is_prediction and (record.read or record.choice is not None):
+            return True
         return record.right
 
     def is_still_completed(self, record: Record) -> bool:
@@ -150,9 +162,12 @@ class QuestionStep(StepType):
         return record.right and record.choice == self.right
 
     def mark_completed(self, record: Record) -> None:
-        """Save the correct answer."""
-        record.choice = self.right
-        record.right = True
+        """Save the correct answer. Only the user makes a prediction."""
+        if self.is_prediction:
+            record.read = True
+        else:
+            record.choice = self.right
+            record.right = True
 
 
 Unit = Literal["seconds", "rows"]

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Literal
 
 from pghalab.course.audience_answers import ValueCount, compare_estimates
+from pghalab.course.conclusion import Conclusion
 from pghalab.course.events import CheckResult, Outcome, explain
 from pghalab.course.goals import list_goals, list_other_failures
-from pghalab.course.models import Step
+from pghalab.course.models import Course, Step
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.course.steps.types import Unit
 from pghalab.presenter.playlist import Playlist
+from pghalab.presenter.recap import TITLE, Rule
 from pghalab.text import clean
 
 if TYPE_CHECKING:
@@ -26,6 +28,8 @@ MAX_LINES = 200
 MAX_OUTPUT_CHARACTERS = 40_000
 """Characters of output in an entry. An entry must fit into one line of the control socket."""
 MAX_TEXT_CHARACTERS = 20_000
+RECAP = "_recap"
+"""The name of the entry with the rules at the end. No step can have this id."""
 _FAILURES: tuple[Outcome, ...] = ("failed", "stopped", "refused")
 
 
@@ -50,7 +54,19 @@ class PageQuestion:
     right: int | None = None
     """Index into `options`, once the question is answered."""
     votes: tuple[int, ...] = ()
-    """For each option, once the question is answered."""
+    """For each option, once the vote is closed."""
+    note: str = ""
+    """Replaces the answer to a prediction until its experiment."""
+
+
+@dataclass(frozen=True, slots=True)
+class PagePrediction:
+    """An earlier question that an experiment has answered."""
+
+    step: str
+    """The step that asked it."""
+    question: PageQuestion
+    explanation: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,6 +119,8 @@ class PageEntry:
     """Markdown: explains the answer, or the output."""
     is_solution: bool = False
     """The command solves an exercise."""
+    predictions: tuple[PagePrediction, ...] = ()
+    conclusion: Conclusion | None = None
 
 
 def build_entry(
@@ -199,6 +217,27 @@ def add_results(
     )
 
 
+def keep_answer(entry: PageEntry, votes: tuple[int, ...], note: str) -> PageEntry:
+    """Return the entry of a prediction with its votes, and a note instead of its answer."""
+    assert entry.question is not None
+    return replace(entry, question=replace(entry.question, votes=votes, note=note))
+
+
+def build_prediction(state: SessionState, asked: Step, votes: tuple[int, ...]) -> PagePrediction:
+    """Return a question with its votes and its answer."""
+    kind = asked.kind
+    question = _build_question(state, asked)
+    assert isinstance(kind, QuestionStep) and question is not None
+    answered = replace(question, right=kind.right, votes=votes)
+    return PagePrediction(asked.id, answered, state.text(kind.explain[kind.right]))
+
+
+def build_recap_entry(course: Course, rules: Iterable[Rule]) -> PageEntry:
+    """Return the entry with which a presentation ends."""
+    text = "\n\n".join(f"**{rule.lesson}**<br>{rule.text}" for rule in rules)
+    return PageEntry(RECAP, len(course.steps), lesson="", title=TITLE, text=text[:MAX_TEXT_CHARACTERS])
+
+
 def _list_checks(state: SessionState, step: Step, *, pending: bool) -> tuple[PageCheck, ...]:
     """Return a step's goals and, unless `pending`, why they are open. A step without goals shows its checks."""
     status = state.statuses[step.id]
@@ -255,9 +294,6 @@ def _build_estimate(state: SessionState, step: Step) -> PageEstimate | None:
 
 def redact_entry(entry: PageEntry, redact: Callable[[str], str]) -> PageEntry:
     """Return the entry with every text redacted."""
-    question = entry.question
-    if question is not None:
-        question = replace(question, text=redact(question.text), options=tuple(map(redact, question.options)))
     return replace(
         entry,
         lesson=redact(entry.lesson),
@@ -268,11 +304,23 @@ def redact_entry(entry: PageEntry, redact: Callable[[str], str]) -> PageEntry:
         action=redact(entry.action),
         output=redact(entry.output),
         checks=tuple(replace(check, text=redact(check.text)) for check in entry.checks),
-        question=question,
+        question=_redact_question(entry.question, redact) if entry.question is not None else None,
         estimate=replace(entry.estimate, text=redact(entry.estimate.text)) if entry.estimate is not None else None,
         measurements=tuple(
             replace(measurement, question=redact(measurement.question), result=redact(measurement.result))
             for measurement in entry.measurements
         ),
         explanation=redact(entry.explanation),
+        predictions=tuple(
+            PagePrediction(
+                prediction.step, _redact_question(prediction.question, redact), redact(prediction.explanation)
+            )
+            for prediction in entry.predictions
+        ),
+        conclusion=entry.conclusion.map_text(redact) if entry.conclusion is not None else None,
     )
+
+
+def _redact_question(question: PageQuestion, redact: Callable[[str], str]) -> PageQuestion:
+    options = tuple(map(redact, question.options))
+    return replace(question, text=redact(question.text), options=options, note=redact(question.note))

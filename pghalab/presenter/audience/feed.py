@@ -8,20 +8,28 @@ send `{"votes": …}`, `{"estimates": …}`, `{"viewers": NUMBER}` and `{"addres
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from pghalab.cluster.models import ClusterState
 from pghalab.cluster.tables import format_cell, join_cells, list_statements
 from pghalab.codec import from_json, to_json
 from pghalab.course.models import Step
-from pghalab.course.steps import is_page
+from pghalab.course.predictions import list_tested_questions
+from pghalab.course.steps import ReadStep, is_page
 from pghalab.lab.host.json_lines import JsonLines
+from pghalab.presenter.answers import describe_kept_answer, list_untested_questions
 from pghalab.presenter.audience.entries import (
+    RECAP,
     PageEntry,
     add_results,
     build_entry,
+    build_prediction,
+    build_recap_entry,
+    keep_answer,
     mark_goal,
     open_question,
     redact_entry,
@@ -39,6 +47,8 @@ from pghalab.session.events import (
     VotesCounted,
 )
 from pghalab.session.live_run import hides_solution
+from pghalab.session.steps.conclusion import find_due_conclusion, read_conclusion
+from pghalab.session.steps.predictions import describe_hidden_answer
 from pghalab.session.steps.step_command import StepCommand
 
 if TYPE_CHECKING:
@@ -161,6 +171,7 @@ class PageFeed:
         if status != self._status:
             self._status = status
             self._send({"page": to_json(status)})
+        self._changed.update(self._list_revealed_questions())
         changed = {status.current, active.step if active is not None else "", *self._changed} - {""}
         self._changed.clear()
         for step in changed:
@@ -169,6 +180,18 @@ class PageFeed:
                 self._built[step] = entry
                 self._entries[step] = redact_entry(entry, redact)
                 self._send({"entry": to_json(self._entries[step])})
+
+    def _list_revealed_questions(self) -> list[str]:
+        """Return the predictions whose entry still hides an answer that is known by now."""
+        kept = [step for step, entry in self._built.items() if entry.question is not None and entry.question.note]
+        course = self._state.course
+        return [step for step in course.to_current_ids(kept) if not self._describe_kept_answer(course.step(step))]
+
+    def _describe_kept_answer(self, step: Step) -> str:
+        """Return the text that replaces the answer to a question; empty if the audience may know it."""
+        if self.presentation is not None:
+            return describe_kept_answer(self.presentation, step)
+        return describe_hidden_answer(self._state, step)
 
     def _build_status(self) -> PageStatus:
         state = self._state
@@ -199,6 +222,8 @@ class PageFeed:
     def _find_current(self) -> str:
         """Return the id of the step on the presenter's screen; empty if there is none."""
         presentation = self.presentation
+        if presentation is not None and (presentation.shown_rules or (presentation.has_ended and presentation.recap)):
+            return RECAP
         if presentation is None or presentation.playlist.is_page(presentation.step):
             return self._state.shown
         return presentation.page.id if presentation.page is not None and not presentation.is_preparing else ""
@@ -223,6 +248,8 @@ class PageFeed:
 
     def _build(self, step_id: str) -> PageEntry | None:
         state = self._state
+        if step_id == RECAP and self.presentation is not None and self._find_current() == RECAP:
+            return build_recap_entry(state.course, chain.from_iterable(self.presentation.recap))
         try:
             step = state.course.step(step_id)
         except KeyError:
@@ -238,14 +265,38 @@ class PageFeed:
             entry = replace(entry, checks=tuple(mark_goal(goal.text, reached=goal.reached) for goal in goals))
         if self._question is not None and self._question.step == step_id:
             return open_question(entry, self._question.at)
+        entry = self._add_lesson_end(entry, step)
         if not self._shows_results(step):
             return entry
-        return add_results(entry, state, step, self._votes.get(step_id, ()), self._estimates)
+        votes = self._votes.get(step_id, ())
+        if note := self._describe_kept_answer(step):
+            return keep_answer(entry, votes, note)
+        entry = self._add_predictions(entry, list_tested_questions(state.course, step))
+        return add_results(entry, state, step, votes, self._estimates)
+
+    def _add_predictions(self, entry: PageEntry, questions: Iterable[Step]) -> PageEntry:
+        answered = (
+            build_prediction(self._state, asked, self._votes.get(asked.id, ()))
+            for asked in questions
+            if not self._describe_kept_answer(asked)
+        )
+        return replace(entry, predictions=(*entry.predictions, *answered))
+
+    def _add_lesson_end(self, entry: PageEntry, step: Step) -> PageEntry:
+        """Return the entry of a lesson's last page with the conclusion, once the presenter's screen has that."""
+        presentation = self.presentation
+        if presentation is None:
+            return replace(entry, conclusion=find_due_conclusion(self._state, step))
+        is_due = isinstance(step.kind, ReadStep) or self._shows_results(step)
+        if not is_due or not presentation.playlist.ends_lesson(step):
+            return entry
+        entry = self._add_predictions(entry, list_untested_questions(presentation, step))
+        return replace(entry, conclusion=read_conclusion(self._state, self._state.course.lesson_of(step.id)))
 
     def _shows_results(self, step: Step) -> bool:
         """Whether the audience may know the results: in a presentation not before the projector shows them."""
         if self.presentation is not None and self.presentation.step.id == step.id:
-            return self.presentation.phase in ("seen", "over")
+            return self.presentation.phase in ("seen", "recap", "over")
         is_ahead = self.presentation is not None and step.id == self._find_current()
         return self._state.is_done(step.id) and not is_ahead
 

@@ -76,6 +76,11 @@ class Ballot:
         return Votes(self.step, tuple(map(answers.count, range(len(self._question.options)))))
 
 
+def _parse_question(question: PageQuestion) -> dict[str, object]:
+    options = list(map(parse_line, question.options))
+    return {**to_json(question), "text": parse_line(question.text), "options": options}
+
+
 WAITING = "The presenter's console is not open yet. This page updates by itself."
 CLOSED = "The presenter's console is closed. This page continues when it is open again."
 
@@ -111,8 +116,15 @@ class PageState:
         data["text"] = parse_markdown(entry.text)
         data["explanation"] = parse_markdown(entry.explanation)
         if entry.question is not None:
-            data["question"]["text"] = parse_line(entry.question.text)
-            data["question"]["options"] = list(map(parse_line, entry.question.options))
+            data["question"] = _parse_question(entry.question)
+        for prediction, item in zip(entry.predictions, data["predictions"], strict=True):
+            item["question"] = _parse_question(prediction.question)
+            item["explanation"] = parse_line(prediction.explanation)
+        if entry.conclusion is not None:
+            data["conclusion"]["title"] = entry.conclusion.title
+            data["conclusion"]["rule"] = parse_line(entry.conclusion.rule)
+            for figure in data["conclusion"]["figures"]:
+                figure["label"] = parse_line(figure["label"])
         if entry.estimate is not None:
             data["estimate"]["text"] = parse_line(entry.estimate.text)
         for measurement in data["measurements"]:

@@ -88,7 +88,8 @@ def format_guess(guess: Guess, text: Callable[[str], str]) -> Content:
             mark = "✓" if index == guess.right else " "
             lines.append(Content.assemble((mark, f"bold {OK}"), (f"{count:>4} × ", ACCENT), paragraph(text(choice))))
     elif guess.choices:
-        lines.append(Content.assemble(("Expected: ", QUIET), paragraph(text(guess.choices[guess.right]))))
+        right = paragraph(text(guess.choices[guess.right]))
+        lines.append(Content.assemble((f"{guess.right_label}: ", f"bold {OK}"), right))
     if guess.explanation:
         lines.append(paragraph(text(guess.explanation)))
     return Content("\n").join(lines)

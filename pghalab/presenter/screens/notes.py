@@ -40,6 +40,7 @@ _PHASES: dict[Phase, tuple[str, str]] = {
     "seen": ("showing the result", OK),
     "stopped": ("STOPPED", f"bold {BAD}"),
     "moving": ("preparing the lab", ACCENT),
+    "recap": ("showing the rules", OK),
     "over": ("showing the last page", OK),
 }
 

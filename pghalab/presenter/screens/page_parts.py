@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from textual.containers import VerticalGroup
 from textual.content import Content
 from textual.widget import Widget
 from textual.widgets import Static
@@ -10,26 +11,31 @@ from pghalab.course.asides import split_text
 from pghalab.course.command_lines import split_commands
 from pghalab.course.goals import list_goals
 from pghalab.course.models import Course, Lesson, Step
+from pghalab.course.predictions import has_figures
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import EstimateStep, ReadStep
-from pghalab.presenter.measurements import build_measurement, has_figures
+from pghalab.presenter.answers import list_untested_questions
+from pghalab.presenter.measurements import build_answer, build_measurement
 from pghalab.presenter.pages import changes_cluster, get_caption, has_explanation_page, is_typed
 from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.presentation import Presentation
+from pghalab.presenter.recap import format_title
 from pghalab.presenter.screens.audience_widgets import MAX_OUTPUT_LINES, ExplainedOutput
 from pghalab.presenter.screens.goals import render_goals
 from pghalab.presenter.screens.measurement_view import FiguresView, format_guess
 from pghalab.presenter.status import GoalStatus, describe_repair, list_shown_goals
 from pghalab.session.state import SessionState
+from pghalab.session.steps.conclusion import read_conclusion
 from pghalab.theme import ACCENT, QUIET, WARN
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.lesson.checks import ChecksView
 from pghalab.widgets.lesson.command import CommandView
+from pghalab.widgets.lesson.conclusion import ConclusionView
 from pghalab.widgets.lesson.lesson_text import LessonText
 from pghalab.widgets.lesson.output_layout import find_output_words
 from pghalab.widgets.lesson.step_card import TaskProgressBar
 from pghalab.widgets.lesson.step_widgets import create_widget
-from pghalab.widgets.text import paragraph, plain
+from pghalab.widgets.text import paragraph, plain, remove_emphasis
 
 MAX_REPEATED_COMMAND_LINES = 4
 """A result repeats only the first line of a longer command, which the page before it has shown whole."""
@@ -166,6 +172,28 @@ def build_waiting_page(presentation: Presentation, lesson: Lesson) -> list[Widge
         return [head, Static(plain("The cluster is not ready yet.", QUIET))]
     message = Static(plain(describe_repair(presentation) or "Preparing the cluster…"))
     return [head, message, TaskProgressBar(), StableStatic("", classes="wait")]
+
+
+def build_lesson_end(presentation: Presentation, last_page: Step) -> list[Widget]:
+    """Return the answers that the audience is still owed, and the conclusion of the lesson."""
+    state = presentation.session.state
+    parts: list[Widget] = []
+    for asked in list_untested_questions(presentation, last_page):
+        guess = build_answer(asked, presentation.votes_by_step.get(asked.id, ()))
+        parts.append(Static(format_guess(guess, state.text), classes="head"))
+    if (conclusion := read_conclusion(state, state.course.lesson_of(last_page.id))) is not None:
+        parts.append(VerticalGroup(ConclusionView(conclusion), classes="conclusion"))
+    return parts
+
+
+def build_recap_page(presentation: Presentation) -> list[Widget]:
+    """Return the current page of the rules with which the presentation ends."""
+    title = format_title(presentation.recap_index, len(presentation.recap))
+    parts: list[Widget] = [Static(plain(title, f"bold {ACCENT}"), classes="head")]
+    for rule in presentation.shown_rules:
+        text = Content.assemble(plain(rule.lesson, "bold"), "\n", paragraph(remove_emphasis(rule.text)))
+        parts.append(Static(text, classes="head"))
+    return parts
 
 
 def build_end_page(course: Course) -> list[Widget]:

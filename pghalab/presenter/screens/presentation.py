@@ -12,10 +12,11 @@ from textual.screen import ModalScreen
 from textual.widget import Widget
 
 from pghalab.course.models import Lesson, Step
+from pghalab.course.predictions import has_figures
 from pghalab.course.steps import QuestionStep
 from pghalab.keymap import format_key
 from pghalab.lab.types import LabError, User
-from pghalab.presenter.measurements import has_figures
+from pghalab.presenter.answers import describe_kept_answer
 from pghalab.presenter.notes_server import ORDERS
 from pghalab.presenter.pages import (
     MAP,
@@ -28,8 +29,9 @@ from pghalab.presenter.pages import (
 from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.presentation import Presentation
 from pghalab.presenter.screens.app import PresentingApp
+from pghalab.presenter.screens.audience_question import AudienceQuestion
 from pghalab.presenter.screens.audience_shells import AudienceShells
-from pghalab.presenter.screens.audience_widgets import AudiencePage, AudienceQuestion
+from pghalab.presenter.screens.audience_widgets import AudiencePage
 from pghalab.presenter.screens.bottom_line import BottomLine
 from pghalab.presenter.screens.cluster_views import MIN_WIDE_COLUMNS, SIDE_COLUMNS, ClusterViews, StepViews
 from pghalab.presenter.screens.dialogs import ChooseLesson, EndPresentation, PresenterWarnings
@@ -37,6 +39,8 @@ from pghalab.presenter.screens.map_layout import STRIP_ROWS, TEXT_ROWS, StepRows
 from pghalab.presenter.screens.page_parts import (
     build_end_page,
     build_explanation,
+    build_lesson_end,
+    build_recap_page,
     build_result,
     build_text,
     build_waiting_page,
@@ -90,7 +94,7 @@ _MAX_SHOWN_KEYS = 3
 _TYPES = ("space", "enter")
 
 
-ContentKind = Literal["text", "question", "work", "result", "explanation", "waiting", "end", "live"]
+ContentKind = Literal["text", "question", "work", "result", "explanation", "waiting", "recap", "end", "live"]
 """The kind of content that fills the screen."""
 MIN_SCREEN_CELLS = (80, 24)
 _FAILURE_LINES = 3
@@ -197,7 +201,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         """Return to the current step. If it is shown already, ask whether to end the presentation."""
         if self.presentation.present():
             return
-        if self.presentation.phase == "over":
+        if self.presentation.has_ended:
             self._leave()
             return
 
@@ -366,6 +370,8 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
             return "work"
         if phase == "moving" or (phase == "stopped" and presentation.is_preparing):
             return "waiting"
+        if presentation.history.page is None and presentation.shown_rules:
+            return "recap"
         if phase == "over":
             return "end"
         if self._is_staging and presentation.page is None:
@@ -449,6 +455,21 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         wait = find_wait(self.presentation)
         return "" if wait is None else wait.text
 
+    @property
+    def _ends_lesson(self) -> bool:
+        """Whether the content is the last one of its lesson, and leaves no question open."""
+        if not self.presentation.playlist.ends_lesson(self.step):
+            return False
+        match self.content:
+            case "text":
+                return not self.step.kind.acts
+            case "question":
+                return self._is_vote_closed
+            case "result":
+                return not self._has_explanation()
+            case content:
+                return content == "explanation"
+
     def _create_parts(self, content: ContentKind) -> list[Widget]:
         presentation = self.presentation
         step = self.step
@@ -464,6 +485,8 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
                 return build_explanation(presentation, step, with_correction=self._shows_corrections)
             case "waiting":
                 return build_waiting_page(presentation, self._awaited_lesson)
+            case "recap":
+                return build_recap_page(presentation)
             case "end":
                 return build_end_page(playlist.course)
             case _:
@@ -493,7 +516,10 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         content = self.content
         is_page = content not in ("work", "live")
         if is_page and self.page.expect(self._page_key):
-            self._draw_page(self._page_key, self._create_parts(content), content)
+            parts = self._create_parts(content)
+            if self._ends_lesson:
+                parts += build_lesson_end(self.presentation, self.step)
+            self._draw_page(self._page_key, parts, content)
         if is_page and self.page.drawn != self._page_key:
             # Until it is replaced, the page has the text of an earlier step.
             return
@@ -517,6 +543,8 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         """The key of the current page. Its text can name a value that stage work has kept meanwhile."""
         content = self.content
         session = self.console.session
+        if content == "recap":
+            return content, self.presentation.recap_index
         if content in ("waiting", "end"):
             return content, self._awaited_lesson.id, describe_repair(self.presentation), self.phase == "stopped"
         run = session.task_runner.runs.get(self.step.id)
@@ -525,17 +553,24 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     @work(exclusive=True, group="page", exit_on_error=False)
     async def _draw_page(self, key: object, parts: list[Widget], content: ContentKind) -> None:
         at_top = content in ("result", "explanation") and not self._has_figures
-        await self.page.show(key, parts, at_top=at_top, from_end=self._turned_back or self._is_revealed)
+        await self.page.show(key, parts, at_top=at_top, from_end=self._turned_back or self._shows_only_end)
         self.draw()
 
     @property
-    def _is_revealed(self) -> bool:
+    def _is_vote_closed(self) -> bool:
         return self.content == "question" and self.phase not in ("say", "moving")
+
+    @property
+    def _shows_only_end(self) -> bool:
+        """Whether the audience has read the beginning of the content, and now needs the answer at its end."""
+        return self._is_vote_closed and not self._ends_lesson
 
     def _update_page(self) -> None:
         """Update the parts of the current page that change."""
         for question in self.page.query(AudienceQuestion):
-            question.show(self.presentation.votes_by_step.get(self.step.id, ()), revealed=self._is_revealed)
+            votes = self.presentation.votes_by_step.get(self.step.id, ())
+            note = describe_kept_answer(self.presentation, self.step)
+            question.show(votes, is_closed=self._is_vote_closed, note=note)
         for bar in self.page.query(TaskProgressBar):
             bar.show(self.console.session.task_runner.lab_wait.progress)
         for line in self.page.query(".wait").results(StableStatic):
@@ -580,7 +615,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         text_rows = self.page.wanted_rows
         if content == "waiting":
             return StepViews(StepRows(TEXT_ROWS, TEXT_ROWS), has_map=True)
-        if content == "end" or (content == "result" and self._has_figures) or self.presentation.own_shell:
+        if content in ("recap", "end") or (content == "result" and self._has_figures) or self.presentation.own_shell:
             return StepViews(StepRows(text_rows, text_rows))
         tables = [name for name in step.watch if name != MAP]
         if content == "work":
@@ -588,12 +623,12 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         elif content == "result":
             # After a change, the map is the result. Otherwise, the output is.
             rows = StepRows(text_rows, self.page.least_rows if changes_cluster(step) else text_rows, grows=False)
-        elif content == "text":
+        elif content == "text" and not self._ends_lesson:
             # The boxes follow with the command, so here they are not worth another key press.
             fits_with_strip = step.kind.acts and text_rows + STRIP_ROWS <= height
             rows = StepRows(text_rows, text_rows if fits_with_strip else min(text_rows, TEXT_ROWS))
         else:
-            # The choices of a question, and an output with its explanation, must be seen together.
+            # The choices of a question, an output with its explanation, and a conclusion must be seen whole.
             rows = StepRows(text_rows, text_rows)
         return StepViews(rows, has_map(step), tables)
 
@@ -675,7 +710,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         return self.content == "result" and is_explained
 
     def _turn(self, by: int) -> bool:
-        has_pages = self.content not in ("work", "live") and not self._is_revealed
+        has_pages = self.content not in ("work", "live") and not self._shows_only_end
         return has_pages and self.page.drawn == self._page_key and self.page.turn(by)
 
     async def open_shell(self, node: str, user: User) -> None:

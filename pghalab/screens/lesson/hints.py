@@ -16,6 +16,7 @@ from pghalab.course.running.cause_watch import follow_errors
 from pghalab.screens.lesson.controller import LessonController
 from pghalab.session.live_run import LiveRun
 from pghalab.session.shells.command_tracker import TYPED_ELSEWHERE
+from pghalab.session.steps.predictions import describe_hidden_answer
 
 if TYPE_CHECKING:
     from pghalab.screens.lesson.screen import LessonScreen
@@ -44,11 +45,14 @@ class HintController(LessonController):
         """Show the next hint. From the second hint on, diagnose the lab too."""
         screen = self._screen
         view = self._screen.step_view
-        if view.show_hint():
+        state = self._session.state
+        if state.is_done(screen.step.id) and state.hides_answer(screen.step.id):
+            screen.notify(describe_hidden_answer(state, screen.step), markup=False)
+        elif view.show_hint():
             self._session.progress_actions.save_hints(screen.step.id, view.hints_shown)
             is_due = view.hints_shown >= min(DIAGNOSE_FROM, len(screen.step.hints))
             # In an exercise, a diagnosis would name the fault before the hints do.
-            if is_due and not self._session.state.get_concealment(screen.step).solution:
+            if is_due and not state.get_concealment(screen.step).solution:
                 self.diagnose(asked=True)
         else:
             screen.notify("There is no other hint." if screen.step.hints else "This step has no hints.", markup=False)

@@ -29,10 +29,12 @@ class Navigator(LessonController):
             self._screen.notify("This is the first step.", markup=False)
 
     def skip_step(self) -> None:
-        """Skip an optional step."""
+        """Skip an optional step. On the last page of a lesson, show the conclusion first."""
         if self._step.optional or self._screen.lesson.optional:
             self._session.progress_actions.skip(self._step.id)
-            self._move_on_to(self._session.stage_work.find_page(self._step, 1))
+            self._screen.show_state()
+            if not self._screen.step_view.reveal_conclusion():
+                self._move_on_to(self._session.stage_work.find_page(self._step, 1))
         else:
             self._screen.show_notice("Only optional steps can be skipped. Press {lesson.next} to see the next step.")
 

@@ -46,7 +46,9 @@ from pghalab.session.events import (
     StepAttempted,
     TaskStarted,
 )
+from pghalab.session.steps.conclusion import find_due_conclusion
 from pghalab.session.steps.exercise_log import list_own_commands
+from pghalab.session.steps.predictions import describe_hidden_answer, list_answered_predictions
 from pghalab.session.steps.recall import ask_for_known, save_typed
 from pghalab.session.steps.step_command import StepCommand
 from pghalab.session.steps.story_visibility import is_failure_under_way
@@ -236,13 +238,15 @@ class LessonScreen(PaneScreen):
         state = session.state
         self.step_view.show_status(state.statuses[step.id])
         is_due = state.is_done(step.id) or isinstance(step.kind, ReadStep)
-        # The answer could name a fault that the user is looking for.
-        self.step_view.offer_why(offered=is_due and not state.in_exercise)
-        self.step_view.set_answer_hidden(hidden=state.hides_answer(step.id))
+        # “Why?” could name a fault that the user is looking for, or the answer to a prediction.
+        self.step_view.offer_why(offered=is_due and not state.in_exercise and not state.hides_answer(step.id))
+        self.step_view.hide_answer(describe_hidden_answer(state, step))
         if (choice := session.progress_actions.get_answer(step.id)) is not None:
             self.step_view.recall_answer(choice)
         self.step_view.show_earlier_guess(state.find_earlier_guess(step))
         self.step_view.show_predictions(state.predictions_at(step))
+        self.step_view.show_answered_predictions(list_answered_predictions(state, step))
+        self.step_view.show_conclusion(find_due_conclusion(state, step))
         self._show_run()
         self.step_view.show_own_commands(list_own_commands(state, step))
         self._update_display()
@@ -516,9 +520,9 @@ class LessonScreen(PaneScreen):
 
     @on(QuestionCard.Answered)
     def _answered(self, message: QuestionCard.Answered) -> None:
-        is_right = self.console.session.progress_actions.answer(self._step_id, message.choice)
+        is_done = self.console.session.progress_actions.answer(self._step_id, message.choice)
         self.step_view.show_answer(message.choice)
-        if is_right:
+        if is_done:
             self.step_view.focus(scroll_visible=False)
 
     @on(EstimateCard.Answered)

@@ -93,7 +93,7 @@ class TypingController(LessonController):
             return True
         if not screen.focus_manager.is_page_covered:
             return screen.step_view.show_next_rows()
-        if self._is_finished and not (step.after or step.mark):
+        if self._is_finished and not (step.after or step.mark or screen.step_view.has_findings):
             return False
         task = screen.query_one(TaskView)
         if task.has_rows_below and not self._is_finished:

@@ -169,23 +169,31 @@ class ProgressActions:
         self._state.bus.publish(StatesChanged(frozenset((before, step_id))))
 
     def answer(self, step_id: str, choice: int) -> bool:
-        """Answer a question; return whether the answer is right, and False while that is hidden."""
+        """Answer a question, and return whether that completes it.
+
+        Any choice completes a prediction. Another question needs the right one, and waits while that is hidden.
+        """
         hidden = self._state.hides_answer(step_id)
         question = self._state.course.step(step_id).kind
-        right = isinstance(question, QuestionStep) and question.right == choice and not hidden
+        is_prediction = isinstance(question, QuestionStep) and question.is_prediction
+        if is_prediction and not hidden and self._state.is_done(step_id) and self.get_answer(step_id) is not None:
+            # The user knows the answer, and only reads the explanation of another choice.
+            return True
+        right = isinstance(question, QuestionStep) and question.right == choice
+        completes = is_prediction or (right and not hidden)
 
         def save(runner: Runner) -> None:
             record = runner.progress.record(step_id)
             if record.first_choice is None:
                 record.first_choice = choice
-            if right:
+            if completes:
                 runner.tracker.complete(step_id)
             record.choice = choice
-            if not hidden:
+            if is_prediction or not hidden:
                 runner.journal.append(Answered(step_id, choice, right))
 
-        self._save(step_id, save, done=right)
-        return right
+        self._save(step_id, save, done=completes)
+        return completes
 
     def get_answer(self, step_id: str) -> int | None:
         """Return the last answer to a question; None if there is none or the lab is not open yet."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import ClassVar
 
 from textual import on
@@ -18,13 +18,36 @@ from textual.widgets.option_list import Option
 from pghalab.cluster.models import EtcdView
 from pghalab.course.estimates import Prediction
 from pghalab.course.steps import QuestionStep
+from pghalab.session.steps.predictions import AnsweredPrediction
 from pghalab.theme import BAD, OK, QUIET
 from pghalab.widgets.keys import bindings, label
 from pghalab.widgets.text import paragraph
 
 HOW = "Choose with ↑ ↓ and Enter, or a letter. A wrong answer costs nothing."
 GUESSED = "You have guessed that before."
-SAVED = "Your answer is saved. Your instructor will show the right one."
+
+
+def format_answers(predictions: Sequence[AnsweredPrediction], text: Callable[[str], str]) -> Content:
+    """Return each question with the user's prediction, the right answer and its explanation."""
+    blocks = []
+    for prediction in predictions:
+        question = prediction.question
+        lines = [paragraph(text(question.text)).stylize("bold")]
+        if prediction.choice is not None:
+            sign, style = ("✓", OK) if prediction.choice == question.right else ("✗", BAD)
+            choice = paragraph(text(question.choices[prediction.choice]))
+            lines.append(Content.assemble((f"{sign} You predicted: ", f"bold {style}"), choice))
+            lines.append(paragraph(text(question.explain[prediction.choice])))
+        if prediction.choice != question.right:
+            lines.append(_format_right_answer(question, text))
+        blocks.append(Content("\n").join(lines))
+    return Content("\n\n").join(blocks)
+
+
+def _format_right_answer(question: QuestionStep, text: Callable[[str], str]) -> Content:
+    choice = paragraph(text(question.choices[question.right]))
+    explanation = paragraph(text(question.explain[question.right]))
+    return Content.assemble((f"✓ {question.right_label}: ", f"bold {OK}"), choice, "\n", explanation)
 
 
 class _Choices(OptionList):
@@ -56,8 +79,8 @@ class QuestionCard(Vertical):
     QuestionCard .explain { height: auto; margin: 1 0 0 0; }
     """
     BINDINGS: ClassVar[list[BindingType]] = bindings("question")
-    hides_answer: reactive[bool] = reactive(False)
-    """The right answer is not shown yet."""
+    hidden_note: reactive[str] = reactive("")
+    """The text that replaces the verdict while the right answer is hidden; empty if it is not."""
     earlier_guess: reactive[Prediction | None] = reactive(None, init=False)
     """The user's estimate of the same value, which replaces the choices."""
 
@@ -94,7 +117,7 @@ class QuestionCard(Vertical):
         self.query_one(OptionList).highlighted = choice
         self.call_after_refresh(self.query_one(".explain", Static).scroll_visible, animate=False)
 
-    def watch_hides_answer(self) -> None:
+    def watch_hidden_note(self) -> None:
         """Explain the user's choice as soon as that is allowed."""
         if self._answer is not None:
             self._explain(self._answer)
@@ -107,10 +130,14 @@ class QuestionCard(Vertical):
 
     def _explain(self, choice: int) -> None:
         self._answer = choice
-        right = choice == self.question.right and not self.hides_answer
+        right = choice == self.question.right and not self.hidden_note
         verdict = ("✓ Right. ", f"bold {OK}") if right else ("✗ Not quite. ", f"bold {BAD}")
         text = Content.assemble(verdict, paragraph(self._text(self.question.explain[choice])))
-        self.query_one(".explain", Static).update(Content(SAVED) if self.hides_answer else text)
+        if self.hidden_note:
+            text = paragraph(self.hidden_note)
+        elif self.question.is_prediction and not right:
+            text = Content.assemble(text, "\n", _format_right_answer(self.question, self._text))
+        self.query_one(".explain", Static).update(text)
         self.set_class(right, "-right")
         options = self.query_one(OptionList)
         for index in range(len(self.question.choices)):
@@ -129,7 +156,7 @@ class QuestionCard(Vertical):
     def _choice(self, index: int, answer: int | None = None) -> Content:
         if index != answer:
             mark = ("  ", "")
-        elif self.hides_answer:
+        elif self.hidden_note:
             mark = ("● ", "")
         elif index == self.question.right:
             mark = ("✓ ", OK)

@@ -18,12 +18,14 @@ from textual.widget import Widget
 from textual.widgets import Collapsible, Static
 
 from pghalab.actions.console import PLACES
+from pghalab.course.conclusion import Conclusion
 from pghalab.course.diagnostics.typos import TYPO
 from pghalab.course.estimates import Prediction
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import EstimateStep, QuestionStep, ReadStep
 from pghalab.session.live_run import LiveRun
+from pghalab.session.steps.predictions import AnsweredPrediction
 from pghalab.session.steps.step_command import StepCommand
 from pghalab.text import clean
 from pghalab.theme import ACCENT, QUIET, WARN
@@ -32,11 +34,12 @@ from pghalab.widgets.diagnosis import NOTICE_SIGN, PROBLEM_SIGN, render_advice
 from pghalab.widgets.key_links import add_leave_key
 from pghalab.widgets.keys import format_keys, keys
 from pghalab.widgets.lesson.checks import ChecksView, GoalLine
+from pghalab.widgets.lesson.conclusion import ConclusionView
 from pghalab.widgets.lesson.estimate import EstimateCard, format_predictions
 from pghalab.widgets.lesson.lesson_text import LessonText
 from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.output_layout import find_output_words
-from pghalab.widgets.lesson.question import QuestionCard, QuorumTable
+from pghalab.widgets.lesson.question import QuestionCard, QuorumTable, format_answers
 from pghalab.widgets.lesson.step_card import StepCard
 from pghalab.widgets.lesson.step_widgets import create_widget
 from pghalab.widgets.lesson.task_result import TaskResult
@@ -48,7 +51,7 @@ if TYPE_CHECKING:
 
 Part = TypeVar("Part", bound=Widget)
 
-RESULTS = "StepCard, StepCard OutputView, ChecksView, .predictions, .after, .correction"
+RESULTS = "StepCard, StepCard OutputView, ChecksView, .predictions, .answers, .after, .correction"
 """The widgets that show the result of a run."""
 SETTLED_AFTER_SECONDS = 0.9
 """Seconds after which a widget that did not move is considered in place."""
@@ -78,8 +81,9 @@ class StepView(KeyScroll, can_focus=True):
         display: none; }
     StepView > Collapsible { margin: 1 0 0 0; padding: 0; border-top: none; background: transparent; }
     StepView > .after { height: auto; margin: 1 0 0 0; border-left: outer $success; padding: 0 0 0 1; display: none; }
-    StepView > .predictions { height: auto; width: 1fr; margin: 1 0 0 0; border-left: outer $success; padding: 0 1;
-        display: none; }
+    StepView > .predictions, StepView > .answers { height: auto; width: 1fr; margin: 1 0 0 0;
+        border-left: outer $success; padding: 0 1; display: none; }
+    StepView > ConclusionView { margin: 1 0 0 0; }
     StepView > .notes { height: auto; width: 1fr; margin: 1 0 0 0; border-left: outer $accent; padding: 0 1; }
     StepView.-typing > Collapsible.-collapsed { display: none; }
     .-shell.-two StepView.-typed StepCard OutputView.-some,
@@ -207,6 +211,8 @@ class StepView(KeyScroll, can_focus=True):
             parts.append(Static("", classes="hints"))
         if any(isinstance(lesson_step.kind, EstimateStep) for lesson_step in lesson.steps):
             parts.append(StableStatic("", classes="predictions"))
+        if step.kind.acts and any(isinstance(lesson_step.kind, QuestionStep) for lesson_step in lesson.steps):
+            parts.append(StableStatic("", classes="answers"))
         if step.after:
             parts.append(LessonText(self._text(step.after), classes="after"))
         if reasons := find_reasons(self._text(step.notes)):
@@ -217,6 +223,8 @@ class StepView(KeyScroll, can_focus=True):
             # Before the run it would reveal the result.
             correction.display = self._corrections_shown and isinstance(step.kind, ReadStep)
             parts.append(correction)
+        if step is lesson.pages[-1]:
+            parts.append(ConclusionView())
         if step.notes:
             head = (
                 format_keys(self, "Presenter's notes ({lesson.notes} in the lesson hides them)\n"),
@@ -387,10 +395,38 @@ class StepView(KeyScroll, can_focus=True):
         hint = add_leave_key(self, self._format_hint(self.hints_shown)) if self.hints_shown and is_open else None
         return TaskResult(width, goals, problems, hint)
 
-    def set_answer_hidden(self, *, hidden: bool) -> None:
-        """Hide the right answer to the question, or show it."""
+    def hide_answer(self, note: str) -> None:
+        """Show a note instead of the verdict on the user's choice; an empty one shows the verdict."""
         for card in self._list_parts(QuestionCard):
-            card.hides_answer = hidden
+            card.hidden_note = note
+
+    def show_answered_predictions(self, predictions: Sequence[AnsweredPrediction]) -> None:
+        """Show the questions that this step has answered."""
+        for view in self._list_parts(StableStatic):
+            if view.has_class("answers"):
+                view.display = bool(predictions)
+                view.set_text(format_answers(predictions, self._text))
+
+    def show_conclusion(self, conclusion: Conclusion | None) -> None:
+        """Show the conclusion on the last page of a lesson; None hides it."""
+        for view in self._list_parts(ConclusionView):
+            view.show(conclusion)
+
+    @property
+    def has_findings(self) -> bool:
+        """Whether the page shows the result of a prediction, or the conclusion."""
+        return self.ready and any(
+            part.display for part in self.query_children(".predictions, .answers, ConclusionView")
+        )
+
+    def reveal_conclusion(self) -> bool:
+        """Scroll to the conclusion. Return False if the page has none, or if it is on the screen already."""
+        for view in self._list_parts(ConclusionView):
+            if view.display and not (view.size and self.count_rows_below() <= 0):
+                self._follows_results = False
+                self.call_after_refresh(view.scroll_visible, animate=False)
+                return True
+        return False
 
     def show_earlier_guess(self, guess: Prediction | None) -> None:
         """Show the user's earlier estimate instead of the question's choices and hints; None asks the question."""
@@ -598,12 +634,12 @@ class StepView(KeyScroll, can_focus=True):
         """Return how many rows of the text, the results and the diagnoses are below the screen."""
         end = 0
         for part in (
-            *self.query_children("LessonText, QuorumTable, RecordedFailover, .diagnoses"),
+            *self.query_children("LessonText, QuorumTable, RecordedFailover, .diagnoses, ConclusionView"),
             *self._list_results(),
         ):
             if part.display:
                 empty_rows = 1 if isinstance(part, LessonText) else 0
-                end = max(end, self._find_row(part) + part.size.height - empty_rows)
+                end = max(end, self._find_row(part) + part.outer_size.height - empty_rows)
         return min(end - self.scrollable_content_region.height, self.max_scroll_y) - self.scroll_y
 
     @property

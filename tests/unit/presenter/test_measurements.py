@@ -2,8 +2,8 @@
 
 import pytest
 
+from pghalab.course.predictions import has_figures, list_tested_questions
 from pghalab.course.steps import QuestionStep
-from pghalab.presenter.measurements import find_prediction, has_figures
 from pghalab.presenter.screens.measurement_view import draw_number
 from tests.shipped import shipped_course
 
@@ -41,14 +41,14 @@ def test_step_has_figures_if_it_prints_one_report(step, expected):
 )
 def test_prediction_is_repeated_only_with_its_evidence(step, question):
     course = shipped_course()
-    asked = find_prediction(course, course.step(step))
-    assert (asked and asked.id) == question
+    asked = list_tested_questions(course, course.step(step))
+    assert [step.id for step in asked] == ([question] if question else [])
 
 
 def test_each_prediction_on_a_cluster_has_evidence_in_the_route_for_teachers():
     course = shipped_course()
     steps = [step for lesson in course.find_route("teach") if lesson.begins_with for step in lesson.steps]
-    answered = [find_prediction(course, step) for step in steps]
+    answered = [asked for step in steps for asked in list_tested_questions(course, step)]
     questions = [step for step in steps if isinstance(step.kind, QuestionStep)]
     assert questions and [step.id for step in questions if step not in answered] == []
 

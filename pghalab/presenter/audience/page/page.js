@@ -6,7 +6,8 @@ const entries = new Map(); // step id -> {data, element}
 const answers = new Map(); // step id -> {answer, at}: the viewer's own
 const TAGS = new Set(["p", "strong", "em", "s", "ul", "ol", "li", "blockquote", "table", "thead", "tbody", "tr", "th",
   "td", "h4", "code", "pre", "br", "hr"]);
-const PARTS = ["head", "text", "question", "command", "output", "checks", "measured", "explanation"];
+const PARTS = ["head", "text", "question", "command", "output", "checks", "measured", "predictions", "explanation",
+  "conclusion"];
 const SILENCE = 25000; // milliseconds without data after which the connection counts as lost
 const CHECK_INTERVAL = 3000; // milliseconds
 const CHECKS = { holds: "✓ ", fails: "✗ ", unknown: "? ", pending: "○ " };
@@ -158,6 +159,8 @@ function showEntry(data) {
   ]);
   update(entry, "measured", data.measurements, () => data.measurements.map(measurement));
   update(entry, "explanation", data.explanation, () => data.explanation.map(render));
+  update(entry, "predictions", data.predictions, () => data.predictions.flatMap(prediction));
+  update(entry, "conclusion", data.conclusion, () => conclusion(data.conclusion));
   markCurrent();
   follow();
 }
@@ -206,6 +209,18 @@ function showOutput(entry) {
   if (atEnd) view.scrollTop = view.scrollHeight;
 }
 
+function conclusion({ title, rule, figures, manual }) {
+  const label = (text) => create("p", { className: "label", textContent: text });
+  const parts = [create("h3", { textContent: title })];
+  if (rule.length) parts.push(create("p", { className: "rule" }, ...rule.map(render)));
+  if (figures.length) parts.push(label("You measured"));
+  for (const figure of figures) {
+    parts.push(create("p", {}, ...figure.label.map(render), " ", create("strong", { textContent: figure.value })));
+  }
+  if (manual) parts.push(label("In the manual"), create("p", {}, render(["a", manual, manual])));
+  return parts;
+}
+
 function markCurrent() {
   for (const [step, { element }] of entries) {
     if (step === current) element.setAttribute("aria-current", "step");
@@ -246,8 +261,13 @@ function question({ step, question: asked }) {
     }
     return item;
   });
-  const hint = !asked.open ? "" : chosen === null ? "Choose an answer." : "Your vote is counted. You can change it.";
+  const hint = !asked.open ? asked.note : chosen === null ? "Choose an answer." : "Your vote is counted. You can change it.";
   return [create("h3", {}, ...asked.text.map(render)), create("ol", {}, ...options), createHint(hint)];
+}
+
+// An earlier question, which the result of this step answers.
+function prediction(answered) {
+  return [create("div", { className: "question" }, ...question(answered)), create("p", {}, ...answered.explanation.map(render))];
 }
 
 function estimate({ step, estimate: asked }) {

@@ -1,0 +1,29 @@
+"""The conclusion of a lesson on this lab, and when the learner sees it."""
+
+from __future__ import annotations
+
+from pghalab.course.conclusion import Conclusion, build_conclusion
+from pghalab.course.models import Lesson, Step
+from pghalab.course.steps import ReadStep
+from pghalab.session.state import SessionState
+
+
+def read_conclusion(state: SessionState, lesson: Lesson) -> Conclusion | None:
+    """Return a lesson's conclusion with the lab's names. The figures of a replay are not the learner's."""
+    states = {} if state.recorded else state.steps
+    conclusion = build_conclusion(
+        state.course, lesson, state.predictions(lesson), state.failures, lambda step: states.get(step) == "done"
+    )
+    return None if conclusion is None else conclusion.map_text(state.text)
+
+
+def find_due_conclusion(state: SessionState, step: Step) -> Conclusion | None:
+    """Return the conclusion if a step is the last page of its lesson, and has no answer left to give away."""
+    lesson = state.course.lesson_of(step.id)
+    if step is not lesson.pages[-1]:
+        return None
+    is_over = state.is_done(step.id) or state.get_record(step.id).skipped
+    is_text = isinstance(step.kind, ReadStep) or state.find_earlier_guess(step) is not None
+    # The learner may never run it.
+    is_optional_command = step.optional and step.kind.acts and not step.kind.exercise
+    return read_conclusion(state, lesson) if is_over or is_text or is_optional_command else None

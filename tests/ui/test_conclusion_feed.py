@@ -1,0 +1,52 @@
+"""The audience's page keeps the answer to a prediction, and shows the conclusion and the rules."""
+
+import json
+
+from pghalab.presenter.audience.entries import RECAP
+from pghalab.presenter.audience.feed import PageFeed
+from pghalab.presenter.audience.page_state import PageState
+from pghalab.presenter.status import build_status
+from tests.fake_lab.experiment_lesson import NOTED, RULE, URL
+from tests.ui.test_conclusion import ANSWER, create_console
+from tests.ui.test_presentation import presentation
+
+__all__ = ["create_console"]
+
+
+def read_stream(feed):
+    """Return all that a new viewer receives."""
+    feed.update()
+    page = PageState()
+    for entry in feed._entries.values():
+        page.set_entry(entry)
+    return page.changes_since(0)[1].decode()
+
+
+async def test_page_gets_the_answer_with_the_experiment(create_console):
+    async with presentation(create_console()) as tester:
+        feed = PageFeed(tester.show.session)
+        feed.presentation = tester.show
+        await tester.wait_for("say", "own/predict")
+        assert build_status(tester.show).does.startswith("close the vote")
+        await tester.press("pagedown")
+        await tester.wait_for("seen")
+        assert json.dumps(NOTED) in read_stream(feed)
+        assert not build_status(tester.show).question.revealed
+        await tester.press("pagedown")
+        await tester.wait_for("ready", "own/measure")
+        assert ANSWER not in read_stream(feed) and feed._entries["own/predict"].question.right is None
+        await tester.press("pagedown")
+        await tester.wait_for("seen", "own/measure")
+        assert RULE not in read_stream(feed)
+        (prediction,) = feed._entries["own/measure"].predictions
+        assert (prediction.question.right, prediction.explanation) == (1, ANSWER)
+        assert feed._entries["own/predict"].question.right == 1
+        await tester.press("pagedown")
+        await tester.wait_for("say", "own/crash-at-work")
+        assert all(text in read_stream(feed) for text in (RULE, URL, "27.2 s outage"))
+        await tester.press("pagedown")
+        await tester.wait_for("recap")
+        feed.update()
+        assert feed._status.current == RECAP and RULE in feed._entries[RECAP].text
+        status = build_status(tester.show)
+        assert (status.title, status.notes) == ("What to remember", f"A crash: {RULE}")

@@ -1,0 +1,38 @@
+"""The rule, the own figures and the link at the end of a lesson."""
+
+from dataclasses import replace
+
+from pghalab.course.conclusion import OwnFigure, build_conclusion
+from pghalab.course.estimates import Prediction
+from pghalab.course.failures import list_failures
+from pghalab.course.figures import Figures
+from tests.shipped import shipped_course
+
+
+def conclude(estimate_id, measured, figures_by_step, is_own=lambda _: True, **changes):
+    course = shipped_course()
+    lesson = course.lesson_of(estimate_id)
+    prediction = Prediction(estimate_id, course.step(estimate_id).kind, measured=measured)
+    failures = list_failures(course, lambda step: (figures_by_step.get(step, Figures()), ""))
+    return build_conclusion(course, replace(lesson, **changes) if changes else lesson, [prediction], failures, is_own)
+
+
+def test_figure_of_a_failure_and_an_estimate_appears_once():
+    figures = {"lost-count": Figures(27.2, 703), "failover-measure": Figures(1.0, 0)}
+    conclusion = conclude("lost-estimate", 703, figures)
+    assert conclusion.figures == (OwnFigure("The leader is cut off, then crashes:", "27.2 s outage, 703 rows lost"),)
+
+
+def test_estimate_without_a_failure_has_its_question():
+    (figure,) = conclude("first-estimate", 28.6, {}).figures
+    assert figure == OwnFigure(shipped_course().step("first-estimate").kind.text, "28.6 s")
+
+
+def test_figures_that_the_learner_has_not_measured_are_left_out():
+    assert conclude("lost-estimate", None, {}).figures == ()
+    assert conclude("lost-estimate", 5, {"lost-count": Figures(27.2, 703)}, lambda _: False).figures == ()
+
+
+def test_lesson_without_rule_link_and_figure_has_no_conclusion():
+    assert conclude("first-estimate", None, {}, remember="", manual="") is None
+    assert conclude("first-estimate", 28.6, {}, remember="", manual="").title == "Conclusion"
