@@ -1,6 +1,14 @@
 """Write diagrams for tests, and find them on a screen."""
 
 import re
+from dataclasses import dataclass
+
+from pghalab.course.diagrams import Diagram, find_diagrams
+from pghalab.course.models import Step
+from pghalab.course.pane_mentions import join_page_text
+from tests.shipped import shipped_course
+
+PREFIXES = ("pgha", "d", "a-very-long-prefix-of-30-chars")
 
 
 def fence(*rows):
@@ -21,3 +29,22 @@ def shows_diagram(screen, rows):
         for top in range(len(lines) - len(rows) + 1)
         for left in range(len(lines[top]))
     )
+
+
+@dataclass(frozen=True)
+class Place:
+    """A diagram of the built-in course, and its page."""
+
+    step: Step
+    diagram: Diagram
+    is_after: bool
+    """Whether it appears only when the step is done."""
+
+
+def list_course_diagrams():
+    """Yield the place of each diagram of the built-in course."""
+    for lesson in shipped_course().lessons:
+        for step in lesson.steps:
+            before = find_diagrams(join_page_text(lesson, step, is_done=False))
+            yield from (Place(step, diagram, is_after=False) for diagram in before)
+            yield from (Place(step, diagram, is_after=True) for diagram in find_diagrams(step.after))

@@ -26,6 +26,7 @@ from pghalab.course.reading.asked_commands import check_by_heart
 from pghalab.course.reading.file_changes import check_file_change
 from pghalab.course.reading.lesson_file import find_key_line, is_lesson_file
 from pghalab.course.reading.nights import load_nights
+from pghalab.course.reading.page_lint import check_pages
 from pghalab.course.reading.plain_commands import find_script_parts
 from pghalab.course.reading.selection import LESSONS_FOLDER
 from pghalab.course.reading.titles import read_titles
@@ -93,6 +94,7 @@ def lint(course: Course) -> list[Problem]:
                 messages.append((step.line_of("command"), f"`wait` {fault}"))
         if lesson.path.parent == LESSONS_FOLDER:
             messages += _find_missing_goals(lesson)
+            messages += check_pages(lesson)
         # Other authors decide themselves whether their lessons are presented.
         if course.definition.id == BUILTIN:
             messages += _check_notes(lesson)
