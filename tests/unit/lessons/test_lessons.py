@@ -8,7 +8,7 @@ from pghalab.course.checks.output import output
 from pghalab.course.kept_values import find_values
 from pghalab.course.reading.selection import LESSONS_FOLDER
 from pghalab.course.running.preparation import find_building_steps
-from pghalab.course.steps import EditStep, QuestionStep, WaitStep
+from pghalab.course.steps import EditStep, QuestionStep, ReadStep, WaitStep
 from tests import inherited_files
 from tests.paths import ROOT
 from tests.shipped import shipped_course
@@ -76,7 +76,7 @@ def test_author_is_credited(course):
     for lesson in (one for one in course.lessons[:17] if one.id != "member"):
         for name in CREDIT:
             assert name in lesson.credit, lesson.id
-    prose = " ".join(course.step("welcome-credit").after.split())
+    prose = " ".join(course.step("welcome-credit").prose.split())
     assert DONATION in prose
     assert "given for personal, self-paced training" in prose
     assert "must give credit to postgressolutions.com and to Jorge Torralba" in prose
@@ -93,7 +93,7 @@ def test_steps_have_hints_and_lessons_have_notes(course):
 def test_prose_fits_a_small_screen(course):
     for step in (step for step in steps(course) if not step.answers):
         for text in (step.prose, step.after):
-            lines = [line for line in text.splitlines() if line.strip()]
+            lines = [line for line in text.splitlines() if line.strip() and not line.startswith("```")]
             assert len(lines) <= 19, step.id
             assert all(len(line) <= 90 for line in lines), step.id
             assert "!" not in re.sub(r"`[^`]*`", "", text), step.id
@@ -261,6 +261,11 @@ def test_each_key_of_patroni_yaml_is_explained_on_its_page(course):
     for step in list_patroni_yaml_pages(course):
         explained = set(re.findall(r"[\w-]+", " ".join(re.findall(r"`([^`]+)`", step.after))))
         assert set(key_with_value.findall(step.expect)) - parts <= explained, step.id
+
+
+def test_page_to_read_has_no_text_after_its_block(course):
+    # That text appears when the page is done, and Enter has opened the next page by then.
+    assert [step.id for step in course.steps if isinstance(step.kind, ReadStep) and step.after] == []
 
 
 def test_stage_work_that_is_a_page_has_a_text(course):
