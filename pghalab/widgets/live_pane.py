@@ -108,7 +108,7 @@ class LivePane(KeyScroll):
 
     def tick(self) -> None:
         """Update the age; called every second."""
-        if self._age() != self._age_shown:
+        if self.describe_age() != self._age_shown:
             self._show_title()
 
     def _show_title(self) -> None:
@@ -116,7 +116,7 @@ class LivePane(KeyScroll):
         if not width:
             return
         left = f"{self.key_label}{self.heading}{'  ← →' if self.too_wide and self._offers_keys else ''}"
-        self._age_shown = self._age()
+        self._age_shown = self.describe_age()
         age, style = self._age_shown
         title = draw_title(Content(left), Content.styled(age, style), width, has_focus=self.has_focus)
         line = self.query_one(".pane-title", Static)
@@ -173,7 +173,8 @@ class LivePane(KeyScroll):
         """Copy the full text, as `pghalab status` prints it."""
         self.app.copy_to_clipboard("\n".join(format_table(self.build_table())))
 
-    def _age(self) -> tuple[str, str]:
+    def describe_age(self) -> tuple[str, str]:
+        """Return the note on data that is not live, with its style; empty for live data."""
         if self.state == "none":
             return "", ""
         if self.cluster.recorded:

@@ -50,34 +50,7 @@ class Table(Static, Remeasured):
         self._paint()
 
     def _pages(self) -> list[list[tuple[int, int]]]:
-        """Return the pages of columns, each with index and width. Every page begins with the first column.
-
-        The first page has the most useful columns.
-        """
-        rows = [row for row in self._rows if len(row) > 1]
-        first, *others = [
-            (at, max([len(column.title), *(row[at].cell_length for row in rows)]))
-            for at, column in enumerate(self._columns)
-            if column.rank < 9 or any(row[at].plain.strip() for row in rows)
-        ]
-        room = self.content_size.width
-        if not room:
-            return [[first, *others]]
-        first = (first[0], min(first[1], room))
-        pages = [[first]]
-        space = room - first[1]
-        if space <= MIN_FREE_CELLS:
-            return pages
-        left = space
-        others.sort(key=lambda pair: self._columns[pair[0]].rank)
-        for at, width in others:
-            width = min(width + 2, space)
-            if width > left:
-                pages.append([first])
-                left = space
-            pages[-1].append((at, width - 2))
-            left -= width
-        return [sorted(page) for page in pages]
+        return _list_pages(self._columns, self._rows, self.content_size.width)
 
     def _paint(self) -> None:
         pages = self._pages() if self._rows else []
@@ -86,18 +59,7 @@ class Table(Static, Remeasured):
             self._set_content(Content(""))
             return
         self._page = min(self._page, len(pages) - 1)
-        page = pages[self._page]
-        titles = [Content.styled(column.title, "dim") for column in self._columns]
-        lines = [self._join_cells(titles, page)]
-        for row in self._rows:
-            if len(row) > 1:
-                lines.append(self._join_cells(row, page))
-            else:
-                lines.append(row[0])
-        self._set_content(Content("\n").join(lines))
-
-    def _join_cells(self, row: Sequence[Content], page: Sequence[tuple[int, int]]) -> Content:
-        return Content("  ").join(_cell(row[index], width, self._columns[index].right) for index, width in page)
+        self._set_content(Content("\n").join(_draw_page(self._columns, self._rows, pages[self._page])))
 
     def _set_content(self, content: Content) -> None:
         if content.is_same(self._painted):
@@ -105,6 +67,56 @@ class Table(Static, Remeasured):
         layout = content.plain.count("\n") != self._painted.plain.count("\n") or not self._painted.plain
         self._painted = content
         self.update(content, layout=layout)
+
+
+def draw_table(table: TableView, width: int) -> list[Content]:
+    """Return the header and the rows of a table, with the most useful columns that fit."""
+    if not table.rows:
+        return []
+    rows = [list(map(theme.cell_content, row)) for row in table.rows]
+    return _draw_page(table.columns, rows, _list_pages(table.columns, rows, width)[0])
+
+
+def _list_pages(
+    columns: Sequence[Column], cells_by_row: Sequence[Sequence[Content]], room: int
+) -> list[list[tuple[int, int]]]:
+    """Return the pages of columns, each with index and width. Every page begins with the first column.
+
+    The first page has the most useful columns.
+    """
+    rows = [row for row in cells_by_row if len(row) > 1]
+    first, *others = [
+        (at, max([len(column.title), *(row[at].cell_length for row in rows)]))
+        for at, column in enumerate(columns)
+        if column.rank < 9 or any(row[at].plain.strip() for row in rows)
+    ]
+    if not room:
+        return [[first, *others]]
+    first = (first[0], min(first[1], room))
+    pages = [[first]]
+    space = room - first[1]
+    if space <= MIN_FREE_CELLS:
+        return pages
+    left = space
+    others.sort(key=lambda pair: columns[pair[0]].rank)
+    for at, width in others:
+        width = min(width + 2, space)
+        if width > left:
+            pages.append([first])
+            left = space
+        pages[-1].append((at, width - 2))
+        left -= width
+    return [sorted(page) for page in pages]
+
+
+def _draw_page(
+    columns: Sequence[Column], rows: Sequence[Sequence[Content]], page: Sequence[tuple[int, int]]
+) -> list[Content]:
+    def join_cells(row: Sequence[Content]) -> Content:
+        return Content("  ").join(_cell(row[index], width, columns[index].right) for index, width in page)
+
+    titles = [Content.styled(column.title, "dim") for column in columns]
+    return [join_cells(titles), *(join_cells(row) if len(row) > 1 else row[0] for row in rows)]
 
 
 def _cell(content: Content, width: int, right: bool) -> Content:

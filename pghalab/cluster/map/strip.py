@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from dataclasses import replace
 
 from pghalab.cluster.map import legend
@@ -14,23 +15,29 @@ from pghalab.cluster.tables import Cell, Line, measure_line
 MAX_NAME_CHARACTERS = 8
 
 
-def draw_strip(cluster: ClusterState, width: int) -> tuple[Line, ...]:
-    """Return the shop's line, a column for each machine, and etcd with the leader key."""
+def draw_strip(cluster: ClusterState, width: int, *, has_line_per_writer: bool = False) -> tuple[Line, ...]:
+    """Return the shop's line, a column for each machine, and etcd with the leader key.
+
+    Several writers share the first line, unless `has_line_per_writer`.
+    """
     if (missing := describe_missing(cluster)) is not None:
         return ((missing,),)
     canvas = Canvas(width)
     column = width // MAX_FIRST_ROW_MACHINES
     writers = legend.list_writers(cluster)
-    share = width // max(1, len(writers))
-    if writers:
+    per_line = 1 if has_line_per_writer else max(1, len(writers))
+    share = width // per_line
+    if writers and has_line_per_writer:
+        shops = list(legend.draw_shop(cluster, writers, width, names_server=True))
+    elif writers:
         shops = [legend.draw_shop(cluster, [writer], share - 2, names_server=True)[0] for writer in writers]
     else:
         shops = legend.draw_shop(cluster, (), width)
     for index, line in enumerate(shops):
-        canvas.write(index * share, 0, *line)
+        canvas.write(index % per_line * share, index // per_line, *line)
     rows = list_rows(cluster)
     links = {link.target: link for link in list_links(cluster)}
-    first = 1 if shops else 0
+    first = math.ceil(len(shops) / per_line)
     for y, row in enumerate(rows, first):
         for index, machine in enumerate(row):
             canvas.write(index * column, y, *_describe_machine(machine, links.get(machine.name), column - 1))

@@ -17,6 +17,8 @@ def check_pages(lesson: Lesson) -> Iterator[tuple[int, str]]:
         text = join_page_text(lesson, step, is_done=True)
         for diagram in find_diagrams(text):
             yield from ((step.line, message) for message in _check_diagram(diagram))
+        if not step.kind.acts and find_diagrams(step.after):
+            yield step.line, "the projector shows no text after this step's block: move the diagram to the next page"
         for name in find_mentioned_panes(text):
             if name not in step.watch:
                 yield step.line, f"the text mentions the pane `{name}`: add it to `watch`, or reword the text"

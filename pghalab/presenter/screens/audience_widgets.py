@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Sequence
-from itertools import takewhile
 
 from rich.cells import cell_len
 from textual.app import ComposeResult
@@ -18,7 +17,6 @@ from textual.widgets import Static
 from pghalab.course.command_lines import split_commands
 from pghalab.course.models import Step
 from pghalab.course.steps import QuestionStep
-from pghalab.presenter.paging import find_page_starts, is_split
 from pghalab.presenter.recorded_playback import StepRecording
 from pghalab.session.live_run import LiveRun
 from pghalab.session.state import SessionState
@@ -28,6 +26,7 @@ from pghalab.widgets.common import replace_children
 from pghalab.widgets.lesson.command import CommandView
 from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.output_layout import OutputRow, OutputWords, lay_out
+from pghalab.widgets.lesson.paging import find_page_starts, is_split, locate_diagrams
 from pghalab.widgets.lesson.step_card import TaskProgressBar
 from pghalab.widgets.text import paragraph, plain
 
@@ -213,18 +212,15 @@ class AudiencePage(VerticalScroll, can_focus=False):
             self.least_rows = least
             self.post_message(self.Measured())
 
-    def _locate_diagrams(self) -> dict[Widget, range]:
-        """Return the rows of the content that each diagram has."""
-        rows_by_diagram = {}
-        for diagram in self.query(".-diagram"):
-            parents = takewhile(lambda node: node is not self, diagram.ancestors_with_self)
-            top = sum(node.virtual_region.y for node in parents if isinstance(node, Widget))
-            rows_by_diagram[diagram] = range(top, top + diagram.virtual_region.height)
-        return rows_by_diagram
+    @property
+    def diagram_rows(self) -> int:
+        """The height at which the highest diagram fits on one page."""
+        rows = max(map(len, locate_diagrams(self).values()), default=0)
+        return rows + self.styles.padding.top if rows else 0
 
     def _hide_split_diagrams(self) -> None:
         """Leave out a diagram of which this page has only a part. Another page has it whole."""
-        for diagram, rows in self._locate_diagrams().items():
+        for diagram, rows in locate_diagrams(self).items():
             is_hidden = is_split(rows, round(self.scroll_y), self.scrollable_content_region.height)
             # The block itself stays visible, because an invisible widget has no region to measure.
             for drawing in diagram.children:
@@ -232,7 +228,7 @@ class AudiencePage(VerticalScroll, can_focus=False):
 
     @property
     def _page_starts(self) -> list[int]:
-        diagrams = list(self._locate_diagrams().values())
+        diagrams = list(locate_diagrams(self).values())
         return find_page_starts(self.max_scroll_y, self.scrollable_content_region.height, diagrams)
 
     @property

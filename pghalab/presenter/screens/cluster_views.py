@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from textual.app import ComposeResult
 from textual.containers import Vertical
@@ -48,6 +48,10 @@ class StepViews:
     rows: StepRows
     has_map: bool = False
     tables: Sequence[str] = ()
+    mentioned: Sequence[str] = ()
+    """The panes that the step's text mentions."""
+    kept_rows: int = 0
+    """The rows that the step never gives to a table, such as those of a diagram."""
 
 
 class ClusterViews(Vertical):
@@ -69,14 +73,21 @@ class ClusterViews(Vertical):
         width = self.screen.size.width
         is_beside = width >= MIN_WIDE_COLUMNS and bool(views.tables)
         tables = {} if is_beside else {name: self._count_table_rows(name, cluster) for name in views.tables}
+        # A table that the text mentions comes before the boxes of the map.
+        spare = height - views.kept_rows - (STRIP_ROWS if views.has_map else 0)
+        mentioned = fit_tables(spare, {name: rows for name, rows in tables.items() if name in views.mentioned})
+        others = {name: rows for name, rows in tables.items() if name not in mentioned}
+        height -= sum(tables[name] for name in mentioned)
         if views.has_map:
             heights = self._list_map_heights(cluster, width - SIDE_COLUMNS if is_beside else width)
             if has_story:
-                plan = plan_rows_with_story(height, views.rows, heights, tables)
+                plan = plan_rows_with_story(height, views.rows, heights, others)
             else:
-                plan = plan_rows(height, views.rows, heights, tables)
+                plan = plan_rows(height, views.rows, heights, others)
         else:
-            plan = RowPlan(0, fit_tables(max(height - views.rows.wanted, height // 2), tables))
+            spare = min(max(height - views.rows.wanted, height // 2), height - views.kept_rows)
+            plan = RowPlan(0, fit_tables(spare, others))
+        plan = replace(plan, tables=(*mentioned, *plan.tables))
         self._show(cluster, plan.map_rows, views.tables if is_beside else plan.tables, plan.story_rows)
         panes = self.query_one(PaneColumn)
         panes.add_class("-with-step")

@@ -12,6 +12,7 @@ from textual.screen import ModalScreen
 from textual.widget import Widget
 
 from pghalab.course.models import Lesson, Step
+from pghalab.course.pane_mentions import find_mentioned_panes, join_page_text
 from pghalab.course.predictions import has_figures
 from pghalab.course.steps import QuestionStep
 from pghalab.keymap import format_key
@@ -618,19 +619,24 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         if content in ("recap", "end") or (content == "result" and self._has_figures) or self.presentation.own_shell:
             return StepViews(StepRows(text_rows, text_rows))
         tables = [name for name in step.watch if name != MAP]
+        kept_rows = min(text_rows, max(TEXT_ROWS, self.page.diagram_rows))
         if content == "work":
             rows = count_work_rows(self.presentation, self._work, self._work_columns)
+            kept_rows = rows.least
         elif content == "result":
             # After a change, the map is the result. Otherwise, the output is.
             rows = StepRows(text_rows, self.page.least_rows if changes_cluster(step) else text_rows, grows=False)
         elif content == "text" and not self._ends_lesson:
             # The boxes follow with the command, so here they are not worth another key press.
             fits_with_strip = step.kind.acts and text_rows + STRIP_ROWS <= height
-            rows = StepRows(text_rows, text_rows if fits_with_strip else min(text_rows, TEXT_ROWS))
+            rows = StepRows(text_rows, text_rows if fits_with_strip else kept_rows)
         else:
             # The choices of a question, an output with its explanation, and a conclusion must be seen whole.
             rows = StepRows(text_rows, text_rows)
-        return StepViews(rows, has_map(step), tables)
+        if content == "question":
+            kept_rows = text_rows
+        mentioned = find_mentioned_panes(join_page_text(self.lesson, step, is_done=self.phase == "seen"))
+        return StepViews(rows, has_map(step), tables, mentioned, kept_rows)
 
     @on(AudiencePage.Measured)
     @on_session_event(ClusterSeen)

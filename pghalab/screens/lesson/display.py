@@ -8,20 +8,25 @@ from typing import TYPE_CHECKING
 from textual.content import Content
 from textual.geometry import Size
 
+from pghalab.course.diagrams import Diagram, find_diagrams
 from pghalab.course.goals import list_goals
+from pghalab.course.pane_mentions import find_mentioned_panes, join_page_text
 from pghalab.course.progress.course_progress import describe_place
+from pghalab.course.steps import ReadStep
 from pghalab.screens.lesson.alerts import AlertController
 from pghalab.screens.lesson.controller import LessonController
 from pghalab.screens.lesson.keys import list_page_keys, list_shell_keys
 from pghalab.screens.lesson.layout import (
     MIN_PAGE_ROWS,
     MIN_SHELL_ROWS,
+    MIN_TEXT_ROWS,
     USUAL_SHELL_ROWS,
     Panes,
     Rows,
     ScreenState,
     choose_panes,
     count_free_rows,
+    count_spare_rows,
     share_rows,
 )
 from pghalab.screens.lesson.shells import ShellArea
@@ -35,7 +40,8 @@ from pghalab.widgets.lesson.key_hints import KeyHints
 from pghalab.widgets.lesson.task import TaskView
 from pghalab.widgets.lesson.task_text import TaskText
 from pghalab.widgets.lesson.top_line import TopLine
-from pghalab.widgets.live_pane import MapPane, PaneColumn
+from pghalab.widgets.lesson.watched_panes import WatchedPanes, draw_pane, draw_panes
+from pghalab.widgets.live_pane import LivePane, MapPane, PaneColumn
 from pghalab.widgets.pane_title import PaneTitle
 from pghalab.widgets.text import plain
 
@@ -57,6 +63,8 @@ class DisplayController(LessonController):
         super().__init__(screen)
         self._alert_controller = AlertController(screen)
         self._is_typing: bool | None = None
+        self._scroll_target: tuple[LivePane, int] | None = None
+        """The pane to which the cluster's column was scrolled, and the rows that the column had."""
         self.size = Size(0, 0)
         """The size for which Textual lays out the screen.
 
@@ -89,7 +97,16 @@ class DisplayController(LessonController):
             has_cluster=state.cluster.nodes.value is not None and screen.query_one(PaneColumn).first is not None,
             has_outline="outline" not in screen.console.pane_layout.hidden,
             cluster_rows=screen.query_one(PaneColumn).member_rows,
+            diagram_columns=max((diagram.columns for diagram in self._list_diagrams()), default=0),
         )
+
+    @property
+    def _page_text(self) -> str:
+        is_done = self._session.state.is_done(self._step.id)
+        return join_page_text(self._screen.lesson, self._step, is_done=is_done)
+
+    def _list_diagrams(self) -> tuple[Diagram, ...]:
+        return find_diagrams(self._session.state.text(self._page_text))
 
     def update(self) -> None:
         """Show the current state. A widget is repainted only if it changes."""
@@ -208,17 +225,77 @@ class DisplayController(LessonController):
         needs = self._measure_cluster(state, panes)
         if panes.task:
             shell = USUAL_SHELL_ROWS - MIN_SHELL_ROWS if state.is_narrow else 0
-            rows, used = self._show_task(free, replace(needs, shell=shell))
+            rows, used = self._show_task(free, replace(needs, shell=shell), panes)
         else:
-            rows = share_rows(free, replace(needs, values=min(MIN_PAGE_ROWS, free * 2 // 3)))
+            rows = self._share_page_rows(free, needs, panes)
             used = free
         changes.set_rows(rows.changes, rows.story)
+        if not state.is_narrow:
+            self._scroll_to_mentioned(free)
         screen.query_one(MapPane).set_class(rows.story > 0, "-without-story")
         screen.query_one("#title").display = rows.title > 0
         if not panes.shell:
             screen.query_one("#areas").styles.height = "1fr"
         else:
             screen.query_one("#areas").styles.height = used if state.is_narrow else free
+
+    def _share_page_rows(self, free: int, needs: Rows, panes: Panes) -> Rows:
+        """Show the watched panes below the page, and return the shares of the other parts."""
+        diagram_rows = max((len(diagram.rows) for diagram in self._list_diagrams()), default=0)
+        parts = self._screen.step_view.displayed_children
+        # A page that is not laid out yet may need every row.
+        page_rows = max((part.virtual_region.bottom for part in parts), default=0) or free
+        needs = replace(needs, values=page_rows)
+        least = needs
+        if self._list_mentioned():
+            kept_rows = min(page_rows, max(MIN_TEXT_ROWS, diagram_rows))
+            least = Rows(title=needs.title, values=kept_rows)
+            if isinstance(self._step.kind, ReadStep):
+                # Mere text can scroll above the boxes of the map. A command stays with its goals.
+                needs = replace(needs, values=kept_rows)
+        free, needs = self._show_watched(free, needs, least, panes)
+        usual_rows = min(MIN_PAGE_ROWS, page_rows, free * 2 // 3)
+        return share_rows(free, replace(needs, values=max(usual_rows, diagram_rows)))
+
+    def _list_watched(self) -> list[LivePane]:
+        """Return the panes that the step watches, unless the user has hidden them."""
+        column = self._screen.query_one(PaneColumn)
+        panes = (column.get_child_by_id(name, LivePane) for name in self._step.watch)
+        return [pane for pane in panes if pane.display and pane.cluster.nodes.value is not None]
+
+    def _list_mentioned(self) -> list[LivePane]:
+        """Return the watched panes that the page's text mentions."""
+        names = find_mentioned_panes(self._page_text)
+        return [pane for pane in self._list_watched() if pane.id in names]
+
+    def _show_watched(self, free: int, needs: Rows, least: Rows, panes: Panes) -> tuple[int, Rows]:
+        """Show the watched panes that fit. Return the rows that are still free, and the needs of the other parts.
+
+        The other parts keep the rows of `least`. The map has its boxes only if they get all that they need.
+        """
+        is_covered = panes.cluster or self._screen.maximized is not None
+        # Other panes must not take the rows that the text gives up for those that it mentions.
+        watched = [] if is_covered else self._list_mentioned() or self._list_watched()
+        # The map shows the changes of the cluster itself.
+        with_map = replace(needs, changes=0)
+        height = count_spare_rows(free, least)
+        rows_by_pane = draw_panes(watched, self._width, height, count_spare_rows(free, with_map))
+        rows = [row for pane_rows in rows_by_pane.values() for row in pane_rows]
+        self._screen.query_one(WatchedPanes).show(rows)
+        has_map = any(isinstance(pane, MapPane) for pane in rows_by_pane)
+        return free - len(rows), with_map if has_map else needs
+
+    def _scroll_to_mentioned(self, free: int) -> None:
+        """Scroll a low column to the pane that the page mentions, and back on the next page."""
+        mentioned = self._list_mentioned()
+        target = (mentioned[0], free) if mentioned else None
+        if target == self._scroll_target:
+            return
+        self._scroll_target = target
+        column = self._screen.query_one(PaneColumn)
+        column.scroll_home(animate=False, immediate=True)
+        if mentioned:
+            column.call_after_refresh(column.scroll_to_widget, mentioned[0], animate=False)
 
     @property
     def _width(self) -> int:
@@ -255,7 +332,7 @@ class DisplayController(LessonController):
             command = replace(command, who="")
         return TaskText(text(intro), text(step.prose), None if is_concealed else command, self._width)
 
-    def _show_task(self, free: int, needs: Rows) -> tuple[Rows, int]:
+    def _show_task(self, free: int, needs: Rows, panes: Panes) -> tuple[Rows, int]:
         """Show the task, and return the share of each part, and the rows that they really use."""
         view = self._screen.step_view
         text = self._create_text()
@@ -270,17 +347,24 @@ class DisplayController(LessonController):
             prose=text.whole_rows - text.min_rows,
             spacing=text.max_rows - text.whole_rows,
         )
-        rows = share_rows(free, needs)
+        least = replace(needs, changes=0, shell=0) if self._list_mentioned() else needs
+        rest, needs = self._show_watched(free, needs, least, panes)
+        rows = share_rows(rest, needs)
         lines = [*result.draw(rows.goals + rows.reason + rows.advice), *result.draw_hint(rows.hint)]
         used = self._screen.query_one(TaskView).show(text, rows.values + rows.prose + rows.spacing, lines)
-        return rows, used + rows.title + rows.changes + rows.story
+        return rows, used + rows.title + rows.changes + rows.story + free - rest
 
     def fits_whole_task(self) -> bool:
-        """Return whether the task of a new step would show all text of its page."""
+        """Return whether the task of a new step would show all text of its page, and the panes that it mentions."""
+        if self._list_diagrams():
+            # The task leaves a diagram out if it lacks the rows or the columns.
+            return False
         alert_rows = self._show_alerts()
         state = replace(self._read_state(), area="shell", has_shell=True, is_reading=False, alert_rows=alert_rows)
         needs = self._measure_cluster(state, choose_panes(state))
         step = self._step
         goals = len(list_goals(step, self._session.state.statuses[step.id]))
         rows = needs.title + needs.changes + needs.story + self._create_text().whole_rows + goals
+        if state.is_narrow:
+            rows += sum(len(draw_pane(pane, self._width)) for pane in self._list_mentioned())
         return state.has_task and step.has_goals and not step.widget and rows <= count_free_rows(state)

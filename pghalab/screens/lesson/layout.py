@@ -19,6 +19,12 @@ MIN_CLUSTER_ROWS = 25
 """The map and the members of a healthy cluster. The shell does not move while they appear one by one."""
 MIN_PAGE_ROWS = 12
 """The rows that a page keeps while the cluster is changing."""
+MIN_TEXT_ROWS = 9
+"""The rows that a page keeps above a pane that it mentions."""
+MIN_CLUSTER_COLUMNS = 48
+"""The width of the cluster's column; see `lesson.tcss`."""
+PAGE_FRAME_COLUMNS = 5
+"""The padding and the scrollbar of a page, and the bar beside its explanation."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,6 +48,8 @@ class ScreenState:
     alert_rows: int = 0
     cluster_rows: int = 0
     """The rows of the map and of the members of Patroni and etcd."""
+    diagram_columns: int = 0
+    """The width of the page's widest diagram."""
 
     @property
     def is_narrow(self) -> bool:
@@ -91,13 +99,21 @@ def choose_panes(state: ScreenState) -> Panes:
         return Panes(page, is_typing, outline=state.area == "outline", cluster=state.area == "live", shell=is_in_shell)
     has_three = state.width >= THREE_PANES_COLUMNS
     task = is_typing and state.has_task and not state.has_details
+    page = not task and (has_three or state.area != "outline")
+    # A diagram cannot wrap, so the cluster gives way to it.
+    is_crowded = page and _count_page_columns(state.width) < state.diagram_columns and not has_three
     return Panes(
-        page=not task and (has_three or state.area != "outline"),
+        page=page,
         task=task,
         outline=state.has_outline if has_three else state.area == "outline",
-        cluster=state.has_cluster or state.area == "live",
+        cluster=(state.has_cluster and not is_crowded) or state.area == "live",
         shell=state.has_shell,
     )
+
+
+def _count_page_columns(width: int) -> int:
+    """Return the columns of a page's text beside the cluster, which has two fifths of the width."""
+    return min(width - MIN_CLUSTER_COLUMNS, width * 3 // 5) - PAGE_FRAME_COLUMNS
 
 
 def count_free_rows(state: ScreenState) -> int:
@@ -112,6 +128,12 @@ def count_free_rows(state: ScreenState) -> int:
     if not state.is_narrow:
         rows = min(rows, max(MIN_CLUSTER_ROWS, state.cluster_rows, state.height * 3 // 5))
     return max(0, rows)
+
+
+def count_spare_rows(free: int, needs: Rows) -> int:
+    """Return the rows that are left after all parts but the spacing have what they need."""
+    needed: int = sum(astuple(replace(needs, spacing=0)))
+    return max(0, free - needed)
 
 
 def share_rows(free: int, needs: Rows) -> Rows:

@@ -61,6 +61,7 @@ from pghalab.widgets.lesson.question import QuestionCard
 from pghalab.widgets.lesson.step import StepView
 from pghalab.widgets.lesson.task import TaskView
 from pghalab.widgets.lesson.top_line import TopLine
+from pghalab.widgets.lesson.watched_panes import WatchedPanes
 from pghalab.widgets.live_pane import LivePane, PaneColumn
 from pghalab.widgets.outline import Outline
 from pghalab.widgets.pane_title import PaneTitle
@@ -147,6 +148,7 @@ class LessonScreen(PaneScreen):
                 yield PaneTitle(id="title")
                 yield StepView(id="page")
                 yield TaskView(id="task")
+                yield WatchedPanes()
                 yield ClusterChanges()
             yield PaneColumn(id="live")
         yield ShellArea(self.console.session, id="shell")

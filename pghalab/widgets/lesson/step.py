@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import logging
+import math
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
-from itertools import takewhile
 from typing import TYPE_CHECKING, TypeVar
 
 from textual.content import Content
@@ -39,6 +39,7 @@ from pghalab.widgets.lesson.estimate import EstimateCard, format_predictions
 from pghalab.widgets.lesson.lesson_text import LessonText
 from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.output_layout import find_output_words
+from pghalab.widgets.lesson.paging import find_row, locate_diagrams, stop_at_diagram
 from pghalab.widgets.lesson.question import QuestionCard, QuorumTable, format_answers
 from pghalab.widgets.lesson.step_card import StepCard
 from pghalab.widgets.lesson.step_widgets import create_widget
@@ -612,13 +613,8 @@ class StepView(KeyScroll, can_focus=True):
         for output in self.query("StepCard OutputView.-some").results(OutputView):
             if output.display and output.size:
                 before = TABLE_HEAD_ROWS if " | " in output.text else 1
-                top = self._find_row(output) + max(0, output.first_named_row - before)
+                top = find_row(self, output) + max(0, output.first_named_row - before)
                 self.scroll_to(y=min(self.scroll_y, top), animate=False, immediate=True)
-
-    def _find_row(self, part: Widget) -> int:
-        """Return the row of the page in which a widget begins."""
-        parents = takewhile(lambda node: node is not self, part.ancestors_with_self)
-        return sum(node.virtual_region.y for node in parents if isinstance(node, Widget))
 
     def show_next_rows(self) -> bool:
         """Scroll down to the text or the results that are below the screen. Return False if there are none."""
@@ -626,8 +622,11 @@ class StepView(KeyScroll, can_focus=True):
             return True
         rows = self.count_rows_below()
         if rows > 0:
-            page = self.scrollable_content_region.height - 1
-            self.scroll_relative(y=min(rows, page), animate=False, immediate=True)
+            height = self.scrollable_content_region.height
+            start = round(self.scroll_y)
+            usual = start + min(math.ceil(rows), height - 1)
+            target = stop_at_diagram(start, usual, height, locate_diagrams(self).values())
+            self.scroll_to(y=target, animate=False, immediate=True)
         return rows > 0
 
     def count_rows_below(self) -> float:
@@ -639,7 +638,7 @@ class StepView(KeyScroll, can_focus=True):
         ):
             if part.display:
                 empty_rows = 1 if isinstance(part, LessonText) else 0
-                end = max(end, self._find_row(part) + part.outer_size.height - empty_rows)
+                end = max(end, find_row(self, part) + part.outer_size.height - empty_rows)
         return min(end - self.scrollable_content_region.height, self.max_scroll_y) - self.scroll_y
 
     @property

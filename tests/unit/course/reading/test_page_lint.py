@@ -8,6 +8,7 @@ from pghalab.course.pane_mentions import find_mentioned_panes
 from pghalab.course.reading.lint import lint
 from pghalab.course.reading.loader import load_course
 from pghalab.course.reading.page_lint import check_pages
+from pghalab.course.steps import ReadStep
 from tests.diagrams import fence
 from tests.fake_lab.shop_lesson import SHOP, write_shop
 from tests.shipped import shipped_course
@@ -30,12 +31,17 @@ def check(**fields):
     ],
 )
 def test_diagram_that_would_not_stay_aligned_is_reported(rows, expected):
-    (message,) = check(after=fence(*rows))
+    (message,) = check(prose=fence(*rows))
     assert expected in message
 
 
 def test_largest_diagram_passes():
     assert check(prose=fence(*["★●✗▶".ljust(62, "─")] * 12)) == []
+
+
+def test_diagram_that_the_projector_would_leave_out_is_reported():
+    (message,) = check(kind=ReadStep(), after=fence("│"))
+    assert "move the diagram" in message
 
 
 def test_mentioned_pane_must_be_watched():

@@ -1,6 +1,6 @@
-"""The pages of a long text on the projector."""
+"""The pages of a long text."""
 
-from pghalab.presenter.paging import find_page_starts, is_split
+from pghalab.widgets.lesson.paging import find_page_starts, is_split
 
 
 def test_pages_repeat_two_rows():
