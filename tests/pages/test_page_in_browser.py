@@ -14,9 +14,10 @@ from playwright.sync_api import expect, sync_playwright
 
 from pghalab.cluster.models import ClusterState
 from pghalab.course.audience_answers import ValueCount
+from pghalab.course.conclusion import Conclusion, OwnFigure
 from pghalab.presenter.audience import server
 from pghalab.presenter.audience.address import open_socket
-from pghalab.presenter.audience.entries import PageEntry, PageEstimate, PageMeasurement
+from pghalab.presenter.audience.entries import PageEntry, PageEstimate, PageMeasurement, PagePrediction, PageQuestion
 from pghalab.presenter.audience.feed import PageStatus
 from pghalab.presenter.audience.page_map import build_map
 from pghalab.presenter.audience.page_state import WAITING, Ballot, PageState
@@ -155,6 +156,30 @@ async def test_map_stays_large_beside_the_current_step(served):
         content.set_status(replace(status, stage_work="◐ Open the shop…"))
         await async_api.expect(page.locator("#stage-work")).to_have_text("◐ Open the shop…")
         assert await drawing.get_attribute("data-first") == "yes", "the same map is not drawn again"
+        await browser.close()
+
+
+async def test_answer_follows_the_experiment_and_the_conclusion_ends_the_lesson(served):
+    content, _, url = served
+    manual = "https://example.org/docs/17/warm-standby.html#SYNCHRONOUS-REPLICATION"
+    question = PageQuestion("How long?", ("A moment.", "Half a minute."), votes=(7, 2))
+    answer = PagePrediction("ask", replace(question, right=1), "That is the `ttl`.")
+    conclusion = Conclusion("Wait for `ttl`.", (OwnFigure("The leader crashes:", "27.2 s outage"),), manual)
+    content.set_status(PageStatus("pgha", "up", "measure"))
+    content.set_entry(PageEntry("ask", 0, "A crash", "Predict", "", question=replace(question, note="It is noted.")))
+    content.set_entry(PageEntry("measure", 1, "A crash", "Measure", "", predictions=(answer,), conclusion=conclusion))
+    async with async_api.async_playwright() as playwright:
+        browser = await playwright.chromium.launch(executable_path=chromium(), args=["--no-sandbox"])
+        page = await browser.new_page(viewport=PHONE)
+        await page.goto(url)
+        await async_api.expect(page.locator("#step-ask")).to_contain_text("It is noted.", timeout=20_000)
+        assert await page.locator("#step-ask .right").count() == 0
+        await async_api.expect(page.locator("#step-measure .right")).to_contain_text("Half a minute.")
+        await async_api.expect(page.locator("#step-measure .predictions")).to_contain_text("That is the ttl.")
+        block = page.locator("#step-measure .conclusion")
+        await async_api.expect(block).to_contain_text("Wait for ttl.You measuredThe leader crashes: 27.2 s outage")
+        await async_api.expect(block.get_by_role("link", name=manual)).to_have_attribute("href", manual)
+        assert await page.evaluate("document.documentElement.scrollWidth") == PHONE["width"]
         await browser.close()
 
 

@@ -14,6 +14,7 @@ from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.replay.lab import PlaybackPosition
 from pghalab.replay.runner import recorded_backend
 from pghalab.screens.lesson.screen import LessonScreen
+from pghalab.session.steps.conclusion import read_conclusion
 from pghalab.widgets.lesson.output import OutputView
 from tests.shipped import shipped_course, shipped_recording
 from tests.ui.console import until
@@ -50,7 +51,8 @@ async def take_step(app, pilot, step):
     assert not app.state.is_done(step.id)
     if isinstance(step.kind, QuestionStep):
         await pilot.press(ascii_lowercase[step.kind.right])
-        await until(pilot, lambda: "✓ Right." in text(app))
+        verdict = "Your prediction is noted." if step.kind.is_prediction else "✓ Right."
+        await until(pilot, lambda: verdict in text(app))
     else:
         await press_until(pilot, "enter", lambda: app.state.is_done(step.id), lambda: app.is_busy)
         recorded = shipped_recording().steps[step.id].output
@@ -67,6 +69,16 @@ async def test_learner_takes_a_lesson():
         assert {app.state.steps[step.id] for step in LESSON.steps} == {"done"}
         await press_until(pilot, "enter", lambda: screen.lesson.id != LESSON.id, lambda: app.is_busy)
         assert screen.lesson.number == LESSON.number + 1
+
+
+async def test_recorded_figures_are_not_the_learners():
+    async with open_console() as (app, pilot):
+        lesson = app.state.course.lesson_of("switchover-measure")
+        app.open_step(lesson.pages[-1].id)
+        await until(
+            pilot, lambda: any(failure.lesson is lesson and failure.is_measured for failure in app.state.failures)
+        )
+        assert read_conclusion(app.state, lesson).figures == ()
 
 
 async def test_instructor_presents_a_lesson():

@@ -1,6 +1,7 @@
 """Predict, experiment, answer, conclude: in the console and on the projector."""
 
 import pytest
+from textual.selection import SELECT_ALL
 
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.screens.course_end import CourseEndScreen
@@ -93,6 +94,7 @@ async def test_enter_shows_the_conclusion_before_it_leaves_the_lesson(create_con
         linked = [part.text for strip in strips for part in strip if part.style and part.style.link == URL]
         assert "".join(linked) == URL
         view = screen.query_one(ConclusionView)
+        assert URL in view.get_selection(SELECT_ALL)[0]
         await pilot.click(view, offset=(5, view.outer_size.height - 2))
         await until(pilot, lambda: console.app.clipboard == URL)
         await pilot.press("enter")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from textual.content import Content
+from textual.selection import Selection
 from textual.style import Style
 
 from pghalab.course.conclusion import Conclusion
@@ -11,8 +12,8 @@ from pghalab.widgets.common import StableStatic
 from pghalab.widgets.text import paragraph, plain, remove_emphasis
 
 
-def format_conclusion(conclusion: Conclusion) -> Content:
-    """Return the rule, the figures and the link, each as a paragraph."""
+def format_conclusion(conclusion: Conclusion, width: int) -> Content:
+    """Return the rule, the figures and the link, each as a paragraph. A long URL is wrapped before its anchor."""
     parts = []
     if conclusion.rule:
         parts.append(paragraph(remove_emphasis(conclusion.rule)).stylize("bold"))
@@ -24,7 +25,8 @@ def format_conclusion(conclusion: Conclusion) -> Content:
     if conclusion.manual:
         # The terminal's own selection would break a wrapped URL, so a click copies it.
         link = Style(link=conclusion.manual) + Style.from_meta({"@click": "copy_link"})
-        parts.append(Content.assemble(("In the manual\n", QUIET), plain(conclusion.manual).stylize(link)))
+        url = conclusion.manual if len(conclusion.manual) <= width else conclusion.manual.replace("#", "\n#", 1)
+        parts.append(Content.assemble(("In the manual\n", QUIET), plain(url).stylize(link)))
     return Content("\n\n").join(parts)
 
 
@@ -38,17 +40,27 @@ class ConclusionView(StableStatic):
 
     def __init__(self, conclusion: Conclusion | None = None) -> None:
         super().__init__("")
-        self._url = ""
+        self._conclusion = conclusion
         self.show(conclusion)
 
     def show(self, conclusion: Conclusion | None) -> None:
         """Show another conclusion, or none."""
+        self._conclusion = conclusion
         self.display = conclusion is not None
         if conclusion is not None:
-            self._url = conclusion.manual
             self.border_title = conclusion.title
-            self.set_text(format_conclusion(conclusion))
+            self.set_text(format_conclusion(conclusion, self.content_size.width))
+
+    def on_resize(self) -> None:
+        """Wrap the URL for the new width."""
+        self.show(self._conclusion)
+
+    def get_selection(self, selection: Selection) -> tuple[str, str] | None:
+        """Return the selected text, with the URL in one piece."""
+        selected = super().get_selection(selection)
+        return None if selected is None else (selected[0].replace("\n#", "#"), selected[1])
 
     def action_copy_link(self) -> None:
         """Copy the URL of the manual."""
-        self.app.copy_to_clipboard(self._url)
+        if self._conclusion is not None:
+            self.app.copy_to_clipboard(self._conclusion.manual)

@@ -6,6 +6,7 @@ from pghalab.course.conclusion import OwnFigure, build_conclusion
 from pghalab.course.estimates import Prediction
 from pghalab.course.failures import list_failures
 from pghalab.course.figures import Figures
+from pghalab.course.progress.progress import Record
 from tests.shipped import shipped_course
 
 
@@ -36,3 +37,14 @@ def test_figures_that_the_learner_has_not_measured_are_left_out():
 def test_lesson_without_rule_link_and_figure_has_no_conclusion():
     assert conclude("first-estimate", None, {}, remember="", manual="") is None
     assert conclude("first-estimate", 28.6, {}, remember="", manual="").title == "Conclusion"
+
+
+def test_prediction_is_completed_by_any_choice_and_in_earlier_progress():
+    question = shipped_course().step("switchover-question").kind
+    wrong = (question.right + 1) % len(question.choices)
+    assert not question.is_completed(Record())
+    assert question.is_completed(Record(choice=wrong))
+    assert question.is_completed(Record(done=True, choice=question.right, right=True))
+    passed = Record()
+    question.mark_completed(passed)
+    assert question.is_completed(passed) and passed.choice is None, "`run` predicts nothing for the user"

@@ -14,6 +14,7 @@ from pghalab.course.audience_answers import AudienceAnswers
 from pghalab.course.estimates import Prediction
 from pghalab.course.journal.handout import to_handout
 from pghalab.course.journal.journal import Answered, Estimated
+from pghalab.course.journal.runbook import to_markdown
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.markdown import parse_markdown, to_html
 from tests.unit.journal_entries import COURSE, HOSTILE, OWN, START, ran, select, typed
@@ -100,6 +101,25 @@ def test_questions_have_both_answers_and_their_explanations(journal):
     for index in (0, QUESTION.kind.right):
         for block in parse_markdown(QUESTION.kind.explain[index]):
             assert to_html(block) in text
+
+
+def test_answer_to_a_prediction_follows_its_experiment(journal):
+    asked = COURSE.step("switchover-question")
+    journal.append(Answered(asked.id, 0, False))
+    before, after = handout(journal).split(f"<h3>{COURSE.step(asked.kind.answered_by).title}</h3>")
+    assert "(your prediction)" in before and "(right)" not in before
+    assert "(your answer)" in after and "(right)" in after
+    runbook = "".join(to_markdown(select(journal)))
+    assert "Predicted “" in runbook and "wrong" not in runbook
+
+
+@pytest.mark.parametrize("prepares", [False, True])
+def test_lesson_ends_with_its_conclusion_and_only_own_figures(journal, prepares):
+    journal.append(Answered("switchover-question", 0, False))
+    ran(journal, "switchover-measure", "writer report", "lost rows 0\nlongest gap 6.4 s\n", prepares=prepares)
+    (block,) = re.findall("<aside>(.*)</aside>", handout(journal), re.DOTALL)
+    assert "Remember" in block and f'href="{COURSE.lesson_of("switchover-measure").manual}"' in block
+    assert ("6.4 s outage, 0 rows lost" in block) is not prepares
 
 
 def test_estimates_stand_beside_the_measured_value(journal):
