@@ -78,7 +78,7 @@ class Typist(Drawn):
             self.press("abcdefg"[step.kind.right])
             # The lesson scrolls to the explanation, and its title may leave the screen.
             self.until(
-                lambda screen: re.search("✓ Right|You have guessed that before", screen),
+                lambda screen: re.search("✓ Right|You estimated this in an earlier lesson", screen),
                 f"the explanation of “{step.id}”",
             )
         elif isinstance(step.kind, EstimateStep):

@@ -133,7 +133,7 @@ async def test_same_guess_is_asked_only_once(folder, tmp_path, has_guessed):
         screen = await at_step(console, pilot, "one-again")
         choices = screen.query_one("QuestionCard OptionList")
         if has_guessed:
-            await until(pilot, lambda: "You have guessed that before. You said 500 rows." in shown(console))
+            await until(pilot, lambda: "You estimated this in an earlier lesson. You said 500 rows." in shown(console))
             assert not choices.display
             await until(pilot, lambda: "Enter: continue" in offered(console))
             # An instructor who presents the question needs the vote.

@@ -24,7 +24,7 @@ from pghalab.widgets.keys import bindings, label
 from pghalab.widgets.text import paragraph
 
 HOW = "Choose with ↑ ↓ and Enter, or a letter. A wrong answer costs nothing."
-GUESSED = "You have guessed that before."
+GUESSED = "You estimated this in an earlier lesson."
 
 
 def format_answers(predictions: Sequence[AnsweredPrediction], text: Callable[[str], str]) -> Content:
