@@ -60,6 +60,8 @@ class ShellState:
     has_rows_below: bool = False
     """The task or the page above it continues."""
     has_others: bool = False
+    leave_keys: tuple[str, ...] = ()
+    """The keys that leave its editor or pager."""
 
 
 def decide_enter(page: PageState) -> EnterAction:
@@ -150,6 +152,8 @@ def _name_action(action: EnterAction, page: PageState) -> str:
 
 def list_shell_keys(page: PageState, shell: ShellState) -> list[str]:
     """Return the keys to offer in a shell. It gets all others."""
+    if shell.leave_keys:
+        return [*shell.leave_keys, "{shell.leave}: lesson"]
     keys = []
     if effect := _name_go_on(page, shell):
         keys.append(f"{{typing.go-on}}: {effect}")

@@ -22,6 +22,8 @@ from pghalab.session.events import SessionEvent, StatesChanged
 from pghalab.session.live_run import LiveRun
 from pghalab.session.shells.member_table import MemberTableFilter
 from pghalab.session.shells.open_shells import Shell
+from pghalab.session.shells.screen_programs import identify_program
+from pghalab.session.shells.shell_commands import ShellCommand
 from pghalab.session.shells.step_shell import has_variables, needs_root_environment
 from pghalab.theme import BAD, WARN
 from pghalab.widgets.key_links import link_keys
@@ -41,6 +43,8 @@ class ShellArea(ShellPane):
     """The last typed command that the lesson scrolled to."""
     _was_ready = False
     """Whether the last output has left the current shell at an empty prompt."""
+    _had_program = False
+    """Whether the last output has left an editor or a pager on the current shell's screen."""
     _entered_for: tuple[str, tuple[str, User] | None] | None = None
     """The step, and the node and user of its shell, when the user last entered a shell."""
 
@@ -61,12 +65,34 @@ class ShellArea(ShellPane):
             if is_ready != self._was_ready:
                 self._was_ready = is_ready
                 self.call_later(self._update_tabs)
+            self._follow_program()
             return view.receive(tables.feed(data, self.app.size.width))
 
         return draw
 
+    @property
+    def screen_command(self) -> ShellCommand | None:
+        """The command of the current shell, while its editor or pager fills the screen."""
+        return None if self.shell is None else self.shell.screen_command
+
+    def _follow_program(self) -> None:
+        """Share the rows again when an editor or a pager opens or ends, and identify a new one."""
+        command = self.screen_command
+        if (command is not None) != self._had_program:
+            self._had_program = command is not None
+            self.call_later(self._update_tabs)
+        if command is not None and command.leave_keys is None:
+            command.leave_keys = ()
+            self.run_worker(self._identify_program(command), exit_on_error=False)
+
+    async def _identify_program(self, command: ShellCommand) -> None:
+        if (backend := self._session.state.backend) is not None:
+            await identify_program(command, backend.lab.nodes)
+            self._lesson.display_controller.update()
+
     def _update_tabs(self) -> None:
         super()._update_tabs()
+        self._follow_program()
         self._lesson.display_controller.update()
 
     @on(TerminalView.Typed)

@@ -58,6 +58,7 @@ EFFECT_SECONDS = 5.0
 """Seconds within which checks see the effect of a command, also on a slow machine."""
 MAX_CANDIDATES = 8
 """Commands kept per step as candidates for having completed it."""
+UNREAD_PAGES = "Only the lines that less has shown can be checked. Scroll to the end, or leave out `| less`."
 
 
 class CommandTracker:
@@ -270,6 +271,8 @@ class CommandTracker:
         matching = None if state.read_only else await self._match_output(backend, step, command, target.command)
         if matching is not None:
             self._matching_output[step_id] = command, matching
+        elif step.reads_output and not state.is_done(step_id) and _is_unread(command, target.command):
+            state.bus.notice(UNREAD_PAGES, "warning")
         self._step_watcher.command_ended(step)
         whole = matching
         if whole is None and is_right_shell:
@@ -522,6 +525,8 @@ def _list_possible_outputs(step: Step, command: ShellCommand) -> list[str]:
         # Text that was typed into another command, such as `cat`, must not complete the step.
         if _is_own(step, command):
             outputs.append(command.read_with_echo())
+    if paged := command.read_paged():
+        outputs.append(paged)
     return list(dict.fromkeys(outputs))
 
 
@@ -553,3 +558,8 @@ def _is_part(command: ShellCommand, whole: str) -> bool:
     """Return whether a command is contained in another."""
     words = " ".join(split_command(command.command))
     return bool(words) and words in " ".join(split_command(whole))
+
+
+def _is_unread(command: ShellCommand, whole: str) -> bool:
+    """Return whether a command runs a program of another one, and its pager was left before the end."""
+    return command.is_paged and not command.read_paged() and command.command.split()[0] in whole.split()

@@ -13,6 +13,7 @@ from pghalab.lab.types import LabError, Listener, Node, Terminal, User
 from pghalab.session.events import Bus, ShellClosed, ShellLost, ShellMarked, ShellOpened
 from pghalab.session.shells.command_tracker import CommandTracker
 from pghalab.session.shells.link_watcher import LinkWatcher
+from pghalab.session.shells.shell_commands import ShellCommand
 from pghalab.session.state import SessionState
 from pghalab.session.task_runner import Background
 from pghalab.text import one_line
@@ -90,6 +91,11 @@ class Shell:
     def is_idle(self) -> bool:
         """It shows a prompt, and no input is pending."""
         return self.state == "open" and self._parser.is_idle
+
+    @property
+    def screen_command(self) -> ShellCommand | None:
+        """The running command, while its editor or pager fills the screen."""
+        return self._parser.screen_command
 
     @property
     def has_input(self) -> bool:

@@ -32,7 +32,13 @@ MAX_LOG_BYTES = 1_000_000
 _PASTED = re.compile(rb"\x1b\[200~.*?\x1b\[201~", re.DOTALL)
 _DRAWN = re.compile(r"\x1b\[\?1049h.*?(?:\x1b\[\?1049l|\Z)", re.DOTALL)
 _SCREEN_SWITCH = re.compile(r"\x1b\[\?1049([hl])")
+_KEYPAD_SWITCH = re.compile(r"\x1b\[\?1([hl])")
 _SCREEN_SWITCH_CHARACTERS = 8
+_PAGED = re.compile(r"\|\s*less(?:\s+-\w+)*$")
+_REDRAW = re.compile(r"\x1b\[H\x1b\[2?J|\.{3}skipping\.{3}")
+_PAGER_MOVES = re.compile(r" \x08|:\x1b\[K\r|\r")
+"""How less wraps a line, and how it shows and removes its prompt."""
+_PAGER_END = "(END)"
 _ENTER = re.compile(rb"[\r\n]")
 _DIALOGUE = re.compile(r"(?:^|[\s;&|])(?:psql|patronictl)\b")
 """Interactive programs: their output includes the whole dialogue."""
@@ -63,6 +69,12 @@ class ShellCommand(Run):
     echo_filter: EchoFilter = field(default_factory=EchoFilter)
     is_full_screen: bool = False
     """It is showing a screen of its own, as an editor or a pager does."""
+    reads_cursor_keys: bool = False
+    """It has switched the cursor keys to application mode. `top` does that, but draws on the ordinary screen."""
+    screen_switches: int = 0
+    """How often `fills_screen` has changed."""
+    leave_keys: tuple[str, ...] | None = None
+    """The keys that leave the program that fills the screen, each with its effect; None until its node is asked."""
     _last_printed: str = ""
     """The end of the output, which may be the start of a sequence that switches the screen."""
 
@@ -70,6 +82,16 @@ class ShellCommand(Run):
     def is_dialogue(self) -> bool:
         """It reads input while it runs, as `psql` and `patronictl switchover` do."""
         return bool(_DIALOGUE.search(self.command))
+
+    @property
+    def fills_screen(self) -> bool:
+        """It draws on all rows of the terminal now."""
+        return self.is_full_screen or self.reads_cursor_keys
+
+    @property
+    def is_paged(self) -> bool:
+        """Its output goes to `less`."""
+        return bool(_PAGED.search(self.command))
 
     @property
     def name(self) -> str:
@@ -91,13 +113,29 @@ class ShellCommand(Run):
         """Return the cleaned output without the text that looks like an echo."""
         return clean(_DRAWN.sub("", self.echo_filter.read()))
 
+    def read_paged(self) -> str:
+        """Return the text that `less` has shown up to its end, since its last redraw; empty without the end."""
+        drawn = _DRAWN.search(self.printed.text())
+        if drawn is None or not self.is_paged or _PAGER_END not in drawn[0]:
+            return ""
+        text = _REDRAW.split(drawn[0].partition(_PAGER_END)[0])[-1]
+        lines = clean(_PAGER_MOVES.sub("", text)).strip("\n").splitlines()
+        # less marks the rows that the text does not fill.
+        return "".join(f"{line}\n" for line in lines if line != "~")
+
     def add_output(self, text: str) -> None:
         """Append a chunk of output."""
         self.printed.add(text)
         self.echo_filter.add_output(text)
         recent = self._last_printed + text
+        has_filled = self.fills_screen
         if switches := _SCREEN_SWITCH.findall(recent):
             self.is_full_screen = switches[-1] == "h"
+        if switches := _KEYPAD_SWITCH.findall(recent):
+            self.reads_cursor_keys = switches[-1] == "h"
+        if self.fills_screen != has_filled:
+            self.screen_switches += 1
+            self.leave_keys = None
         self._last_printed = recent[-_SCREEN_SWITCH_CHARACTERS:]
 
     def add_input(self, text: str) -> None:
@@ -226,6 +264,12 @@ class ShellCommandParser:
     def running(self) -> ShellCommand | None:
         """The command that is running; None at a prompt."""
         return None if self._marks.at_prompt or not self._running else next(reversed(self._running.values()))
+
+    @property
+    def screen_command(self) -> ShellCommand | None:
+        """The running command, while an editor, a pager or a similar program of it fills the screen."""
+        running = self.running
+        return running if running is not None and running.fills_screen else None
 
     @property
     def prompts(self) -> int:
