@@ -26,7 +26,10 @@ PLACES: dict[str, Place] = {
     "night-start": Place(
         "The start of a night",
         (),
-        (Action("leave", "escape,q,f8", "app.leave_night", "Leave", added=("escape", "q", "f8")),),
+        (
+            Action("begin", "enter", "begin", "Begin the night", added=("enter",)),
+            Action("leave", "escape,q,f8", "app.leave_night", "Leave", added=("escape", "q", "f8")),
+        ),
     ),
     "night-ending": Place(
         "The ending of a night",

@@ -43,6 +43,7 @@ PURPOSES: Mapping[str, Purposes] = {
         },
         "Act": {"live.shell": "Open a shell on a node", "app.repair": "Start what has stopped"},
         "Leave": {"live.back": "Back"},
+        "Symbols": {"█": "A second with all orders", "▄": "With fewer orders", "×": "Without an order"},
     },
     "play": {
         "Ask": {
@@ -130,7 +131,7 @@ PURPOSES: Mapping[str, Purposes] = {
             "shell.leave": "Scroll the pages",
         },
         "Finish": {"night.bed": "Go to bed, once the cluster is safe", "night.leave": "Leave the night"},
-        "Symbols": {"×": "A second without an order"},
+        "Symbols": {"▄": "In orange: a second with fewer orders", "×": "A second without an order"},
     },
     "debrief": {
         "Continue": {

@@ -74,7 +74,8 @@ class DrillDisplay:
                 f"The cluster is not ready. {one_line(line.text)}" if line.text else "Preparing the cluster"
             )
         elif isinstance(line, ProgressLine) and is_due:
-            self.show_activity(f"Preparing the cluster, {line.number}/{line.of}: {one_line(line.words)}")
+            part = "" if line.is_step else f": {one_line(line.words)}"
+            self.show_activity(f"Preparing the cluster, {line.number}/{line.of}{part}")
 
     def show_activity(self, text: str) -> None:
         """Show what the drill does between two trials."""

@@ -102,6 +102,8 @@ class ProgressLine:
     of: int
     words: str
     """The current activity."""
+    is_step: bool = False
+    """`words` is the title of a lesson's step, which means little outside its lesson."""
 
     def __str__(self) -> str:
         """Return the line to print."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import AbstractAsyncContextManager
 
 from pghalab.course.running.runner import Runner
@@ -45,6 +45,9 @@ class NightSession:
         """The current part of the preparation. Its other output could show the cause."""
         self.obstacle = ""
         """Why the preparation makes no progress, if that is known."""
+        self.is_waiting = False
+        """The lab is built, and the night waits for the player, who may have left during the build."""
+        self.nodes: Mapping[str, Node] = {}
         self.shell: NightShell | None = None
         """None until the player is woken."""
         self.files: dict[str, str] = {}
@@ -52,6 +55,7 @@ class NightSession:
         self.solution = StepCommand()
         self.is_best = False
         """The result is better than an earlier one."""
+        self._player_ready = asyncio.Event()
         self._in_bed = asyncio.Event()
         self._interruption = Interruption()
 
@@ -64,6 +68,12 @@ class NightSession:
         """End the attempt without a result, unless it has one."""
         self._interruption.request()
 
+    def begin(self) -> None:
+        """Let the night begin, if it is waiting for the player."""
+        if self.is_waiting:
+            self.is_waiting = False
+            self._player_ready.set()
+
     def go_to_bed(self) -> None:
         """Let the ending begin."""
         self._in_bed.set()
@@ -74,6 +84,11 @@ class NightSession:
         # A shell on this lab leaves no trace in the progress.
         await return_to_evening(lab, runner, night, self._note_progress, wipe=True)
         self.names = runner.names
+        self.nodes = lab.nodes
+        if self.is_first:
+            self.progress = ProgressLine("", 1, 1, "the lab is ready")
+            self.is_waiting = True
+            await self._player_ready.wait()
         self.progress = ProgressLine("", 1, 1, "waiting for the alert")
         await play(runner, self.attempt, lambda _: self._stay_awake(runner))
         has_earlier = bool(describe_best(read_results(), night.lesson))

@@ -59,7 +59,7 @@ class StepLines:
             self._number += 1
         self._total = max(self._total, self._number)
         line = f"    {title}\n" if is_passive(step) else f"{self._number}/{self._total}  {title}\n"
-        self._write(ProgressLine(line, self._number, self._total, title))
+        self._write(ProgressLine(line, self._number, self._total, title, is_step=True))
         ended = StepEnded(step.id, "stopped", 0.0)
         # A new lab gets a free subnet, because the user has not chosen one.
         running = self._runner.run(step.id, RunOptions(again=again, concurrent=True, free_subnet=True))

@@ -20,11 +20,12 @@ class OverallProgress:
         self._done = 0.0
 
     def report(self, line: ReportLine) -> None:
-        """Pass a line on, with the overall progress in place of its task's."""
+        """Pass a line on, with the overall progress in place of its task's, and without the title of a step."""
         if isinstance(line, ProgressLine):
             if line.of != self._last.of or line.number < self._last.number:
                 self._before = self._done
             self._last = line
             self._done = self._before + (100 - self._before) * line.number / (line.of + self._later_parts)
-            line = ProgressLine(line.text, int(self._done), 100, line.words)
+            words = "setting up the cluster" if line.is_step else line.words
+            line = ProgressLine(line.text, int(self._done), 100, words)
         self._report(line)

@@ -9,7 +9,7 @@ from pghalab.course.running.runner import Runner
 from pghalab.lab.host.paths import state_dir
 from pghalab.screens.night.app import NightApp
 from tests.live.subjects import NIGHT_COURSE, NIGHTS
-from tests.ui.night import see
+from tests.ui.night import begin_night, see
 from tests.waiting import until
 
 pytestmark = pytest.mark.soak
@@ -26,6 +26,7 @@ async def test_player_wins_with_the_solution(lab):
         app = NightApp(NIGHTS["password"], open_lab)
         app.has_seen_solution = True
         async with app.run_test(size=(160, 40)) as pilot:
+            await begin_night(app, MAX_WAIT_SECONDS)
             await see(app, " left", "Note", "The shop is open: ", "postgres@", seconds=MAX_WAIT_SECONDS)
             session = app.session
             await until(

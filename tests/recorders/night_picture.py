@@ -11,7 +11,7 @@ from pghalab.screens.night.app import NightApp
 from tests.recorders.drawing import to_png
 from tests.recorders.labs import Labs
 from tests.recorders.screens import MAX_WAIT_SECONDS, enter_command, settle
-from tests.ui.night import see
+from tests.ui.night import begin_night, see
 from tests.waiting import until
 
 NIGHT = "gitlab"
@@ -40,6 +40,7 @@ async def take_night(_):
 async def play(app):
     """Return the night's screen after the first command, as SVG."""
     async with app.run_test(size=SIZE) as pilot:
+        await begin_night(app, FIRST_START)
         await see(app, "The shop is open: ", seconds=FIRST_START)
         attempt = app.session.attempt
         parser = app.session.shell.parser

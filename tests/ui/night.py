@@ -85,6 +85,8 @@ class Player:
         self.count = "0 orders lost, 31 s without the shop"
         self.node.answers[figures.READ] = json.dumps({self.count: {"outage": 31, "lost": 0}})
         self._limits = []
+        self.is_built = False
+        """The lab has the night's snapshot."""
         stop = self.lab.stop
         timeout = asyncio.timeout
 
@@ -101,6 +103,10 @@ class Player:
             report("pgha2 is behind\n")
             report(ProgressLine("", 4, 4, ""))
             await self.evening.wait()
+            self.is_built = True
+
+        async def has_evening(lab, runner, night):
+            return self.is_built
 
         async def stop_slowly():
             await self.can_stop.wait()
@@ -115,6 +121,7 @@ class Player:
         self.lab.stop = stop_slowly
         monkeypatch.setattr(night_access, "open_lab_for_course", open_lab)
         monkeypatch.setattr(session, "return_to_evening", return_to_evening)
+        monkeypatch.setattr(session, "has_evening", has_evening)
         monkeypatch.setattr(asyncio, "timeout", note_limit)
         self.app = NightApp(*list_nights(course), partial(night_access.open_night_lab, course))
 
@@ -145,7 +152,16 @@ class Player:
     async def wake(self):
         """End the preparation, and wait for the prompt."""
         self.evening.set()
+        await begin_night(self.app)
         await see(self.app, " left", "$ ")
+
+
+async def begin_night(app, seconds=30.0):
+    """Wait for the lab, and press Enter if the night waits after its build."""
+    await waiting.until(lambda: app.error or app.session.is_waiting or app.session.shell is not None, seconds)
+    if app.session.is_waiting:
+        await see(app, "Begin the night", seconds=seconds)
+        app.simulate_key("enter")
 
 
 def read_screen(app):

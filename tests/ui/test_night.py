@@ -19,6 +19,7 @@ from pghalab.night.results import Result, read_results, save_results
 from pghalab.screens.home import HomeScreen
 from pghalab.screens.next_app import OpenNight
 from pghalab.screens.night import desk
+from pghalab.session.shells.screen_programs import LIST_PROCESSES
 from pghalab.terminal.engine import NoEngineError
 from pghalab.widgets.shell import terminal
 from tests import waiting
@@ -43,6 +44,36 @@ async def test_member_table_fits_the_narrow_shell(player):
         await waiting.until(lambda: player.node.shells[0].sizes[-1][0] == 80)
         player.node.shells[0].ran("patronictl list", f"\n{HEALTHY}")
         await see(player.app, "| pgon2  | Replica | streaming |  1 |   0/5000000 |   0 |  0/5000000 |   0 |")
+
+
+async def test_night_waits_for_a_key_after_its_build(player):
+    app = player.app
+    async with app.run_test(size=(80, 24)) as pilot:
+        await see(app, "first start")
+        await pilot.press("enter")
+        assert "Begin the night" not in read_screen(app)
+        player.evening.set()
+        await see(app, "Press Enter when you are ready.", "Begin the night")
+        assert player.attempt.phase == "evening" and not player.attempt.began
+        await pilot.press("enter")
+        await see(app, " left", "$ ")
+
+
+async def test_editor_gets_rows_and_shows_its_keys(player):
+    player.node.answers[LIST_PROCESSES] = "S+ 0 nano\n"
+    async with player.app.run_test(size=(80, 24)):
+        await player.wake()
+        shell = player.node.shells[0]
+        await see(player.app, "type exit")
+        await waiting.until(lambda: shell.sizes[-1] == player.app.focused.available_size)
+        before = shell.sizes[-1]
+        shell.begin("nano patroni.yaml")
+        shell.say(b"\x1b[?1049h")
+        await see(player.app, "Ctrl+X: quit nano")
+        await waiting.until(lambda: shell.sizes[-1] == (80, 16))
+        shell.say(b"\x1b[?1049l")
+        shell.finish()
+        await waiting.until(lambda: shell.sizes[-1] == before and "nano" not in read_screen(player.app))
 
 
 async def test_player_wins_with_hints_and_tries_the_solution(player):
@@ -230,6 +261,7 @@ async def test_error_ends_the_night_and_stops_the_nodes(player, monkeypatch):
 
 async def test_nodes_stop_if_the_screen_fails(player, monkeypatch):
     monkeypatch.setattr(desk.DeskScreen, "show", lambda self: 1 / 0)
+    player.is_built = True
     player.evening.set()
     await player.app.run_async(headless=True)
     assert player.app.return_code == 70 and player.lab.acted == ["stop"]
@@ -295,6 +327,7 @@ async def test_machine_without_a_terminal_engine_gets_a_shell_on_the_whole_scree
     monkeypatch.setattr(terminal, "warm_up", fail)
     monkeypatch.setattr(desk, "run_shell", run_shell)
     monkeypatch.setattr(player.app, "suspend", nullcontext)
+    player.is_built = True
     player.evening.set()
     async with player.app.run_test(size=(80, 24)) as pilot:
         await see(player.app, "Press Enter for a shell")

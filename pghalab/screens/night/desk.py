@@ -26,6 +26,7 @@ from pghalab.screens.night.base import NightScreen
 from pghalab.screens.night.orders import OrdersChart
 from pghalab.screens.night.pages import Page, Pages, PageScroll, compose_solution
 from pghalab.session.shells.lasting_shell import ShellDisplay
+from pghalab.session.shells.screen_programs import identify_program
 from pghalab.theme import BAD
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.keys import KeyLine, bindings
@@ -70,6 +71,7 @@ class DeskScreen(NightScreen):
             with Vertical(id="work"):
                 yield OrdersChart()
                 yield self._view
+                yield StableStatic("", id="leave-keys")
         yield KeyLine()
 
     def on_mount(self) -> None:
@@ -99,6 +101,7 @@ class DeskScreen(NightScreen):
         """Show the orders and the time, and announce the last minute and the second call."""
         attempt = self.attempt
         self.query_one(OrdersChart).show(attempt.shop)
+        self._show_program()
         for view in self.query(CommandView):
             view.show(self.session.solution)
         left = max(0, math.ceil(attempt.deadline - time.time()))
@@ -113,6 +116,17 @@ class DeskScreen(NightScreen):
             self._warned_of = attempt.deadline
             self.notify("One minute is left. Then the night continues without you.", severity="warning")
             self.app.bell()
+
+    def _show_program(self) -> None:
+        """Give an editor or a pager most rows of the page, and show the keys that leave it."""
+        command = self._shell.parser.screen_command
+        self.set_class(command is not None, "-program")
+        if command is None:
+            return
+        if command.leave_keys is None:
+            command.leave_keys = ()
+            self.run_worker(identify_program(command, self.session.nodes), exit_on_error=False)
+        self.query_one("#leave-keys", StableStatic).set_text(plain("  ".join(command.leave_keys), "bold"))
 
     def _ring_again(self) -> None:
         self.query_one("#alert", StableStatic).set_text(plain("The phone rings again"))

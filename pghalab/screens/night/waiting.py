@@ -10,7 +10,7 @@ from textual.binding import BindingType
 from pghalab.night.lab import FIRST_START
 from pghalab.screens.night.base import NightScreen
 from pghalab.text import format_count
-from pghalab.widgets.keys import KeyLine, bindings
+from pghalab.widgets.keys import KeyLine, bindings, format_keys
 from pghalab.widgets.preparation import PreparationView
 
 _RULES = """\
@@ -23,6 +23,8 @@ class EveningScreen(NightScreen):
 
     BINDINGS: ClassVar[list[BindingType]] = bindings("night-start")
 
+    _was_waiting = False
+
     def compose(self) -> ComposeResult:
         """Create the texts and the bar."""
         minutes = self.attempt.night.lesson.minutes
@@ -31,6 +33,26 @@ class EveningScreen(NightScreen):
 
     def show(self) -> None:
         """Show the current part of the preparation, the time so far, and what holds it up."""
-        usual = FIRST_START if self.session.is_first else ""
-        obstacle = self.session.obstacle and f"The lab is not ready. {self.session.obstacle}"
-        self.query_one(PreparationView).show(self.session.progress, obstacle or usual)
+        session = self.session
+        if session.is_waiting != self._was_waiting:
+            self._was_waiting = session.is_waiting
+            self.refresh_bindings()
+            if session.is_waiting:
+                self.app.bell()
+        self.query_one(PreparationView).show(session.progress, self._describe_wait())
+
+    def _describe_wait(self) -> str:
+        session = self.session
+        if session.is_waiting:
+            return format_keys(self, "Press {night-start.begin} when you are ready. The clock starts with the alert.")
+        if session.obstacle:
+            return f"The lab is not ready. {session.obstacle}"
+        return FIRST_START if session.is_first else ""
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        """Offer to begin only once the lab is built."""
+        return self.session.is_waiting if action == "begin" else True
+
+    def action_begin(self) -> None:
+        """Begin the night."""
+        self.session.begin()

@@ -218,3 +218,11 @@ def test_bar_of_a_night_never_goes_back():
         progress.report(ProgressLine("", number, of, "words"))
     numbers = [line.number for line in lines]
     assert numbers == sorted(numbers) and 0 < numbers[0] < numbers[-1] < 100 and {line.of for line in lines} == {100}
+
+
+def test_bar_of_a_night_shows_no_step_titles():
+    lines = []
+    progress = OverallProgress(lines.append, 15)
+    progress.report(ProgressLine("", 1, 4, "starting the nodes"))
+    progress.report(ProgressLine("", 1, 20, "Your turn: add pgon3", is_step=True))
+    assert [line.words for line in lines] == ["starting the nodes", "setting up the cluster"]
