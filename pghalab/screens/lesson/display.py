@@ -92,6 +92,8 @@ class DisplayController(LessonController):
             area=focus.area,
             has_shell=focus.has_shell,
             is_reading=focus.is_reading,
+            has_program=screen.query_one(ShellArea).screen_command is not None,
+            has_typed_output=screen.step_view.has_class("-typed"),
             has_task=card is not None and card.copyable and not state.is_done(self._step.id),
             has_details=screen.step_view.has_details,
             has_cluster=state.cluster.nodes.value is not None and screen.query_one(PaneColumn).first is not None,

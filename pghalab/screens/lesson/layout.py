@@ -14,6 +14,10 @@ MIN_SHELL_ROWS = 8
 USUAL_SHELL_ROWS = 12
 PROMPT_ROWS = 2
 """The rows of a shell in which nothing is left to type, while the user reads the explanation."""
+PROGRAM_ROWS = 24
+"""The rows for which editors and pagers are made."""
+MIN_TASK_ROWS = 4
+"""The rows that the task keeps above an editor: the user needs its values there."""
 SHELL_TITLE_ROWS = 1
 MIN_CLUSTER_ROWS = 25
 """The map and the members of a healthy cluster. The shell does not move while they appear one by one."""
@@ -38,6 +42,10 @@ class ScreenState:
     has_shell: bool = False
     is_reading: bool = False
     """The shell gets the keys, but the user has asked for the whole page, and has not typed since."""
+    has_program: bool = False
+    """An editor or a pager fills the current shell."""
+    has_typed_output: bool = False
+    """The shell shows the output of the step, so the page leaves it out."""
     has_task: bool = False
     """The step has a command or an exercise, and is not done."""
     has_details: bool = False
@@ -123,8 +131,11 @@ def count_free_rows(state: ScreenState) -> int:
         rows -= FRAME_ROWS + state.alert_rows
     if not choose_panes(state).shell:
         return max(0, rows)
+    if state.has_program and state.area == "shell":
+        usual = count_free_rows(replace(state, has_program=False))
+        return min(usual, max(MIN_TASK_ROWS, rows - SHELL_TITLE_ROWS - PROGRAM_ROWS))
     is_explained = state.is_narrow and state.is_reading and not state.has_task
-    rows -= SHELL_TITLE_ROWS + (PROMPT_ROWS if is_explained else MIN_SHELL_ROWS)
+    rows -= SHELL_TITLE_ROWS + (PROMPT_ROWS if is_explained and not state.has_typed_output else MIN_SHELL_ROWS)
     if not state.is_narrow:
         rows = min(rows, max(MIN_CLUSTER_ROWS, state.cluster_rows, state.height * 3 // 5))
     return max(0, rows)

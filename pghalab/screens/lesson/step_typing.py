@@ -32,11 +32,13 @@ class TypingController(LessonController):
             has_rows_below = screen.query_one(TaskView).has_rows_below and not self._is_finished
         else:
             has_rows_below = screen.step_view.count_rows_below() > 0
+        command = shells.screen_command
         return ShellState(
             is_ready=shells.shell is not None and shells.is_at_empty_prompt(shells.shell),
             is_wrong=shells.is_wrong_shell,
             has_rows_below=has_rows_below,
             has_others=shells.count > 1,
+            leave_keys=() if command is None else command.leave_keys or (),
         )
 
     def advance(self) -> None:

@@ -87,6 +87,7 @@ class StepView(KeyScroll, can_focus=True):
     StepView > ConclusionView { margin: 1 0 0 0; }
     StepView > .notes { height: auto; width: 1fr; margin: 1 0 0 0; border-left: outer $accent; padding: 0 1; }
     StepView.-typing > Collapsible.-collapsed { display: none; }
+    StepView.-typing.-typed StepCard OutputView.-some,
     .-shell.-two StepView.-typed StepCard OutputView.-some,
     .-shell.-three StepView.-typed StepCard OutputView.-some { display: none; }
     """
