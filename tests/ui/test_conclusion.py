@@ -172,6 +172,16 @@ async def test_projector_answers_a_prediction_whose_experiment_was_skipped(creat
         await tester.wait_for_text("Answer: Half a minute.", ANSWER, RULE)
 
 
+async def test_projector_never_shows_a_part_of_the_frame(create_console):
+    text = "\n\n".join(f"Paragraph {number}." for number in range(8))
+    console = create_console({"Plan for this outage.": text, "answered_by: measure\n": ""})
+    async with presentation(console, SMALL) as tester:
+        await tester.skip_to("own/crash-at-work")
+        await tester.until(lambda: "Paragraph 7." in tester.text and "Remember" not in tester.text)
+        await tester.press("pagedown")
+        await tester.until(lambda: has_whole_frame(tester.text))
+
+
 async def test_rules_of_many_lessons_have_pages_that_fit(create_console):
     console = create_console()
     rules = [f"Rule {number} " + "has many words. " * (number % 11) + f"End {number}." for number in range(2, 42)]

@@ -16,19 +16,17 @@ from textual.widgets import Static
 
 from pghalab.course.command_lines import split_commands
 from pghalab.course.models import Step
-from pghalab.course.steps import QuestionStep
 from pghalab.presenter.recorded_playback import StepRecording
 from pghalab.session.live_run import LiveRun
-from pghalab.session.state import SessionState
 from pghalab.session.steps.step_command import StepCommand
-from pghalab.theme import ACCENT, OK, QUIET, WARN
+from pghalab.theme import QUIET, WARN
 from pghalab.widgets.common import replace_children
 from pghalab.widgets.lesson.command import CommandView
 from pghalab.widgets.lesson.output import OutputView
 from pghalab.widgets.lesson.output_layout import OutputRow, OutputWords, lay_out
 from pghalab.widgets.lesson.paging import find_page_starts, is_split, locate_diagrams
 from pghalab.widgets.lesson.step_card import TaskProgressBar
-from pghalab.widgets.text import paragraph, plain
+from pghalab.widgets.text import plain
 
 MAX_OUTPUT_LINES = 200
 """The number of lines that are kept: the audience sees the end of the output."""
@@ -200,8 +198,10 @@ class AudiencePage(VerticalScroll, can_focus=False):
         used = self.children[-1].virtual_region.bottom - self.children[0].virtual_region.y
         wanted = used + self.styles.padding.top
         least = wanted
+        # A conclusion moves to the next page rather than fold the output.
+        needed = used - sum(part.outer_size.height for part in self.query_children(".conclusion"))
         for output in self.query_children(ExplainedOutput):
-            output.fit(self.scrollable_content_region.height - used + output.outer_size.height)
+            output.fit(self.scrollable_content_region.height - needed + output.outer_size.height)
             wanted += output.whole_rows - output.outer_size.height
             least += min(output.whole_rows, MIN_OUTPUT_ROWS) - output.outer_size.height
         if self._shows_end:
@@ -247,40 +247,3 @@ class AudiencePage(VerticalScroll, can_focus=False):
         self.scroll_to(y=to, animate=False, immediate=True)
         self._hide_split_diagrams()
         return True
-
-
-MAX_BAR_COLUMNS = 20
-"""The length of the longest bar in columns."""
-
-
-class AudienceQuestion(Static):
-    """Shows a question to the audience."""
-
-    DEFAULT_CSS = "AudienceQuestion { height: auto; margin: 1 0 0 0; }"
-
-    def __init__(self, question: QuestionStep, state: SessionState) -> None:
-        super().__init__("")
-        self._question = question
-        self._state = state
-
-    def show(self, votes: Sequence[int], *, revealed: bool) -> None:
-        """Show the choices. Once `revealed`, mark the right one and show the votes."""
-        question = self._question
-        text = self._state.text
-        lines = [paragraph(text(question.text)).stylize("bold"), Content("")]
-        for index, choice in enumerate(question.choices):
-            right = revealed and index == question.right
-            letter = (f"{'✓' if right else ' '} {'abcd'[index]}  ", f"bold {OK if right else ACCENT}")
-            label = paragraph(text(choice))
-            lines.append(Content.assemble(letter, label.stylize("bold") if right else label))
-            if revealed and any(votes):
-                lines.append(_draw_bar(votes[index] if index < len(votes) else 0, sum(votes)))
-            lines.append(Content(""))
-        if revealed:
-            lines.append(paragraph(text(question.explain[question.right])))
-        self.update(Content("\n").join(lines).rstrip())
-
-
-def _draw_bar(count: int, whole: int) -> Content:
-    length = round(MAX_BAR_COLUMNS * count / whole) if whole else 0
-    return Content.assemble("     ", ("█" * length, ACCENT), (f" {count}", QUIET))

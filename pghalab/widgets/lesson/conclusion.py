@@ -25,7 +25,7 @@ def format_conclusion(conclusion: Conclusion, width: int) -> Content:
     if conclusion.manual:
         # The terminal's own selection would break a wrapped URL, so a click copies it.
         link = Style(link=conclusion.manual) + Style.from_meta({"@click": "copy_link"})
-        url = conclusion.manual if len(conclusion.manual) <= width else conclusion.manual.replace("#", "\n#", 1)
+        url = conclusion.manual.replace("#", "\n#", 1) if 0 < width < len(conclusion.manual) else conclusion.manual
         parts.append(Content.assemble(("In the manual\n", QUIET), plain(url).stylize(link)))
     return Content("\n\n").join(parts)
 

@@ -18,9 +18,9 @@ def find_row(view: Widget, part: Widget) -> int:
 
 
 def locate_diagrams(view: Widget) -> dict[Widget, range]:
-    """Return the rows of a view's content that each diagram has."""
+    """Return the rows of a view's content that each diagram has. The frame of a conclusion counts as one."""
     rows_by_diagram = {}
-    for diagram in view.query(".-diagram"):
+    for diagram in view.query(".-diagram, .conclusion"):
         top = find_row(view, diagram)
         rows_by_diagram[diagram] = range(top, top + diagram.virtual_region.height)
     return rows_by_diagram
