@@ -181,6 +181,9 @@ def _check_plain_commands(lesson: Lesson) -> Iterator[tuple[int, str]]:
         if parts and not step.kind.stage_work:
             todo = "move the stage work into a step of `kind: lab`, and let checks wait"
             yield step.line_of("command"), f"the command of `{step.id}` is a script ({'; '.join(parts)}): {todo}"
+        if re.search(r"\|\s*grep\b.*\bSuccess", command) and not step.kind.stage_work:
+            todo = "remove it, and highlight the line with `mark`"
+            yield step.line_of("command"), f"`| grep Success` in `{step.id}` hides the reason for a failure: {todo}"
 
 
 def _check_kept_values(lesson: Lesson, course: Course) -> Iterator[tuple[int, str]]:

@@ -88,6 +88,13 @@ READ = "id: {}\nkind: read\n"
 NOTED = READ + "notes: |\n  Say: a word.\n\n  Asked: Why? Because.\n"
 
 
+@pytest.mark.parametrize(("kind", "count"), [("command", 1), ("lab", 0)])
+def test_shown_command_must_not_hide_a_refusal(tmp_path, kind, count):
+    step = f"id: switch\nkind: {kind}\nnode: pgha1\ncommand: patronictl switchover | grep Success\nno_check: a test"
+    messages = [problem.message for problem in lint(write_course(tmp_path, step))]
+    assert sum("hides the reason for a failure" in message for message in messages) == count
+
+
 def test_lessons_need_presenter_notes(tmp_path):
     names = "abcdef"
     for name, steps, words in (
