@@ -18,6 +18,11 @@ def conclude(estimate_id, measured, figures_by_step, is_own=lambda _: True, **ch
     return build_conclusion(course, replace(lesson, **changes) if changes else lesson, [prediction], failures, is_own)
 
 
+def test_each_built_in_lesson_has_a_rule_and_a_link():
+    lessons = shipped_course().lessons
+    assert [lesson.id for lesson in lessons if not lesson.remember or not lesson.manual.startswith("https://")] == []
+
+
 def test_figure_of_a_failure_and_an_estimate_appears_once():
     figures = {"lost-count": Figures(27.2, 703), "failover-measure": Figures(1.0, 0)}
     conclusion = conclude("lost-estimate", 703, figures)
