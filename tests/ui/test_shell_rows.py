@@ -62,15 +62,14 @@ async def test_unknown_program_gets_no_key(console):
         assert "quit" not in offered(console)
 
 
-async def test_output_in_less_counts_once_its_end_was_shown(console):
+async def test_output_in_less_counts_once_it_was_shown(console):
     async with console.app.run_test(size=(80, 24)) as pilot:
         await at_step(console, pilot, "some")
         terminal = await entered(console, pilot)
-        page = f"{OPEN.decode()}| 1 | no recovery target |\n"
-        terminal.ran("patronictl history | less", f"{page}:{CLOSE.decode()}")
+        terminal.ran("patronictl history | less", f"{OPEN.decode()}| TL | Reason |\n:{CLOSE.decode()}")
         await until(pilot, lambda: "Scroll to the end, or leave out `| less`." in notified(console))
         assert not console.app.state.is_done("some")
-        terminal.ran("patronictl history | less", f"{page}(END){CLOSE.decode()}")
+        terminal.ran("patronictl history | less", f"{OPEN.decode()}| 1 | no recovery target |\n:{CLOSE.decode()}")
         await until(pilot, lambda: console.app.state.is_done("some"))
 
 

@@ -562,4 +562,4 @@ def _is_part(command: ShellCommand, whole: str) -> bool:
 
 def _is_unread(command: ShellCommand, whole: str) -> bool:
     """Return whether a command runs a program of another one, and its pager was left before the end."""
-    return command.is_paged and not command.read_paged() and command.command.split()[0] in whole.split()
+    return command.has_unread_pages and command.command.split()[0] in whole.split()

@@ -94,6 +94,11 @@ class ShellCommand(Run):
         return bool(_PAGED.search(self.command))
 
     @property
+    def has_unread_pages(self) -> bool:
+        """Its output goes to `less`, which has not shown the end."""
+        return self.is_paged and _PAGER_END not in self.printed.text()
+
+    @property
     def name(self) -> str:
         """The quoted command, for use in a message."""
         return f"`{shorten(one_line(self.command), _MAX_QUOTED_CHARACTERS)}`" if self.command else "a command"
@@ -114,9 +119,9 @@ class ShellCommand(Run):
         return clean(_DRAWN.sub("", self.echo_filter.read()))
 
     def read_paged(self) -> str:
-        """Return the text that `less` has shown up to its end, since its last redraw; empty without the end."""
+        """Return the text that `less` has shown since its last redraw; empty if the output is not paged."""
         drawn = _DRAWN.search(self.printed.text())
-        if drawn is None or not self.is_paged or _PAGER_END not in drawn[0]:
+        if drawn is None or not self.is_paged:
             return ""
         text = _REDRAW.split(drawn[0].partition(_PAGER_END)[0])[-1]
         lines = clean(_PAGER_MOVES.sub("", text)).strip("\n").splitlines()

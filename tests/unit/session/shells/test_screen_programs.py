@@ -46,10 +46,10 @@ def test_program_without_the_alternate_screen_fills_it_too():
         ("list | less", f"a\nlo \bng\n{END}...skipping...\na\nlo \bng\n\x1b[1m~\x1b[0m\n{END}", "a\nlong\n"),
         ("list |less -S", f"a\n{PROMPT}...skipping...\na\nb\n\x1b[1m~\x1b[0m\n{END}", "a\nb\n"),
         ("list | less", f"a\n{PROMPT}\r\x1b[Kb\n{END}", "a\nb\n"),
-        ("list | less", f"a\n{PROMPT}", ""),
+        ("list | less", f"a\n{PROMPT}", "a\n"),
         ("vi list", f"a\n{END}", ""),
     ],
 )
-def test_paged_output_counts_once_its_end_was_shown(text, drawn, paged):
+def test_paged_output_is_the_text_that_less_has_shown(text, drawn, paged):
     command = run(text, OPEN, drawn, CLOSE)
     assert command.read_paged() == paged and not command.read_output()
