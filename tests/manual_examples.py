@@ -5,10 +5,11 @@ import re
 from tests.paths import ROOT
 
 PAGE = ROOT / "docs/course-reference.md"
+_LESSON = re.compile(r"^````markdown\n(---\n.*?)^````$", re.DOTALL | re.MULTILINE)
 EXAMPLES = [
     example
     for page in (PAGE.with_name("lessons.md"), PAGE)
-    for example in re.findall(r"^````markdown\n(.*?)^````$", page.read_text(encoding="utf-8"), re.DOTALL | re.MULTILINE)
+    for example in _LESSON.findall(page.read_text(encoding="utf-8"))
 ]
 
 

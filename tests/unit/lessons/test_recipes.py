@@ -79,8 +79,8 @@ def test_missing_setting_is_found(text):
 
 def test_no_text_loads_a_dump_that_sets_a_sequence_back():
     dumps = Counter(name for name, text in read_texts() for _ in find_data_dumps(text))
-    # These fill an unlogged table again, whose sequence has restarted at 1 and must be set.
-    assert dumps == Counter(["stop-and-start.md", "switchover.md"])
+    # It fills an unlogged table again, whose sequence has restarted at 1 and must be set.
+    assert dumps == Counter(["unlogged-tables.md"])
     warned = {name for name, text in read_texts() if WARNING.search(text)}
     assert warned >= {"19-two-servers.md", "06-power-cut.md"}
 
