@@ -142,14 +142,17 @@ member-second:
 
 back-stop-replicas: {mistake: "ssh {{first_replica}} sudo systemctl stop patroni", names: patroni is running, solution: "ssh {{second_replica}} killall -w patroni"}
 back-stop-etcd: {mistake: sudo systemctl stop etcd, names: etcd is running}
-back-start-leader:
-  mistake: for n in pgha1 pgha2; do ssh $n sudo systemctl start etcd; done
-  names: does not have five healthy members
-  solution: for n in pgha3 pgha4 pgha5; do ssh $n sudo systemctl start etcd; done; sudo systemctl start patroni
+back-start-servers:
+  mistake: ssh {{first_replica}} sudo systemctl start patroni; until curl -sf {{first_replica}}:8008/primary > /dev/null; do sleep 1; done
+  names: is not running as the leader
+  solution: |
+    sudo systemctl start patroni; ssh {{second_replica}} sudo systemctl start patroni
+    until patronictl list | grep {{last_leader}} | grep -q streaming; do sleep 1; done
+    patronictl switchover --candidate {{last_leader}} --force
 back-ports: {mistake: [":8008", ":8080"], names: has not printed}
 
 lost-crash: {mistake: "iptables -I OUTPUT -p tcp --sport 5432 -d pgha1,pgha2,pgha3 -j DROP", names: No rule on}
-lost-return: {mistake: iptables -F OUTPUT, names: The firewall rule is still}
+lost-return: {mistake: "iptables -D OUTPUT -p tcp --sport 5432 -d pgha1,pgha2,pgha3 -j DROP", names: The firewall rule is still}
 lost-sync:
   mistake: [" -s ", " -p "]
   names: have no `synchronous_mode`
