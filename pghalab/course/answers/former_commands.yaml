@@ -211,3 +211,7 @@ why-repair: |
   grep -o 'demot.*DCS.*' /var/log/patroni/patroni.log | tail -n 1
   sudo iptables -S OUTPUT
   sudo iptables -F OUTPUT
+lost-return: |
+  sudo iptables -F OUTPUT
+loss-unblock: |
+  sudo iptables -F OUTPUT
