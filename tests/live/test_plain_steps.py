@@ -137,5 +137,5 @@ async def test_refusal_of_patronictl_fails_the_step_at_once(cluster):
         finally:
             await replica.run(f"sed -i /no_such_setting/d {BASE_CONF}*", user="postgres")
             await replica.run("heal", user="postgres", timeout=180)
-    cluster.pghalab("run", "week-replicas")
-    cluster.pghalab("run", "week-end")
+    cluster.pghalab("run", "--lesson", "maintenance", "--to", "week-replicas")
+    cluster.pghalab("reset", "maintenance", "--yes")
