@@ -45,7 +45,7 @@ def test_lesson_at_lunch_depends_on_the_pace():
 
 def test_pace_is_unknown_at_first():
     assert follow((0, at(8)), (600, at(8))).describe_lunch(TEN) == ""
-    assert follow((0, at(9)), (300, at(10))).describe_lunch(TEN) == "", "six minutes are too few"
+    assert follow((0, at(10)), (300, at(11))).describe_lunch(TEN) == "", "five minutes are too few"
 
 
 def test_breaks_and_moves_do_not_count():

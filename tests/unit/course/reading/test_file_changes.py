@@ -10,9 +10,10 @@ from pghalab.course.reading.file_changes import check_file_change, edits_file, r
 from pghalab.course.templating import fill_placeholders
 from tests.fake_lab.course import write_course
 from tests.shipped import shipped_course
-from tests.unit.widgets.lesson.test_output_layout import DIAGRAM_WIDTH
 
 STEP = "id: a\nkind: {}\nnode: pgha1\ncommand: {}\nchecks: [{}]"
+MAX_DIFF_COLUMNS = 65
+"""A longer line is wrapped at 120x40."""
 FILE_CHECK = "{path: {path: f, contains: [b]}}"
 DIFF = "```diff\n-a\n+b\n```"
 # A command of its own line: the program with its script, the file, and perhaps a here-document.
@@ -44,7 +45,7 @@ def test_sed_makes_the_shown_change(tmp_path, step):
     values = collect_values(shipped_course(), lambda keeping: find_values(keeping, keeping.expect))
     diff = [fill_placeholders(line, values) for line in read_diff(step)]
     assert {line[:1] for line in diff} <= {" ", "-", "+", ""}
-    assert max(map(len, diff)) <= DIAGRAM_WIDTH
+    assert max(map(len, diff)) <= MAX_DIFF_COLUMNS
     old, new = ("".join(f"{line[1:]}\n" for line in diff if not line.startswith(other)) for other in "+-")
     edits = SED.findall(fill_placeholders(step.kind.target.command, quote_values(values)))
     assert len({path for _, path, _ in edits}) == 1, "a step changes one file"

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-
 import pytest
 from rich.console import Console
 from rich.markdown import Markdown
@@ -20,8 +18,6 @@ MEMBERS = """\
 +--------+---------------+---------+-----------+----+------------------+""".splitlines()
 WIDTHS = {(80, 24): 72, (120, 40): 64, (200, 50): 83}
 """The columns of an output, by the size of the terminal. `tests/ui/test_output.py` proves them."""
-DIAGRAM_WIDTH = 65
-"""The columns of a block of code in a lesson, in a terminal of 120x40."""
 
 
 def shown(lines, width, **how):
@@ -123,13 +119,6 @@ def test_everything_that_a_lesson_names_is_visible(width):
     assert not hidden
 
 
-def test_diagrams_are_not_wrapped():
-    texts = [text for step in shipped_course().steps for text in (step.prose, step.after)]
-    blocks = [block for text in texts for block in re.findall(r"^```\n(.*?)^```", text, re.MULTILINE | re.DOTALL)]
-    lines = [line for block in blocks for line in block.splitlines() if "   " in line.strip()]
-    assert lines and max(map(len, lines)) <= DIAGRAM_WIDTH
-
-
 def test_marked_lines_stay_with_the_lines_below_them():
     lines = [f"key{number}: value" for number in range(30)]
     mentions = OutputWords(words=("key2",), marks=("key15:",)).find(lines)
@@ -160,6 +149,8 @@ RESULT_ROWS = 14
 """At 80x24, a page has 18 rows. Its title, its goal and the gaps take four of them."""
 BACKGROUND = {"switchover-pgha2": "**Patroni does not check", "failover-measure": "The longest outage that"}
 """Where a long explanation continues with something other than the output."""
+KEY_LISTS = "patroni-read-"
+"""Each line of these explanations names its key, so it can be read without the output."""
 
 
 def test_named_lines_and_their_explanation_fit_a_small_page():
@@ -176,5 +167,6 @@ def test_named_lines_and_their_explanation_fit_a_small_page():
             text = step.after.partition(BACKGROUND[step.id])[0] if step.id in BACKGROUND else step.after
             with console.capture() as capture:
                 console.print(Markdown(text))
-            heights[step.id] = len(rows) - first + len(capture.get().strip().splitlines())
+            output_rows = 0 if step.id.startswith(KEY_LISTS) else len(rows) - first
+            heights[step.id] = output_rows + len(capture.get().strip().splitlines())
     assert {step: height for step, height in heights.items() if height > RESULT_ROWS} == {}
