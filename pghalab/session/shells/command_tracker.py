@@ -227,7 +227,7 @@ class CommandTracker:
         self._cluster_watcher.refresh()
         self._note_wrong_shell(step, command)
         state.bus.publish(CommandTyped(replace(command, step=step)))
-        if command.status:
+        if command.status or self._find_refusal(step, command):
             for mistake in self._find_mistakes(step, command):
                 state.bus.notice(f"{mistake.problem} {mistake.todo}", "warning")
         if step and step == self.unfinished_step and _stops_step(state.course.step(step), command):
@@ -277,7 +277,7 @@ class CommandTracker:
         whole = matching
         if whole is None and is_right_shell:
             whole = self._find_own_command(step, command)
-        if whole is None and _is_refused(step, target, command) and not state.is_done(step_id):
+        if whole is None and self._find_refusal(step_id, command):
             whole = command
         # Before its fault exists, the checks of an exercise pass whatever was typed.
         is_early = step.kind.exercise and state.find_missing_cause(step) is not None
@@ -436,8 +436,20 @@ class CommandTracker:
         backend = self._state.backend
         if backend is None:
             return ()
+        if refusal := self._find_refusal(step_id, command):
+            todo = "Remove the cause, and run the command again."
+            return (Diagnosis("patronictl-refused", f"{refusal}.", todo, (command.node,)),)
         role = get_node_role(command.node, list(backend.lab.nodes), backend.runner.course.definition.data_nodes)
         return find_in_output(command.node, command.command, command.output, role)
+
+    def _find_refusal(self, step_id: str, command: ShellCommand) -> str:
+        """Return Patroni's refusal of a typed command, in an open step whose own command asks it for such an action."""
+        if not step_id or self._state.is_done(step_id):
+            return ""
+        step = self._state.course.step(step_id)
+        if not is_watched(step, step.kind.target.command):
+            return ""
+        return find_patronictl_refusal(step, command.command, command.output)
 
     def _on_event(self, event: SessionEvent) -> None:
         if isinstance(event, RunFinished):
@@ -528,11 +540,6 @@ def _list_possible_outputs(step: Step, command: ShellCommand) -> list[str]:
     if paged := command.read_paged():
         outputs.append(paged)
     return list(dict.fromkeys(outputs))
-
-
-def _is_refused(step: Step, target: CommandTarget, command: ShellCommand) -> bool:
-    """Return whether Patroni has refused a typed command in a step whose own command asks it for such an action."""
-    return is_watched(step, target.command) and bool(find_patronictl_refusal(step, command.command, command.output))
 
 
 def _stops_step(step: Step, command: ShellCommand) -> bool:

@@ -200,9 +200,14 @@ async def test_typed_refusal_is_the_reason_at_once(bench, typed):
     async with shell_tester(bench, SWITCHES) as tester:
         tester.session.progress_actions.open_step("switch")
         _, terminal = await tester.open("pgha1")
+        published = []
+        tester.session.bus.listen(published.append)
         await tester.type(terminal, typed, f"{NO_CANDIDATE}\n")
         run = tester.session.task_runner.runs["switch"]
         assert run.outcome == "failed" and NO_CANDIDATE in run.reason
+        found, *_ = await tester.session.diagnose("switch")
+        assert NO_CANDIDATE in found.problem
+        assert Noticed(f"{found.problem} {found.todo}", "warning") in published
         bench.lab.nodes["pgha1"].processes["etcd"] = "postgres"
         await tester.type(terminal, typed, "")
         assert tester.session.state.is_done("switch")
