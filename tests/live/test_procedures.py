@@ -216,19 +216,19 @@ def test_physical_slot_is_checked_and_copied(cluster, reader):
         receive = f"pg_receivewal -D {SAVED}/{slot} -S {slot} --no-loop"
         cluster.run(old_leader, f"mkdir {SAVED}/{slot}")
         # Patroni would drop the slot before its client connects.
-        cluster.configure(old_leader, f"-s 'ignore_slots=[{{name: {slot}}}]'")
+        cluster.configure_and_wait(old_leader, f"-s 'ignore_slots=[{{name: {slot}}}]'")
         cluster.query(old_leader, f"select pg_create_physical_replication_slot('{slot}', true)")
         login = f"-h 127.0.0.1 -U replicator -d password={read_replication_password(cluster)}"
         cluster.run_as_root(old_leader, f"systemd-run -p User=postgres {receive} {login}")
         cluster.wait(old_leader, f"psql -Atc 'select slot_name from pg_replication_slots where active' | grep {slot}")
-    cluster.configure(old_leader, "-s ignore_slots=null")
+    cluster.configure_and_wait(old_leader, "-s ignore_slots=null")
     for name in ("switchover", "stop-and-start"):
         assert_stops(reader, name, at=UNKNOWN_SLOTS)
-    cluster.configure(old_leader, "-s 'ignore_slots=[{name: barman}, {name: forgotten}]'")
+    cluster.configure_and_wait(old_leader, "-s 'ignore_slots=[{name: barman}, {name: forgotten}]'")
     assert_stops(reader, "switchover", at=COPIED_SLOTS)
 
     # The checks are needed: a reader who skips them loses the slot that is not declared.
-    cluster.configure(old_leader, "-s slots.barman.type=physical -s ignore_slots=null")
+    cluster.configure_and_wait(old_leader, "-s slots.barman.type=physical -s ignore_slots=null")
     wait_until(lambda: "barman" in list_slots(cluster, reader.replica), "a copy of the slot")
     reader.follow_sections("switchover", CHANGE, RESULT)
     wait_until(lambda: all("forgotten" not in list_slots(cluster, name) for name in SERVERS), "the end of the slot")
@@ -252,7 +252,7 @@ def test_local_rules_pass_the_shared_check(cluster, reader):
     for name in SERVERS:
         edit_patroni_yaml(cluster, name, pg_hba=rules)
         cluster.run_as_root(name, "systemctl reload patroni")
-    cluster.configure(reader.leader, "-s postgresql.pg_hba=null")
+    cluster.configure_and_wait(reader.leader, "-s postgresql.pg_hba=null")
     # Without its condition, the comparison would stop this healthy cluster.
     assert_stops(reader, "hba-differs", "", at="HBA_FILE")
 
@@ -772,7 +772,8 @@ def move_config_to_etc(cluster, name):
     edit_patroni_yaml(cluster, name, config_dir=DEBIAN_CONFIG_DIR)
     cluster.run_as_root(name, f"systemctl stop patroni; install -d -o postgres {DEBIAN_CONFIG_DIR}")
     files = "postgresql.conf postgresql.base.conf pg_hba.conf pg_ident.conf"
-    cluster.run(name, f"cd {DATA_DIR}; mv {files} {DEBIAN_CONFIG_DIR}")
+    # On fuse-overlayfs, the saved disk's version of a file can come back after `mv`.
+    cluster.run(name, f"cd {DATA_DIR}; mv {files} {DEBIAN_CONFIG_DIR}; rm -f {files}; test ! -e postgresql.conf")
     cluster.run(name, f"echo \"data_directory = '{DATA_DIR}'\" >> {DEBIAN_CONFIG_DIR}/postgresql.base.conf")
     cluster.run_as_root(name, "systemctl start patroni")
     cluster.wait(name, f"curl -ksS https://{cluster.addresses[name]}:8008/patroni | grep running")

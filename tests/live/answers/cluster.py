@@ -133,6 +133,15 @@ class ExportedCluster:
         """Change the dynamic configuration."""
         self.run(name, f"patronictl edit-config --force {options}")
 
+    def configure_and_wait(self, name, options):
+        """Change the dynamic configuration, and wait until the REST API of each server reports it."""
+        self.configure(name, options)
+        expected = yaml.safe_load(self.run(name, "patronictl show-config"))
+        wait_until(lambda: all(self._ask_config(server) == expected for server in SERVERS), "the new configuration")
+
+    def _ask_config(self, name):
+        return json.loads(self.run(name, f"curl -ksS https://{self.addresses[name]}:8008/config"))
+
     def add_rule(self, name, rule):
         """Append a rule to the list `pg_hba`, and wait until each Patroni has written its file."""
         rules = yaml.safe_load(self.run(name, "patronictl show-config"))["postgresql"]["pg_hba"]

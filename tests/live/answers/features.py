@@ -53,7 +53,7 @@ class Features:
 
     def ignore_slot(self, leader):
         """Name the slot below `ignore_slots`."""
-        self._cluster.configure(leader, f"-s 'ignore_slots=[{{name: {SLOT}}}]'")
+        self._cluster.configure_and_wait(leader, f"-s 'ignore_slots=[{{name: {SLOT}}}]'")
 
     def copy_slot_to_replicas(self, leader):
         """Name the slot below `slots`, and wait until the replicas have restarted with it."""
