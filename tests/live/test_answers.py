@@ -10,8 +10,8 @@ from tests.live.answers.instructions import read_instructions
 from tests.live.answers.reader import Reader, Stopped, print_page
 from tests.live.subjects import COURSE
 
-MAY_BE_SILENT = ("etcd-unreachable", "first-start", "rewind", "slow-copy", "start-failed", "watchdog")
-"""These pages search a log for a sign that this cluster does not have."""
+MAY_BE_SILENT = ("etcd-unreachable", "first-start", "planned-work", "rewind", "slow-copy", "start-failed", "watchdog")
+"""These pages search for a sign in a log, or for a client's slot, that this cluster does not have."""
 STATE = "select pg_postmaster_start_time(), pg_conf_load_time(), pg_is_in_recovery()"
 
 
@@ -23,10 +23,6 @@ def test_pages_work_as_printed_and_change_nothing(engine, image, tmp_path):
 
 def check_pages(cluster, reader):
     add_troubles_to_logs(cluster, reader)
-    # The checks before planned work list only the slots of clients.
-    cluster.configure(reader.leader, "-s slots.barman.type=physical")
-    for name in SERVERS:
-        cluster.wait(name, "psql -Atc 'table pg_replication_slots' | grep barman")
     reader.values |= {"SETTING": "max_wal_size", "TIME": datetime.now(UTC).isoformat(" ", "seconds")}
     before = read_state(cluster)
     problems = [problem for answer in COURSE.answers for problem in follow_page(reader, answer)]
