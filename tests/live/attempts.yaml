@@ -140,7 +140,7 @@ member-second:
     sed -i '/^initial-cluster-state/d' /pgha/config/etcd.yaml; echo 'initial-cluster-state: existing' >> /pgha/config/etcd.yaml
     nohup etcd --config-file /pgha/config/etcd.yaml > /var/log/etcd/etcd-standalone.log 2>&1 &
 
-back-stop-replicas: {mistake: "ssh {{first_replica}} sudo systemctl stop patroni", names: patroni is running, solution: "ssh {{second_replica}} killall -w patroni"}
+back-stop-replicas: {mistake: "ssh {{first_replica}} sudo systemctl stop patroni", names: Patroni is running, solution: "ssh {{second_replica}} killall -w patroni"}
 back-stop-etcd: {mistake: sudo systemctl stop etcd, names: etcd is running}
 back-start-servers:
   mistake: ssh {{first_replica}} sudo systemctl start patroni; until curl -sf {{first_replica}}:8008/primary > /dev/null; do sleep 1; done
