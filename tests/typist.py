@@ -28,6 +28,7 @@ LEAVE = "\x1d"
 BESIDE = "Expected and printed"
 """The page with the comparison. It is the first page if the output differs."""
 MORE = "space: more"
+ANSWERED = re.compile("✓ Right|Your prediction is noted|You estimated this in an earlier lesson")
 COMPARED = 60.0
 """Seconds until the output is compared. A step of several lines may be done before its last line has ended."""
 TALL = 8
@@ -77,16 +78,13 @@ class Typist(Drawn):
         if isinstance(step.kind, QuestionStep):
             self.press("abcdefg"[step.kind.right])
             # The lesson scrolls to the explanation, and its title may leave the screen.
-            self.until(
-                lambda screen: re.search("✓ Right|You estimated this in an earlier lesson", screen),
-                f"the explanation of “{step.id}”",
-            )
+            self.until(ANSWERED.search, f"the answer to “{step.id}”")
         elif isinstance(step.kind, EstimateStep):
             self.press("30\r")
             self.until(lambda screen: "You said 30" in screen, f"the answer to “{step.id}”")
         elif step.kind.target.node == EVERY_NODE:
             self.press("r")
-            self.until(lambda screen: re.search(r"✓ done · [\d.]+ s", screen), f"“{step.id}” done", _patience(step))
+            self.until(_has_run, f"“{step.id}” done", _patience(step))
         elif step.kind.card is not None and step.kind.card.copyable:
             self._command(step, who)
         elif not isinstance(step.kind, ReadStep):
@@ -248,6 +246,13 @@ def _title(screen, title):
     """Return the line with the step's title and state; empty if another step is shown."""
     lines = screen.partition("· step ")[2].splitlines()
     return next((line for line in lines[1:2] if f" {title[:40]}" in line), "")
+
+
+def _has_run(screen):
+    """Return whether the step's run has passed. A long output pushes the line with its duration off the screen."""
+    if re.search(r"✓ done · [\d.]+ s", screen):
+        return True
+    return "opens the log" in screen and "r: run again" in read_keys(screen)
 
 
 def _leads(screen):
