@@ -87,8 +87,8 @@ def explain(result: CheckResult) -> str:
         return result.saw
     if result.names_expectation:
         return f"{where}{result.saw}"
-    if result.wanted == result.check:
-        return f"{where}{result.saw} (expected: {result.wanted})"
+    if result.check == result.wanted or result.check.endswith(f" {result.wanted}"):
+        return f"{where}{result.saw} (expected: {result.check})"
     return f"{where}{result.saw} (expected {result.check}: {result.wanted})"
 
 

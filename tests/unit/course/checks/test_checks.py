@@ -543,6 +543,12 @@ async def test_etcd_member_failure_names_expected_state_once(lab, sources, state
     assert description in result.check, "the list of passed checks shows only their titles"
 
 
+async def test_process_failure_names_expected_state_once(lab, sources):
+    cluster_of_three(lab, sources)
+    (result,) = await look(lab, sources, "process", on=["pgha1"], name="patroni", running=False)
+    assert explain(result) == "Patroni is running on pgha1 (expected: Patroni is not running)"
+
+
 async def test_etcd_space(lab, sources):
     cluster_of_three(lab, sources)
     for node in lab.nodes.values():
