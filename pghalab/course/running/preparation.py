@@ -126,6 +126,10 @@ def _needs_user(lack: UnmetCondition) -> bool:
     return any(cause.name not in REBUILT for cause in lack.causes)
 
 
+def _describe_restart(lesson: Lesson) -> str:
+    return f"Lesson {lesson.number} starts again, because the state that its steps had created is gone."
+
+
 class Preparation:
     """Prepares the lab for one lesson or step."""
 
@@ -239,18 +243,15 @@ class Preparation:
             return
         unfinished = self._runner.find_unfinished_lesson()
         if not is_intact:
-            self._announce_repair(self._describe_restart())
+            self._announce_repair(_describe_restart(self._lesson))
         elif unfinished is not None and unfinished.id != self._lesson.id:
             self._announce_repair(f"Lesson {unfinished.number} is unfinished, so its last step puts everything back.")
         elif needs_lab(self._lesson) and (stopped := await self._runner.list_stopped()):
             self._announce_repair(f"{join_words(stopped)} must be started again.")
 
-    def _describe_restart(self) -> str:
-        return f"Lesson {self._lesson.number} starts again, because the state that its steps had created is gone."
-
     async def _restart_lesson(self) -> bool:
         """Put back what the lesson has changed, and open its steps."""
-        self._report(self._describe_restart())
+        self._report(_describe_restart(self._lesson))
         if not await self._run(self._runner.course.step(self._lesson.end), False):
             return False
         self._runner.tracker.reopen(self._lesson.steps)
@@ -267,7 +268,13 @@ class Preparation:
             self._report_problem(f"{title} {todo}")
             return False
         self._report(f"{title} Running its last step, “{text(end.title)}”.")
-        return await self._run(end, False)
+        needed = list_needed_steps(self._runner.progress, unfinished)
+        if not await self._run(end, False):
+            return False
+        if needed:
+            self._report(_describe_restart(unfinished))
+            self._runner.tracker.reopen(unfinished.steps)
+        return True
 
     async def _build(self, started: bool) -> bool:
         """Run the building steps that were never done, then those whose result is gone, until the cluster is there."""

@@ -107,6 +107,17 @@ async def test_lesson_starts_again_if_its_failure_is_gone(open_runner, lab):
     assert runner.values == {"old_member": "pgha3"}
 
 
+@pytest.mark.parametrize(
+    ("left_at", "repeated"), [("solve", ["choose", "start"]), ("clean", [])], ids=["in its failure", "after it"]
+)
+async def test_lesson_that_is_left_in_its_failure_starts_again(open_runner, tmp_path, left_at, repeated):
+    await prepare(open_runner(), left_at)
+    (tmp_path / "lessons/02-other.md").write_text("---\nid: other\ntitle: Other\nminutes: 1\n---\n## Read\n")
+    runner = open_runner()
+    assert (await prepare(runner, "other"))[:2] == (True, ["clean"])
+    assert (await prepare(runner, "solve"))[:2] == (True, repeated)
+
+
 async def test_interrupted_run_continues_after_its_failure_is_gone(open_runner, lab):
     await prepare(open_runner(), "solve")
     lab.nodes["pgha2"].processes.clear()
