@@ -7,6 +7,7 @@ from contextlib import asynccontextmanager, suppress
 
 import pytest
 
+from pghalab.presenter.confirmation import Confirmations
 from pghalab.presenter.notes_server import NAME, ORDERS, NotesServer
 from pghalab.presenter.status import PresentationChanged
 from pghalab.session.events import Bus
@@ -19,6 +20,7 @@ class FakePresentation:
     def __init__(self):
         self.done = []
         self.is_away = False
+        self.confirmations = Confirmations(lambda confirmation: None)
 
     def __getattr__(self, name):
         if name not in ORDERS.values():

@@ -88,6 +88,7 @@ def run(arguments: argparse.Namespace) -> int:
             auto=arguments.auto,
             loop=arguments.loop,
             alone=True,
+            titled=True,
         )
 
     return console(

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from dataclasses import replace
 
 from pghalab.course.models import Step
 from pghalab.course.steps import QuestionStep
+from pghalab.presenter.moment import Moment
 from pghalab.presenter.pages import runs_at_once
 from pghalab.presenter.status import Phase
 
@@ -17,6 +19,7 @@ class PresentationHistory:
         """`earlier` steps were shown in another presentation."""
         self._has_text_page = has_text_page
         self._pages: list[tuple[Step, Phase]] = []
+        self._moments_by_index: dict[int, Moment] = {}
         self.back: int | None = None
         """The index of the earlier page on the screen; None if the current step is shown."""
         self.moved_backward = False
@@ -35,11 +38,36 @@ class PresentationHistory:
         has_begun = phase in ("ready", "running", "seen", "stopped")
         if has_begun and self._pages[-1:] == [(step, "say")] and not self._has_text_page(step):
             # The next page shows everything that this one did.
-            self._pages.pop()
+            self.truncate(len(self._pages) - 1)
             if self.back is not None and self.back == len(self._pages):
                 self.back = None
         if phase in ("say", "ready", "seen") and (step, phase) not in self._pages[-1:]:
             self._pages.append((step, phase))
+
+    def __len__(self) -> int:
+        return len(self._pages)
+
+    def truncate(self, length: int) -> None:
+        """Forget all pages after the first ones."""
+        del self._pages[length:]
+        self._moments_by_index = {index: moment for index, moment in self._moments_by_index.items() if index < length}
+
+    def is_last(self, step: Step, phase: Phase) -> bool:
+        """Return whether the last page is that of a step in this phase."""
+        return self._pages[-1:] == [(step, "ready" if phase == "typing" else phase)]
+
+    def keep_moment(self, moment: Moment) -> None:
+        """Keep the state that the last page shows now."""
+        cluster = replace(moment.cluster, recorded=True)
+        self._moments_by_index[len(self._pages) - 1] = replace(moment, cluster=cluster)
+
+    @property
+    def moment(self) -> Moment | None:
+        """The earlier page on the screen as it was when the presenter left it.
+
+        None if the current step is shown, or a page of another presentation.
+        """
+        return None if self.back is None else self._moments_by_index.get(self.back)
 
     @property
     def page(self) -> tuple[Step, Phase] | None:

@@ -6,109 +6,214 @@ import asyncio
 import time
 from collections.abc import Callable
 from contextlib import aclosing
+from dataclasses import dataclass
+from functools import partial
 
 from pghalab.course.events import StepEnded
-from pghalab.course.models import Step
+from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.lesson_progress import can_continue
+from pghalab.course.running.in_place_repair import repair_in_place, repeats_failure
 from pghalab.course.running.runner import Runner
-from pghalab.lab.types import Report
+from pghalab.lab.types import LabError, Report
+from pghalab.presenter.confirmation import Confirmation, Confirmations
+from pghalab.presenter.rollback import describe_rollback, is_past_start, roll_back
 from pghalab.session.backend import Backend
+from pghalab.session.events import LabCommandFinished, RunFinished, SessionEvent
 from pghalab.session.lab_tasks import prepare_lab
 from pghalab.session.session import Session
+from pghalab.session.task_runner import LabCommand
 
 SNAPSHOT = "demo-start"
 """The snapshot that a repeated presentation restores; each such presentation replaces it."""
+REPEAT_FAILURE = Confirmation(
+    "The lab cannot be repaired in place for this step.\n\nContinue? That causes this lesson's failure again.",
+    "Repeat the failure",
+)
+NOT_REPEATED = "The lesson's failure was not repeated, so the lab does not fit this step."
 Callback = Callable[[], object]
+FailureCallback = Callable[[str], object]
+
+
+@dataclass(frozen=True, slots=True)
+class _Request:
+    """A lab command, and what follows it."""
+
+    start: Callable[[], bool]
+    then: Callback
+    on_failure: FailureCallback
 
 
 class LabPreparation:
-    """Runs one lab command at a time, and calls back when it has succeeded."""
+    """Runs one lab command at a time, and calls back when it has succeeded. A second one waits for the first."""
 
     def __init__(
-        self, session: Session, on_failure: Callable[[str], object], on_repair: Callable[[str], object]
+        self,
+        session: Session,
+        confirmations: Confirmations,
+        on_failure: FailureCallback,
+        on_repair: Callable[[str], object],
     ) -> None:
         """`on_failure` is called with the reason if a command fails or cannot start, and `on_repair` with the reason
         for a repair before it begins."""
         self._session = session
+        self._confirmations = confirmations
         self._on_failure = on_failure
         self._on_repair = on_repair
         self.has_result = False
-        """The command that the last presentation entered for the prepared step has succeeded."""
-        self._callback: Callback | None = None
+        """The command that was entered for the prepared step has succeeded."""
+        self._running: _Request | None = None
+        self._waiting: _Request | None = None
 
     @property
     def is_preparing(self) -> bool:
         """A lab command is running."""
-        return self._callback is not None
+        return self._running is not None
 
-    def prepare(self, step: Step, then: Callback, *, keeps_failure: bool = False, entered: float = 0.0) -> None:
+    def prepare(
+        self,
+        step: Step,
+        then: Callback,
+        *,
+        first: LabCommand | None = None,
+        on_failure: FailureCallback | None = None,
+        keeps_failure: bool = False,
+        entered: float = 0.0,
+    ) -> None:
         """Start what has stopped, end the unfinished lesson, and run the missing steps before a step.
 
-        With `keeps_failure`, a failure that the lesson has caused stays. `entered` is as in `SavedPlace`.
+        `first` runs before all that, and `on_failure` replaces the usual one. With `keeps_failure`, a failure that the
+        lesson has caused stays. `entered` is as in `SavedPlace`.
+        """
+
+        async def command(backend: Backend, report: Report) -> None:
+            if first is not None:
+                await first(backend, report)
+            runner = backend.runner
+            is_done = bool(entered) and await _finish_interrupted_step(runner, step, max(0.0, time.time() - entered))
+            # The lab is prepared for the next step then, so that this one's failure counts.
+            goal = _find_following(runner, step) if is_done else step
+            await prepare_lab(runner, goal.id, report, announce_repair=self._on_repair, keeps_failure=keeps_failure)
+            self.has_result = is_done
+
+        self._begin(
+            _Request(partial(self._start, "Prepare the lab", step, command), then, on_failure or self._on_failure)
+        )
+
+    def offer_rollback(self, lesson: Lesson) -> LabCommand:
+        """Return the command that offers to go back to the start of a lesson, if the lab is past it."""
+
+        async def command(backend: Backend, report: Report) -> None:
+            if not await is_past_start(backend.runner, lesson):
+                return
+            if await self._confirmations.wait_for_answer(describe_rollback(self._session, lesson)):
+                await roll_back(self._session, backend, lesson, report)
+
+        return command
+
+    def repair(self, step: Step, then: Callback, on_failure: FailureCallback, *, has_run: bool, is_done: bool) -> None:
+        """Repair the lab in place. If that is not enough, prepare it, but ask before a failure is repeated.
+
+        `has_run`: the step's command was entered. `is_done`: it has succeeded, too.
         """
 
         async def command(backend: Backend, report: Report) -> None:
             runner = backend.runner
-            lesson = backend.runner.course.lesson_of(step.id)
-            is_done = bool(entered) and await _finish_interrupted_step(runner, step, entered)
-            # The lab is prepared for the next step then, so that this one's failure counts.
-            goal = lesson.steps[min(lesson.steps.index(step) + is_done, len(lesson.steps) - 1)]
-            await prepare_lab(runner, goal.id, report, announce_repair=self._on_repair, keeps_failure=keeps_failure)
+            changes = await repair_in_place(runner, step, lambda line: report(f"{line}\n"), has_run=has_run)
+            if changes:
+                self._on_repair(" ".join(changes))
+            if has_run and not is_done:
+                # Without a change, the checks have already had their time.
+                self.has_result = await _finish_interrupted_step(runner, step, 0.0 if changes else step.max_wait())
+                if self.has_result:
+                    return
+            goal = _find_following(runner, step) if is_done else step
+            is_repeated = (has_run and not is_done and step.disrupts) or await repeats_failure(runner, goal)
+            if is_repeated and not await self._confirmations.wait_for_answer(REPEAT_FAILURE):
+                raise LabError(NOT_REPEATED)
+            await prepare_lab(runner, goal.id, report, announce_repair=self._on_repair)
             self.has_result = is_done
 
-        def start() -> bool:
-            self._session.progress_actions.work_on(step.id)
-            return self._session.task_runner.run_lab_command("Prepare the lab", command)
+        self._begin(_Request(partial(self._start, "Repair the lab", step, command), then, on_failure))
 
+    def _start(self, title: str, step: Step, command: LabCommand) -> bool:
         self.has_result = False
-        self._begin(start, then)
+        self._session.progress_actions.work_on(step.id)
+        return self._session.task_runner.run_lab_command(title, command)
 
     def save(self, then: Callback) -> None:
         """Save the lab, replacing the snapshot of an earlier presentation."""
-        self._begin(lambda: self._session.snapshot_controller.save(SNAPSHOT, replace_existing=True), then)
+        start = partial(self._session.snapshot_controller.save, SNAPSHOT, replace_existing=True)
+        self._begin(_Request(start, then, self._on_failure))
 
     def restore(self, then: Callback) -> None:
         """Restore the saved lab."""
-        self._begin(lambda: self._session.snapshot_controller.restore(SNAPSHOT), then)
+        self._begin(_Request(partial(self._session.snapshot_controller.restore, SNAPSHOT), then, self._on_failure))
 
     def stop(self) -> None:
         """Stop the command without calling back."""
-        if self._callback is not None:
-            self._callback = None
+        self._waiting = None
+        if self._running is not None:
+            self._running = None
             self._session.task_runner.stop()
 
-    def _begin(self, start: Callable[[], bool], then: Callback) -> None:
-        refusal = self._session.task_runner.refusal()
-        self._callback = then
-        if refusal or not start():
+    def _begin(self, request: _Request) -> None:
+        task_runner = self._session.task_runner
+        # A step that is being stopped ends in a moment.
+        if self._running is not None or (task_runner.busy and task_runner.stopping):
+            self._waiting = request
+            return
+        refusal = task_runner.refusal()
+        self._running = request
+        if refusal or not request.start():
             self._end(refusal or "This is not possible now.")
 
-    def ended(self) -> None:
-        """Handle the end of the lab command."""
-        outcome, failed = self._session.task_runner.lab_outcome()
-        printed = [line.strip() for line in self._session.task_runner.lab_output.lines if line.strip()]
-        reason = " ".join([outcome, *printed[-1:]]) if failed else ""
-        # Later: the task runner is still busy while it publishes this event.
-        asyncio.get_running_loop().call_soon(self._end, reason)
+    def handle(self, event: SessionEvent) -> None:
+        """Continue after the end of a lab command or a step."""
+        task_runner = self._session.task_runner
+        # Later: the task runner is still busy while it publishes these events.
+        call_soon = asyncio.get_running_loop().call_soon
+        if isinstance(event, LabCommandFinished) and self._running is not None:
+            outcome, failed = task_runner.lab_outcome()
+            printed = [line.strip() for line in task_runner.lab_output.lines if line.strip()]
+            call_soon(self._end, " ".join([outcome, *printed[-1:]]) if failed else "")
+        elif isinstance(event, (RunFinished, LabCommandFinished)) and self._running is None:
+            call_soon(self._begin_waiting)
+
+    def _begin_waiting(self) -> None:
+        request = self._waiting
+        self._waiting = None
+        if request is not None:
+            self._begin(request)
 
     def _end(self, reason: str) -> None:
-        callback = self._callback
-        self._callback = None
-        if callback is None:
+        request = self._running
+        waiting = self._waiting
+        self._running = None
+        if request is None:
             return
-        if reason:
-            self._on_failure(reason)
+        if waiting is None and reason:
+            request.on_failure(reason)
+        elif waiting is None:
+            request.then()
+        elif reason:
+            self._waiting = None
+            waiting.on_failure(reason)
         else:
-            callback()
+            self._begin_waiting()
 
 
-async def _finish_interrupted_step(runner: Runner, step: Step, entered: float) -> bool:
-    """Wait for the checks of a step whose command was entered at this time, and return whether they pass."""
+def _find_following(runner: Runner, step: Step) -> Step:
+    """Return the next step of the same lesson; for the last one, that step itself."""
+    steps = runner.course.lesson_of(step.id).steps
+    return steps[min(steps.index(step) + 1, len(steps) - 1)]
+
+
+async def _finish_interrupted_step(runner: Runner, step: Step, waited: float) -> bool:
+    """Wait for the checks of a step whose command was entered `waited` seconds ago, and return whether they pass."""
     lesson = runner.course.lesson_of(step.id)
     has_effect = bool(step.checks) and (step.disrupts or not step.reads_output)
     if not has_effect or not can_continue(runner.progress, runner.course, lesson):
         return False
     output = runner.get_output(step.id) or ""
-    waited = max(0.0, time.time() - entered)
     async with aclosing(runner.judge(step.id, None, output, waited=waited)) as events:
         return any([isinstance(event, StepEnded) and event.outcome == "done" async for event in events])

@@ -82,8 +82,13 @@ class NotesServer:
     def _run_order(self, message: Any) -> None:
         match message:
             case {"do": str(order)} if order in ORDERS:
-                if self._presentation is not None and not self._presentation.is_away:
-                    getattr(self._presentation, ORDERS[order])()
+                presentation = self._presentation
+                if presentation is None or presentation.is_away:
+                    return
+                if presentation.confirmations.current is None:
+                    getattr(presentation, ORDERS[order])()
+                else:
+                    presentation.confirmations.press(order)
             case _:
                 raise ValueError(f"not a command for the presentation: {message!r:.80}")
 
@@ -98,6 +103,7 @@ def _to_message(status: PresentationStatus | None) -> dict[str, Any]:
                 commands=status.commands[-commands:] if commands else (),
                 checks=status.checks[:items],
                 warnings=status.warnings[:items],
+                findings=status.findings[:items],
             )
         message = {"standing": map_texts(to_json(status), itemgetter(slice(longest)))}
         if len(encode(message)) < MAX_LINE_BYTES:

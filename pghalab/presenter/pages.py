@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from pghalab.course.asides import split_text
 from pghalab.course.command_lines import break_lines, split_commands
 from pghalab.course.diagrams import find_diagrams
-from pghalab.course.models import Course, Step
+from pghalab.course.models import Course, Lesson, Step
 from pghalab.course.predictions import has_figures
 from pghalab.course.steps import EVERY_NODE, WaitStep, is_page
 
@@ -97,6 +97,11 @@ def has_map(step: Step) -> bool:
 def changes_cluster(step: Step) -> bool:
     """Return whether a step starts etcd or Patroni, or causes a failure."""
     return step.disrupts or bool(step.kind.starts_patroni_on or _STARTS_SERVICE.search(step.kind.target.command))
+
+
+def follows_failure(lesson: Lesson, step: Step) -> bool:
+    """Return whether a step causes a failure, or comes after one in its lesson."""
+    return any(other.disrupts for other in lesson.steps[: lesson.steps.index(step) + 1])
 
 
 def count_command_rows(command: str, width: int) -> int:

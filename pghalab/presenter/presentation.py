@@ -10,20 +10,33 @@ import asyncio
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import replace
+from functools import partial
 from random import Random
 
+from pghalab.advice import NIGHT_LAB
 from pghalab.course.events import SUCCESSFUL
 from pghalab.course.models import Lesson, Step
 from pghalab.course.steps import EstimateStep, QuestionStep
+from pghalab.presenter.confirmation import Confirmation, Confirmations
 from pghalab.presenter.countdown import READY_SECONDS, Countdown, phase_seconds, time_rules
+from pghalab.presenter.detour import Detour
+from pghalab.presenter.findings import FindingWatch
 from pghalab.presenter.history import PresentationHistory
 from pghalab.presenter.lab_preparation import LabPreparation
+from pghalab.presenter.moment import capture_moment
 from pghalab.presenter.notices import Notices
+from pghalab.presenter.opening import Opening, find_opening_step
 from pghalab.presenter.pages import is_typed
 from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.recap import Rule, paginate_rules
 from pghalab.presenter.recorded_playback import RecordedPlayback
+from pghalab.presenter.rollback import (
+    describe_restart,
+    describe_rollback,
+    find_first_on_nodes,
+    has_progress_past_start,
+    roll_back,
+)
 from pghalab.presenter.saved_places import SavedPlace, SavedPlaces
 from pghalab.presenter.status import Phase, PresentationChanged, PresentationStatus, build_status
 from pghalab.presenter.step_player import Board, LostNodes, StepPlayer
@@ -31,6 +44,7 @@ from pghalab.presenter.switches import PresentationSwitches
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.session.events import (
     ClusterSeen,
+    CommandTyped,
     EstimatesReceived,
     LabCommandFinished,
     Noticed,
@@ -41,8 +55,10 @@ from pghalab.session.events import (
     StatesChanged,
     VotesCounted,
 )
+from pghalab.session.lab_tasks import restart_lesson
 from pghalab.session.session import Session
-from pghalab.session.steps.step_command import StepCommand
+from pghalab.session.state import SessionState
+from pghalab.session.task_runner import LabCommand
 
 STATUS_INTERVAL = 1.0
 OUTCOME_INTERVAL = 0.1
@@ -54,6 +70,7 @@ MIN_PAGE_SECONDS = 0.6
 RESTART_SECONDS = 30.0
 """Seconds after which a repeated, unattended presentation restarts after a failed step."""
 CONTINUED = "Continued where the last presentation of these lessons ended. You can restart it."
+_AFTER_RESULT: tuple[Phase, ...] = ("seen", "recap", "over")
 AWAY = "“What if?” is on the projector. Leave it there to continue."
 
 
@@ -70,12 +87,14 @@ class Presentation(PresentationSwitches):
         typing_speed: TypingSpeed | None = None,
         auto: bool = False,
         loop: bool = False,
+        titled: bool = False,
         clock: Callable[[], float] = time.monotonic,
         random: Random | None = None,
     ) -> None:
         """`start` is the first step, by default the step at which the last presentation of these lessons ended.
 
         With `auto`, it continues by itself. With `loop`, it also restarts at the end, after restoring the lab.
+        Otherwise, a `titled` one has a title page before its first step.
         """
         self.notices = Notices(clock, self._publish_change)
         super().__init__(typing_speed or TypingSpeed(), RecordedPlayback(clock, self.notices))
@@ -84,6 +103,7 @@ class Presentation(PresentationSwitches):
         self.board = board
         self.auto = auto or loop
         self.loop = loop
+        self._has_title = titled and not self.auto
         self.phase: Phase = "moving"
         self.index = 0
         """The index of the current step in the playlist."""
@@ -105,7 +125,14 @@ class Presentation(PresentationSwitches):
         self.clock = clock
         self.began = clock()
         self.player = StepPlayer(session, board, self._set_phase, self._stop_step, clock, random or Random())
-        self._preparation = LabPreparation(session, self._stop_step, self._announce_repair)
+        self.confirmations = Confirmations(self._show_confirmation)
+        self._preparation = LabPreparation(session, self.confirmations, self._stop_step, self._announce_repair)
+        self._first_command: LabCommand | None = None
+        """What the last preparation began with, so that a retry does the same."""
+        self.opening: Opening | None = None
+        """None without a title page, and from the first lesson with a command on."""
+        self.detour: Detour | None = None
+        self.findings = FindingWatch(session, self._publish_change)
         self.repair_reason = ""
         """Why the cluster is repaired for the current step, or was; empty if it is not."""
         self._lost_nodes = LostNodes(session.state)
@@ -137,6 +164,30 @@ class Presentation(PresentationSwitches):
         return self.votes_by_step.get(self.step.id, ())
 
     @property
+    def elapsed(self) -> float:
+        """The seconds since the first step. The title page does not count."""
+        is_waiting = self.phase == "title" or (self.detour is not None and self.detour.phase == "title")
+        return 0.0 if is_waiting else self.clock() - self.began
+
+    @property
+    def shown_state(self) -> SessionState:
+        """The state from which the page on the screen takes its texts."""
+        moment = self.history.moment
+        return self.session.state if moment is None else self.session.state.with_cluster(moment.cluster)
+
+    @property
+    def _may_ask(self) -> bool:
+        """Whether a presenter decides about the lab. A replay cannot be changed, and a night has a fixed start."""
+        state = self.session.state
+        return not self.auto and not state.recorded and state.lab_name != NIGHT_LAB
+
+    @property
+    def has_run(self) -> bool:
+        """Whether the command of the current step was entered."""
+        is_failed = self.phase == "stopped" and not self.is_refused
+        return is_failed or self.phase == "running" or self.phase in _AFTER_RESULT
+
+    @property
     def has_ended(self) -> bool:
         """Whether the last step is over."""
         return self.phase in ("recap", "over")
@@ -165,7 +216,7 @@ class Presentation(PresentationSwitches):
     @property
     def is_staging(self) -> bool:
         """Whether the current step is mere stage work: a line of progress on the page that follows it."""
-        return not self.has_ended and not self.playlist.is_page(self.step)
+        return not self.has_ended and self.phase != "title" and not self.playlist.is_page(self.step)
 
     @property
     def page(self) -> Step | None:
@@ -179,21 +230,12 @@ class Presentation(PresentationSwitches):
         way = range(self.index + 1, self.playlist.steps.index(page) + 1)
         return page if all(map(self.playlist.is_consecutive, way)) else None
 
-    def fill_command(self, step: Step) -> StepCommand:
-        """Return a step's command as it is typed or was entered. Afterwards, another server may be the leader."""
-        command = self.session.get_command(step)
-        is_current = step is self.step and self.history.page is None
-        if is_current and self.phase == "ready" and is_typed(step):
-            return replace(command, text=self.player.text)
-        entered = next((entry for entry in reversed(self.player.commands) if entry.step == step.id), None)
-        if entered is None or not entered.text or not is_typed(step) or (is_current and self.phase == "say"):
-            return command
-        return replace(command, who=entered.who, text=entered.text)
-
     def close(self) -> None:
         """End the presentation."""
         self._leave_step()
         self._preparation.stop()
+        self.confirmations.close()
+        self.findings.stop()
         self.player.close()
         self.session.bus.unlisten(self._on_event)
 
@@ -225,7 +267,7 @@ class Presentation(PresentationSwitches):
         self.recorded_playback.tick()
         self._publish_status()
         delays = [OUTCOME_INTERVAL if self.player.awaits_outcome else STATUS_INTERVAL]
-        if self.player.preparing or self.phase in ("running", "moving"):
+        if self.player.preparing or self.phase in ("running", "moving") or self._preparation.is_preparing:
             delays.append(WAIT_INTERVAL)
         if not self.is_suspended:
             typing = self.player.seconds_left if self._types_automatically else None
@@ -272,6 +314,8 @@ class Presentation(PresentationSwitches):
 
     def _continue(self) -> None:
         match self.phase:
+            case "title":
+                self._leave_title()
             case "running" if self.is_staging:
                 if not self.board.next_page():
                     self._turn_rules(1)
@@ -323,7 +367,7 @@ class Presentation(PresentationSwitches):
         """Go back to the beginning of the step, or repeat its preparation."""
         self._leave_step()
         if self.is_preparing:
-            self._prepare_step(self.index)
+            self._prepare_step(self.index, first=self._first_command)
         else:
             self._rerun = True
             self._set_phase("say")
@@ -336,13 +380,13 @@ class Presentation(PresentationSwitches):
     def skip(self) -> None:
         """Go to the next step; while it waits for missing steps or a snapshot, stop only that."""
         self.present()
-        if self.player.preparing and self.session.auto_snapshots.saving is not None:
+        if (self.player.preparing or self.phase == "title") and self.session.auto_snapshots.saving is not None:
             self.session.auto_snapshots.stop()
             return
         self._stop_run()
         if self.phase == "recap":
             self._finish()
-        elif self.phase not in ("moving", "over"):
+        elif self.phase not in ("title", "moving", "over"):
             self._leave_step()
             self._advance()
         self._publish_change()
@@ -350,12 +394,12 @@ class Presentation(PresentationSwitches):
     def _stop_run(self) -> None:
         """Stop the console's run of the step."""
         active = self.session.task_runner.active
-        if self.phase == "moving" or (active is not None and active.step == self.step.id):
+        if self.phase in ("title", "moving") or (active is not None and active.step == self.step.id):
             self.session.task_runner.stop()
 
     def again(self) -> None:
         """Run the step on the screen again, whatever its result. After an earlier one, return to the current step."""
-        if self.phase in ("moving", "running"):
+        if self.phase in ("title", "moving", "running"):
             return
         page = self.history.page
         self.present()
@@ -401,38 +445,133 @@ class Presentation(PresentationSwitches):
             self.player.begin(self.step, self.typing_speed, printed=True)
         self._publish_change()
 
+    def restart(self) -> None:
+        """Begin again with the title page or the first step."""
+        self.present()
+        if self.phase == "moving":
+            return
+        self._leave_step()
+        if self.detour is not None:
+            self.index = 0
+            self.playlist = self.detour.playlist
+        self.begin()
+
+    # Detours
+
     def jump(self, target: str) -> None:
-        """Go to a lesson or a step by its id, after running the missing steps; raises KeyError."""
+        """Go to a lesson or a step by its id; raises KeyError. The lab is prepared only when a step runs there.
+
+        From a detour, the lesson that was left leads back to its place.
+        """
         course = self.playlist.course
         lesson = next((lesson for lesson in course.lessons if lesson.id == target), None) or course.lesson_of(target)
         step = lesson.steps[0] if target == lesson.id else course.step(target)
         self.present()
-        if self.phase != "moving":
-            self._leave_step()
+        if self.phase == "moving":
+            return
+        if self.detour is not None and target == self.detour.lesson.id:
+            self.end_detour()
+            return
+        self._leave_step()
+        if not self._may_ask:
             self._prepare_step(self._add_to_playlist(step))
+            return
+        if self.detour is None:
+            index, phase = self._interrupted or (self.index, self.phase)
+            self.detour = Detour(self.playlist, index, phase, not self.is_preparing, len(self.history))
+        self._interrupted = None
+        self._open_step(self._add_to_playlist(step))
+        backend = self.session.state.backend
+        if target == lesson.id and backend is not None and has_progress_past_start(backend.runner, lesson):
+            self.confirmations.ask(describe_rollback(self.session, lesson), partial(self._answer_rollback, lesson))
 
-    def restart(self) -> None:
-        """Begin again with the first step."""
-        self.present()
-        if self.phase != "moving":
+    def _answer_rollback(self, lesson: Lesson, yes: bool) -> None:
+        if yes:
             self._leave_step()
-            self.begin()
+            self._prepare_step(
+                self.index, first=lambda backend, report: roll_back(self.session, backend, lesson, report)
+            )
+
+    def end_detour(self) -> bool:
+        """Return to the place that the presenter has left; return False if there is no detour."""
+        detour = self.detour
+        if detour is None:
+            return False
+        self._leave_step()
+        self.history.back = None
+        self.history.truncate(detour.history_length)
+        self.detour = None
+        self._interrupted = None
+        self.playlist = detour.playlist
+        self.index = detour.index
+        if detour.phase == "title":
+            self._set_phase("title")
+        elif not detour.is_prepared:
+            self._prepare_step(detour.index, first=self._first_command)
+        else:
+            self._open_step(detour.index, detour.phase if detour.phase in _AFTER_RESULT else "say")
+            if detour.phase in ("typing", "ready"):
+                self._begin_step()
+        return True
+
+    def _work_on_detour(self) -> None:
+        """Prepare the lab for the step of a detour, and begin it. Ask first if that ends a lesson."""
+        backend = self.session.state.backend
+        unfinished = backend.runner.find_unfinished_lesson() if backend is not None else None
+
+        def begin() -> None:
+            self._open_step(self.index)
+            self._begin_step()
+
+        if unfinished is None:
+            self._prepare_step(self.index, begin)
+            return
+
+        def answer(yes: bool) -> None:
+            if yes:
+                self._prepare_step(
+                    self.index, begin, first=lambda backend, report: restart_lesson(backend.runner, unfinished, report)
+                )
+            else:
+                self._advance()
+
+        self.confirmations.ask(describe_restart(self.session, unfinished), answer)
+
+    # Repairs
 
     def repair(self) -> None:
-        """Repair the lab, then run the current step again, so that the audience sees it succeed."""
+        """Repair the lab. A step that has failed or was running then gets its result, or runs again."""
         self.present()
-        if self.phase == "moving" or self.has_ended:
+        self.end_detour()
+        if self.opening is not None and self.opening.state != "preparing":
+            self._prepare_opening()
+        if self.phase in ("title", "moving") or self.opening is not None or self.has_ended:
             return
+        phase = self.phase
+        has_run = self.has_run and self.step.kind.acts
+        was_preparing = self.is_preparing
+        self._stop_run()
         self._leave_step()
         self.is_preparing = True
         self.repair_reason = ""
         self._set_phase("moving")
-        self._preparation.prepare(self.step, self._run_repaired_step)
+
+        def fail(reason: str) -> None:
+            # Retrying a preparation would repeat the failure that the presenter may just have declined.
+            self.is_preparing = was_preparing
+            self.repair_reason = ""
+            self._stop_step(reason, has_run=has_run)
+
+        then = partial(self._continue_repaired_step, runs=phase in ("running", "stopped"))
+        self._preparation.repair(self.step, then, fail, has_run=has_run, is_done=phase == "seen")
         self._publish_change()
 
-    def _run_repaired_step(self) -> None:
+    def _continue_repaired_step(self, *, runs: bool) -> None:
+        if self._preparation.has_result:
+            self._open_step(self.index, "seen")
+            return
         self._open_step(self.index)
-        if self.step.kind.acts:
+        if runs and self.step.kind.acts:
             self._rerun = True
             self._enters_alone = True
             self._begin_step()
@@ -456,17 +595,77 @@ class Presentation(PresentationSwitches):
                 is_last = backend.runner.progress.last == start.id
                 is_presented = self.playlist.has_optional or not start.optional
                 entered = place.entered if is_last and is_presented else 0.0
-        self.begin(start, elapsed, entered)
+        self.begin(start, elapsed, entered, is_resumed=bool(self._continued_step))
 
-    def begin(self, step: Step | None = None, elapsed: float = 0.0, entered: float = 0.0) -> None:
+    def begin(
+        self, step: Step | None = None, elapsed: float = 0.0, entered: float = 0.0, *, is_resumed: bool = False
+    ) -> None:
         """Start with a step, by default the first one, after preparing the lab; the times are as in `SavedPlace`."""
         self._last_tick = self.clock()
         self.began = self._last_tick - elapsed
         position = self._add_to_playlist(step or self._lessons[0].steps[0])
         earlier = filter(self.playlist.is_page, self.playlist.steps[:position])
         self.history = PresentationHistory(earlier, self.playlist.has_text_page)
-        self.player.commands.clear()
-        self._prepare_step(position, keeps_failure=not self.session.state.recorded, entered=entered)
+        self.player.forget_commands()
+        self.detour = None
+        self.opening = None
+        if self._has_title and position == 0 and not is_resumed:
+            self._show_title()
+            return
+        starts_lesson = self.playlist.begins_lesson(self.playlist.steps[position]) or position == 0
+        first = self._offer_rollback(position) if starts_lesson and not is_resumed else None
+        self._prepare_step(position, first=first, keeps_failure=not self.session.state.recorded, entered=entered)
+
+    def _offer_rollback(self, position: int) -> LabCommand | None:
+        """Return the command that offers to go back, if the lab is past the lessons from this index on."""
+        lessons = self.playlist.lessons
+        rest = lessons[lessons.index(self.playlist.course.lesson_of(self.playlist.steps[position].id)) :]
+        lesson = find_first_on_nodes(rest)
+        return self._preparation.offer_rollback(lesson) if lesson is not None and self._may_ask else None
+
+    def _show_confirmation(self, confirmation: Confirmation | None) -> None:
+        self.board.show_confirmation(confirmation)
+        self._publish_change()
+
+    # The title page
+
+    def _show_title(self) -> None:
+        self.index = 0
+        self.recap_index = 0
+        self.is_preparing = False
+        self._interrupted = None
+        self._continued_step = ""
+        self._set_phase("title")
+        self._prepare_opening()
+
+    def _prepare_opening(self) -> None:
+        """Prepare the lab for the first lesson with a command, and save the snapshot before that lesson."""
+        step = find_opening_step(self.playlist)
+        if step is not None:
+            opening = Opening(step, self.session, partial(self._announce_repair, ""))
+            self.opening = opening
+            self._preparation.prepare(step, opening.succeed, first=self._offer_rollback(0), on_failure=opening.fail)
+            self._publish_change()
+
+    def _leave_title(self) -> None:
+        self.began = self.clock()
+        self._move_to(0)
+
+    def _move_to(self, position: int) -> None:
+        """Open the next step of the talk, after preparing the lab if that is not done yet."""
+        opening = self.opening
+        if opening is not None and self.playlist.steps[position] is opening.step:
+            self.opening = None
+            if opening.state == "ready":
+                self._open_step(position)
+            else:
+                self._prepare_step(position, first=self._offer_rollback(0) if opening.state == "failed" else None)
+        elif opening is not None or self.phase == "title" or self.playlist.is_consecutive(position):
+            self._open_step(position)
+        else:
+            self._prepare_step(position)
+
+    # The lab
 
     def _add_to_playlist(self, step: Step) -> int:
         """Return the index of a step, after adding its lesson if that is not presented yet."""
@@ -480,15 +679,30 @@ class Presentation(PresentationSwitches):
         """Whether the last presentation ended at the current step."""
         return self._continued_step == self.step.id
 
-    def _prepare_step(self, position: int, *, keeps_failure: bool = False, entered: float = 0.0) -> None:
+    def _prepare_step(
+        self,
+        position: int,
+        then: Callable[[], object] | None = None,
+        *,
+        first: LabCommand | None = None,
+        keeps_failure: bool = False,
+        entered: float = 0.0,
+    ) -> None:
         """Run the missing steps before a step, then show it; the options are those of `LabPreparation.prepare`."""
+        if self.detour is not None and self.detour.phase == "title":
+            self.began = self.clock()
+        self.detour = None
+        self.opening = None
+        self._first_command = first
         self.index = position
         self.recap_index = 0
         self.is_preparing = True
         self._interrupted = None
         self.repair_reason = ""
         self._set_phase("moving")
-        self._preparation.prepare(self.step, self._step_prepared, keeps_failure=keeps_failure, entered=entered)
+        self._preparation.prepare(
+            self.step, then or self._step_prepared, first=first, keeps_failure=keeps_failure, entered=entered
+        )
 
     def _announce_repair(self, reason: str) -> None:
         self.repair_reason = reason
@@ -528,9 +742,11 @@ class Presentation(PresentationSwitches):
             self.notices.add(CONTINUED, lambda: self.is_continued)
         else:
             self._continued_step = ""
-        self.session.progress_actions.set_place(self.step.id)
+        if self.detour is None:
+            self.session.progress_actions.set_place(self.step.id)
         self.session.progress_actions.open_step(self.step.id)
-        self.session.auto_snapshots.shell_entered(self.step.id)
+        if self.detour is None:
+            self.session.auto_snapshots.shell_entered(self.step.id)
         self._set_phase(phase)
 
     def _go_on(self) -> None:
@@ -539,20 +755,24 @@ class Presentation(PresentationSwitches):
         A command or a disruption that is begun is only shown. Another key runs it.
         """
         self._advance()
-        if self.phase == "say" and (self.is_staging or not self.playlist.has_text_page(self.step)):
+        self._begin_unless_text()
+
+    def _begin_unless_text(self) -> None:
+        has_no_text = self.is_staging or not self.playlist.has_text_page(self.step)
+        if self.phase == "say" and has_no_text and self.detour is None:
             self._begin_step()
 
     def _advance(self) -> None:
         if self._interrupted is not None:
             position, phase = self._interrupted
             self._interrupted = None
-            self._open_step(position, phase if phase in ("seen", "recap", "over") else "say")
+            self._open_step(position, phase if phase in _AFTER_RESULT else "say")
+        elif self.detour is not None and self.detour.ends_after(self.playlist, self.step):
+            self.end_detour()
+        elif self.index + 1 < len(self.playlist.steps) and self.detour is not None:
+            self._open_step(self.index + 1)
         elif self.index + 1 < len(self.playlist.steps):
-            following = self.index + 1
-            if self.playlist.is_consecutive(following):
-                self._open_step(following)
-            else:
-                self._prepare_step(following)
+            self._move_to(self.index + 1)
         elif self.recap:
             self._set_phase("recap")
         else:
@@ -578,6 +798,8 @@ class Presentation(PresentationSwitches):
         elif not step.kind.acts:
             self.session.progress_actions.mark_read(step.id)
             self._go_on()
+        elif self.detour is not None:
+            self._work_on_detour()
         else:
             self.player.begin(step, self.typing_speed, again=self._rerun)
 
@@ -597,6 +819,10 @@ class Presentation(PresentationSwitches):
         self.recorded_playback.set_running_step(self.step if phase == "running" else None)
         if phase == "running":
             self._lost_nodes.begin()
+        if phase in ("running", "stopped"):
+            self.findings.follow(self.step, is_waiting=phase == "running", has_run=self.has_run)
+        else:
+            self.findings.stop()
         self._countdown.stop()
         wait = time_rules(self.shown_rules) if phase == "recap" else phase_seconds(phase, self.step, self.playlist)
         if wait is not None:
@@ -606,20 +832,20 @@ class Presentation(PresentationSwitches):
             self._countdown.start(0.0 if self.typing_speed.instant or self.is_staging else wait)
         if phase == "say":
             self._ask_audience()
-        if phase in ("say", "running", "seen", "recap", "over"):
+        if phase in ("title", "say", "running", "seen", "recap", "over"):
             self._save_place()
         self._publish_change()
 
     def _save_place(self) -> None:
         """Save where the next presentation continues: at this step, or after it once its result was shown."""
-        if self._places is None or self._interrupted is not None:
+        if self._places is None or self._interrupted is not None or self.detour is not None:
             return
         first_unseen = self.index + 1 if self.phase == "seen" or self.has_ended else self.index
         rest = self.playlist.steps[first_unseen:]
         entered = time.time() if self.phase == "running" else 0.0
         first = self.playlist.list_steps(self._lessons[0])[0]
         is_between = any(map(self.playlist.is_page, rest)) and (entered or rest[0] is not first)
-        place = SavedPlace(rest[0].id, self.clock() - self.began, entered) if is_between else None
+        place = SavedPlace(rest[0].id, self.elapsed, entered) if is_between else None
         self._places.set(self._lessons, place)
 
     def _ask_audience(self) -> None:
@@ -631,10 +857,10 @@ class Presentation(PresentationSwitches):
             choices = tuple(map(text, kind.choices)) if isinstance(kind, QuestionStep) else ()
             self.session.bus.publish(QuestionShown(self.step.id, text(kind.text), choices, time.time()))
 
-    def _stop_step(self, reason: str) -> None:
-        """Stop because of a problem; the presenter sees the reason and decides."""
+    def _stop_step(self, reason: str, *, has_run: bool = False) -> None:
+        """Stop because of a problem; the presenter sees the reason and decides. A running step always `has_run`."""
         self.player.end()
-        self.is_refused = self.phase != "running"
+        self.is_refused = self.phase != "running" and not has_run
         self._set_phase("stopped")
         self.stop_reason = reason
         if self.loop:
@@ -649,6 +875,8 @@ class Presentation(PresentationSwitches):
         return build_status(self).warnings
 
     def _on_event(self, event: SessionEvent) -> None:
+        if isinstance(event, (RunFinished, LabCommandFinished)):
+            self._preparation.handle(event)
         match event:
             case RunFinished(step, outcome) if step == self.step.id and self.phase == "running":
                 run = self.session.task_runner.runs.get(step)
@@ -657,8 +885,8 @@ class Presentation(PresentationSwitches):
                 else:
                     reason = run.reason if run is not None else ""
                     self._stop_step(self.board.problem or reason or f"The step was {outcome}.")
-            case LabCommandFinished() if self._preparation.is_preparing:
-                self._preparation.ended()
+            case CommandTyped(run) if self.phase == "running" and not self.own_shell:
+                self.player.note_output(run)
             case VotesCounted(step, counts) if step == self.step.id:
                 self.votes_by_step[step] = counts
             case EstimatesReceived(step, estimates):
@@ -680,6 +908,8 @@ class Presentation(PresentationSwitches):
         self._publish_status()
 
     def _publish_status(self) -> None:
+        if self.history.back is None and self.history.is_last(self.step, self.phase):
+            self.history.keep_moment(capture_moment(self, self.step))
         status = build_status(self)
         if status != self._published_status:
             self._published_status = status

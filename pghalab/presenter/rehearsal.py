@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from random import Random
-from typing import Any, Protocol
+from typing import Any
 
 from pghalab.course.events import explain
 from pghalab.course.models import Course, Lesson, Step
@@ -167,16 +167,9 @@ def reading_seconds(step: Step, typing_speed: TypingSpeed) -> float:
 SNAPSHOT = "before-rehearsal"
 
 
-class RemovableLab(SessionLab, Protocol):
-    """A lab that can also be removed."""
-
-    async def rmvolumes(self) -> None:
-        """Remove the data; snapshots stay."""
-
-
 @asynccontextmanager
 async def restored_lab(
-    lab: RemovableLab, reporter: Reporter, print_message: Callable[[str], object]
+    lab: SessionLab, reporter: Reporter, print_message: Callable[[str], object]
 ) -> AsyncGenerator[None, None]:
     """Bring the lab back at the end, also after a failure or an interruption; raises LabError.
 
@@ -224,7 +217,7 @@ def restored_progress(path: Path) -> Generator[None, None, None]:
             files.write_atomic(path, before)
 
 
-async def _save(lab: RemovableLab, report: Report) -> bool:
+async def _save(lab: SessionLab, report: Report) -> bool:
     """Take a snapshot of the lab; false when there is none."""
     try:
         await lab.snapshot(SNAPSHOT, report)

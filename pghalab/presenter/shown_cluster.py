@@ -2,9 +2,35 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from typing import TYPE_CHECKING
 
 from pghalab.cluster.models import ClusterState
+from pghalab.session.steps.story_visibility import is_failure_under_way
+
+if TYPE_CHECKING:
+    from pghalab.presenter.presentation import Presentation
+
+
+@dataclass(frozen=True, slots=True)
+class ShownCluster:
+    """The cluster that belongs to the projector's page."""
+
+    cluster: ClusterState
+    has_story: bool
+
+
+def find_shown_cluster(presentation: Presentation) -> ShownCluster | None:
+    """Return the cluster for the projector: that of an earlier page, or else the present one.
+
+    None for a page of another presentation, whose cluster is unknown.
+    """
+    history = presentation.history
+    if history.back is not None and not presentation.cluster and not presentation.own_shell:
+        return None if history.moment is None else ShownCluster(history.moment.cluster, history.moment.has_story)
+    state = presentation.session.state
+    cluster = hide_bootstrap_alarms(state.cluster)
+    return ShownCluster(cluster, is_failure_under_way(state, cluster))
 
 
 def is_bootstrapping(cluster: ClusterState) -> bool:

@@ -14,9 +14,12 @@ from pghalab.course.asides import split_text
 from pghalab.course.goals import list_goals
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.step_status import StepStatus
+from pghalab.course.running.in_place_repair import asks_for_pause
 from pghalab.course.steps import EstimateStep, QuestionStep, WaitStep
 from pghalab.course.templating import find_placeholders
 from pghalab.presenter.answers import describe_kept_answer
+from pghalab.presenter.confirmation import Confirmation
+from pghalab.presenter.findings import FindingStatus
 from pghalab.presenter.pages import is_typed, only_reports
 from pghalab.presenter.playlist import has_result
 from pghalab.presenter.recap import format_title
@@ -31,9 +34,10 @@ if TYPE_CHECKING:
     from pghalab.session.session import Session
     from pghalab.session.state import SessionState
 
-Phase = Literal["say", "typing", "ready", "running", "seen", "stopped", "moving", "recap", "over"]
+Phase = Literal["title", "say", "typing", "ready", "running", "seen", "stopped", "moving", "recap", "over"]
 """What the audience sees of a step, in this order.
 
+- `title`: the title page, before the first step.
 - `say`: its title and text, or the question with its choices; `typing`: the command being typed; `ready`: the complete
   command; `running`: its output; `seen`: the result, or the answer.
 - `stopped`: a problem; the presenter decides how to continue.
@@ -160,6 +164,15 @@ class PresentationStatus:
     """Empty if the step's author wrote none."""
     slot: SlotStatus | None = None
     wait: WaitStatus | None = None
+    readiness: str = ""
+    """The state of the preparation that has begun with the title page; empty once its lesson has begun."""
+    findings: tuple[FindingStatus, ...] = ()
+    confirmation: Confirmation | None = None
+    """The question that the presenter has to answer first."""
+    detour: str = ""
+    """The place to which a detour returns; empty if there is no detour."""
+    is_left_out: bool = False
+    """The step's command did not run, because its goals were already reached."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -227,6 +240,9 @@ def _first_named_node(text: str, nodes: Collection[str]) -> str:
     return next((name for name in named if name in nodes), "")
 
 
+TITLE_PAGE = "Title page"
+LEFT_OUT = "Not run, because its goal was already reached."
+PAUSED = "The cluster is in maintenance mode, which this lesson did not ask for. Press `m` to run `patronictl resume`."
 MAX_COMMANDS = 100
 MAX_COMMAND_CHARACTERS = 1_000
 """Maximum characters of an earlier command."""
@@ -250,7 +266,7 @@ def build_status(presentation: Presentation) -> PresentationStatus:
         CommandStatus(command.step, command.who, command.text[:MAX_COMMAND_CHARACTERS])
         for command in presentation.player.commands[-MAX_COMMANDS:]
     )
-    elapsed = float(int(presentation.clock() - presentation.began))
+    elapsed = float(int(presentation.elapsed))
     remaining = 0.0 if presentation.has_ended else playlist.planned_from(presentation.index)
     status = PresentationStatus(
         lesson=lesson.id,
@@ -275,7 +291,7 @@ def build_status(presentation: Presentation) -> PresentationStatus:
         warnings=_list_warnings(presentation, next_step),
         notes=state.text(_join_notes(step)),
         commands=commands,
-        question=_build_question(presentation),
+        question=_build_question(presentation, step, presentation.phase),
         looking=page[0].id if page is not None else "",
         paused=presentation.paused,
         black=presentation.black,
@@ -288,8 +304,72 @@ def build_status(presentation: Presentation) -> PresentationStatus:
         goals=list_shown_goals(presentation, step),
         slot=_build_slot(presentation, elapsed + remaining),
         wait=find_wait(presentation),
+        readiness=_describe_readiness(presentation),
+        findings=presentation.findings.current,
+        confirmation=presentation.confirmations.current,
+        detour=_describe_detour(presentation),
+        is_left_out=presentation.phase == "seen" and step.id in presentation.player.left_out_steps,
     )
+    if page is not None:
+        return _show_earlier_page(status, presentation, *page)
+    if presentation.phase == "title":
+        return _show_title_page(status, presentation)
     return _add_recap(status, presentation)
+
+
+def _show_title_page(status: PresentationStatus, presentation: Presentation) -> PresentationStatus:
+    """Return the status with the first page as the next step."""
+    first = presentation.playlist.find_page(0) or presentation.step
+    return replace(
+        status,
+        title=TITLE_PAGE,
+        notes="The clock starts with the first page.",
+        command=None,
+        question=None,
+        goals=(),
+        next_step=first.id,
+        next_title=presentation.session.state.text(first.title),
+        next_command=None,
+    )
+
+
+def _show_earlier_page(
+    status: PresentationStatus, presentation: Presentation, step: Step, phase: Phase
+) -> PresentationStatus:
+    """Return the status with the place, the notes and the goals of the earlier page on the screen."""
+    state = presentation.shown_state
+    moment = presentation.history.moment
+    lesson = presentation.playlist.course.lesson_of(step.id)
+    return replace(
+        status,
+        number=lesson.number,
+        lesson_title=state.text(lesson.title),
+        title=state.text(step.title),
+        at=lesson.number_page(step),
+        of=len(lesson.pages),
+        notes=state.text(_join_notes(step)),
+        command=None,
+        question=_build_question(presentation, step, phase),
+        estimates=len(presentation.estimates.get(step.id, ())),
+        checks=(),
+        goals=list_shown_goals(presentation, step) if moment is None else moment.goals,
+        is_left_out=moment is not None and moment.is_left_out,
+    )
+
+
+def _describe_readiness(presentation: Presentation) -> str:
+    if presentation.opening is not None:
+        return presentation.opening.describe()
+    return "✓ These lessons need no lab." if presentation.phase == "title" else ""
+
+
+def _describe_detour(presentation: Presentation) -> str:
+    detour = presentation.detour
+    if detour is None:
+        return ""
+    if detour.phase == "title":
+        return "the title page"
+    return f"lesson {detour.lesson.number}, step {detour.lesson.number_page(detour.step)}"
 
 
 def _add_recap(status: PresentationStatus, presentation: Presentation) -> PresentationStatus:
@@ -324,15 +404,9 @@ def _build_slot(presentation: Presentation, needed_seconds: float) -> SlotStatus
     return SlotStatus(seconds, spare, tuple(replace(omission, title=text(omission.title)) for omission in omissions))
 
 
-def _has_run(presentation: Presentation) -> bool:
-    """Return whether the command of the current step was entered."""
-    phase = presentation.phase
-    return phase in ("running", "seen", "recap", "over") or (phase == "stopped" and not presentation.is_refused)
-
-
 def _shows_checks(presentation: Presentation) -> bool:
     """Return whether the notes get the checks of the current step. Until it has run, they are expected to fail."""
-    return _has_run(presentation) and not presentation.session.state.hides_checks(presentation.step)
+    return presentation.has_run and not presentation.session.state.hides_checks(presentation.step)
 
 
 def list_shown_goals(presentation: Presentation, step: Step) -> tuple[GoalStatus, ...]:
@@ -345,7 +419,7 @@ def list_shown_goals(presentation: Presentation, step: Step) -> tuple[GoalStatus
     elif step is presentation.step and presentation.phase in ("seen", "recap", "over"):
         status = StepStatus("done")
     elif step is presentation.step:
-        has_run = _has_run(presentation)
+        has_run = presentation.has_run
         if has_run and run is not None and run.active:
             status = StepStatus(results=run.results)
         elif status.done or not has_run:
@@ -386,7 +460,7 @@ def describe_repair(presentation: Presentation) -> str:
     """Return that the cluster is repaired for the current step, and why; empty if it is not."""
     if not presentation.repair_reason:
         return ""
-    if presentation.is_preparing:
+    if presentation.is_preparing or presentation.opening is not None:
         return f"Repairing the cluster first. {presentation.repair_reason}"
     return "The cluster was repaired, and set up for this step."
 
@@ -438,6 +512,8 @@ def _build_command(session: Session, step: Step) -> CommandStatus | None:
 
 def _describe_next_action(presentation: Presentation) -> str:
     step = presentation.step
+    if presentation.confirmations.current is not None:
+        return "answer no"
     if presentation.black or presentation.cluster:
         return "show the step again"
     if presentation.own_shell:
@@ -445,6 +521,10 @@ def _describe_next_action(presentation: Presentation) -> str:
     if presentation.history.back is not None:
         return "next page"
     match presentation.phase:
+        case "title":
+            return "begin the presentation"
+        case "say" if presentation.detour is not None and step.kind.acts:
+            return "prepare the lab for this lesson, and begin the step"
         case "say" | "typing" | "ready" if presentation.player.preparing and not presentation.player.is_typing:
             return "nothing until the step is ready"
         case "say" if presentation.is_staging:
@@ -496,15 +576,17 @@ def _describe_next_step(presentation: Presentation) -> str:
     return "show the rules to remember" if presentation.recap else "end the presentation"
 
 
-def _build_question(presentation: Presentation) -> QuestionStatus | None:
-    kind = presentation.step.kind
-    text = presentation.session.state.text
+def _build_question(presentation: Presentation, step: Step, phase: Phase) -> QuestionStatus | None:
+    kind = step.kind
+    text = presentation.shown_state.text
     if not isinstance(kind, QuestionStep):
         return None
-    revealed = presentation.phase not in ("moving", "say") and not describe_kept_answer(presentation, presentation.step)
+    revealed = phase not in ("moving", "say") and not describe_kept_answer(presentation, step)
     choices = tuple(map(text, kind.choices))
     explain = tuple(map(text, kind.explain))
-    return QuestionStatus(text(kind.text), choices, kind.right, explain, revealed, presentation.votes)
+    return QuestionStatus(
+        text(kind.text), choices, kind.right, explain, revealed, presentation.votes_by_step.get(step.id, ())
+    )
 
 
 def _list_warnings(presentation: Presentation, following: Step | None) -> tuple[str, ...]:
@@ -512,11 +594,16 @@ def _list_warnings(presentation: Presentation, following: Step | None) -> tuple[
     session = presentation.session
     state = session.state
     warnings = [presentation.stop_reason] if presentation.stop_reason else []
+    opening = presentation.opening
+    if opening is not None and opening.problem:
+        warnings.append(opening.problem)
     if repair := describe_repair(presentation):
         warnings.append(repair)
     if state.lab_error is not None:
         warnings.append(str(state.lab_error))
-    alerts = find_alerts(hide_bootstrap_alarms(state.cluster))
+    # A cluster that is being built has all kinds of problems.
+    is_building = opening is not None and opening.state == "preparing"
+    alerts = () if is_building else find_alerts(hide_bootstrap_alarms(state.cluster))
     # Lessons cause lesser problems on purpose; a node that is down is always worth a warning.
     warnings += [alert.text for alert in alerts if alert.severity == "critical" or alert.kind == "node"]
     if reason := presentation.board.untracked_reason:
@@ -524,6 +611,9 @@ def _list_warnings(presentation: Presentation, following: Step | None) -> tuple[
     patroni = state.cluster.patroni.value
     backend = state.backend
     leader = patroni.leader if patroni is not None else None
+    lab_step = presentation.step if presentation.detour is None else presentation.detour.step
+    if patroni is not None and patroni.paused and not state.recorded and not asks_for_pause(state.course, lab_step):
+        warnings.append(PAUSED)
     not_run = presentation.phase in ("say", "moving")
     for label, step in (("this step", presentation.step if not_run else None), ("the next step", following)):
         if step is not None and backend is not None:

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
 from random import Random
 from typing import Protocol
 
 from pghalab.course.command_lines import split_commands
 from pghalab.course.models import Step
+from pghalab.course.run import Run
 from pghalab.course.running.needed_commands import keep_needed_commands
 from pghalab.course.running.run_options import RunOptions
 from pghalab.course.running.runner import Runner
@@ -17,6 +19,7 @@ from pghalab.course.steps import ActionStep, CommandTarget
 from pghalab.lab.speed import SLOW_LIMIT_FACTOR, SpeedMeter
 from pghalab.lab.types import ContainerState, LabError, User
 from pghalab.lab.wait import Wait
+from pghalab.presenter.confirmation import Confirmation
 from pghalab.presenter.pages import is_typed, only_reports, runs_at_once
 from pghalab.presenter.status import CommandStatus, Phase
 from pghalab.presenter.typing_simulator import TypingSimulator, TypingSpeed, simulate_delays
@@ -38,6 +41,9 @@ class Board(Protocol):
 
     def previous_page(self) -> bool:
         """Show the previous page; return False on the first one."""
+
+    def show_confirmation(self, confirmation: Confirmation | None) -> None:
+        """Show a question for the presenter, or for None remove it."""
 
     async def open_shell(self, node: str, user: User) -> None:
         """Show a shell at its prompt, with the environment that a step needs.
@@ -68,6 +74,14 @@ class Board(Protocol):
     @property
     def untracked_reason(self) -> str:
         """Why the results of its commands cannot be followed; empty if they can."""
+
+
+@dataclass(frozen=True, slots=True)
+class CommandWithOutput:
+    """One of a step's commands, with what it has printed."""
+
+    command: str
+    output: str
 
 
 _DOWN: tuple[ContainerState, ...] = ("exited", "absent")
@@ -187,6 +201,10 @@ class StepPlayer:
         self._background = Background(session.bus)
         self.commands: list[CommandStatus] = []
         """The commands entered so far."""
+        self.transcripts: dict[str, list[CommandWithOutput]] = {}
+        """The commands of each step's last run, by step id."""
+        self.left_out_steps: set[str] = set()
+        """The steps whose command did not run, because the cluster did not need it."""
         self.wait = Wait("", clock)
         """What the step is waiting for while it is prepared or running."""
         self.text = ""
@@ -203,6 +221,12 @@ class StepPlayer:
         """Cancel everything."""
         self._background.cancel()
         self._session.command_tracker.unfinished_step = ""
+
+    def forget_commands(self) -> None:
+        """Forget the commands entered so far."""
+        self.commands.clear()
+        self.transcripts.clear()
+        self.left_out_steps.clear()
 
     # Preparing
 
@@ -236,6 +260,8 @@ class StepPlayer:
     async def _prepare(self, step: Step, typing_speed: TypingSpeed, again: bool, printed: bool) -> None:
         session = self._session
         if not again and await self._is_done(step, printed):
+            if not printed:
+                self._note_left_out(step)
             self._on_phase("seen")
             return
         if is_typed(step):
@@ -266,6 +292,12 @@ class StepPlayer:
             await self._enter(step)
         else:
             self._on_phase("ready")
+
+    def _note_left_out(self, step: Step) -> None:
+        """Note that a step needs no command, unless that is because this presentation has run it."""
+        has_run = any(command.step == step.id for command in self.commands) and step.id not in self.left_out_steps
+        if step.kind.target.command and not step.kind.stage_work and not has_run:
+            self.left_out_steps.add(step.id)
 
     def _require_runner(self) -> Runner:
         """Return the current runner; raises LabError if the lab is not open, or another console controls it."""
@@ -311,6 +343,11 @@ class StepPlayer:
             self._has_unsent_text = False
         elif not session.task_runner.run_step(step.id, RunOptions(again=True)):
             raise LabError(session.task_runner.refusal())
+        self.transcripts[step.id] = []
+        if self.text:
+            self.left_out_steps.discard(step.id)
+        else:
+            self._note_left_out(step)
         description = step.kind.card.text if step.kind.card is not None else ""
         self.commands.append(CommandStatus(step.id, target.who if target.command else "", self.text or description))
         self.wait.title = "Running the command" if self._entered is not None else "Running the step"
@@ -374,6 +411,11 @@ class StepPlayer:
             if not self._board.problem:
                 self._board.clear_input()
             self._on_stop(problem)
+
+    def note_output(self, run: Run) -> None:
+        """Keep the output of a command that was entered for the running step."""
+        if self._entered is not None and run.step in self.transcripts:
+            self.transcripts[run.step].append(CommandWithOutput(run.command, run.output))
 
     def yield_shell(self) -> None:
         """Leave the rest of a running step to the presenter, who may interrupt its command or type another one."""

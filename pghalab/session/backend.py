@@ -46,6 +46,9 @@ class SessionLab(Lab, Protocol):
     async def down(self, report: Report = ..., *, volumes: bool = False) -> None:
         """Remove the nodes and the network, and with `volumes` also the data and the snapshots."""
 
+    async def rmvolumes(self, report: Report = ...) -> None:
+        """Remove the data of a lab without nodes; the snapshots stay."""
+
     async def snapshot(
         self, name: str | None = None, report: Report = ..., *, remove: bool = False, place: CoursePosition = ...
     ) -> None:

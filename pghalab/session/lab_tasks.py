@@ -183,7 +183,12 @@ async def start_services(runner: Runner, report: Report) -> None:
 
 
 async def replace_lab(
-    backend: Backend, lesson: Lesson, report: Report, forget_results: Callable[[Collection[str]], object]
+    backend: Backend,
+    lesson: Lesson,
+    report: Report,
+    forget_results: Callable[[Collection[str]], object],
+    *,
+    keeps_snapshots: bool = False,
 ) -> None:
     """Remove the lab with its data, and build a new one up to a lesson; raises LabError.
 
@@ -193,7 +198,9 @@ async def replace_lab(
     course = runner.course
     progress = runner.progress
     lasting = list_lasting_steps(progress, course)
-    await backend.lab.down(report, volumes=True)
+    await backend.lab.down(report, volumes=not keeps_snapshots)
+    if keeps_snapshots:
+        await backend.lab.rmvolumes(report)
     restore_progress(progress, course, (), "", {}, lasting=lasting)
     runner.tracker.save()
     forget_results([step.id for step in course.steps if step.id not in lasting and step.kind.acts])

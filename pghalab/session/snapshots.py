@@ -220,18 +220,23 @@ class SnapshotController:
         )
 
     def restore_lesson(self, name: str, lesson: Lesson, keep: Collection[str]) -> bool:
-        """Restore the snapshot from before a lesson. Finished steps in `keep` stay done."""
+        """Start `restore_before` as a lab command."""
+        return self._task_runner.run_lab_command(
+            f"Restore {name}", lambda backend, report: self.restore_before(backend, name, lesson, keep, report)
+        )
 
-        def restore_progress(backend: Backend, place: CoursePosition) -> Sequence[str]:
+    async def restore_before(
+        self, backend: Backend, name: str, lesson: Lesson, keep: Collection[str], report: Report
+    ) -> None:
+        """Restore the snapshot from before a lesson; raises LabError. Finished steps in `keep` stay done."""
+
+        def restore_progress(place: CoursePosition) -> Sequence[str]:
             now = self._auto_snapshots.position()
             done = (*(place.done or ()), *(step for step in now.done or () if step in keep))
             values = {**now.values, **place.values}
             return self._restore_progress(backend, replace(place, last=lesson.steps[0].id, done=done, values=values))
 
-        return self._task_runner.run_lab_command(
-            f"Restore {name}",
-            lambda backend, report: restore(backend.lab, name, partial(restore_progress, backend), report),
-        )
+        await restore(backend.lab, name, restore_progress, report)
 
     def remove(self, name: str) -> bool:
         """Remove a snapshot."""

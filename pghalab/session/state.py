@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import time
 from collections.abc import Mapping
 
@@ -78,6 +79,12 @@ class SessionState:
     def read_only(self) -> bool:
         """Another console controls the lab."""
         return bool(self.read_only_reason)
+
+    def with_cluster(self, cluster: ClusterState) -> SessionState:
+        """Return a copy for reading, whose texts name the leader and the replica of another moment."""
+        earlier = copy.copy(self)
+        earlier.cluster = cluster
+        return earlier
 
     # Problems
 

@@ -77,6 +77,11 @@ class FakeBoard:
         self.front: Shell | None = None
         self.pages = 1
         self.page = 1
+        self.confirmation = None
+
+    def show_confirmation(self, confirmation) -> None:
+        """Show a question for the presenter."""
+        self.confirmation = confirmation
 
     def next_page(self) -> bool:
         """Show the next page. Return False if there is none."""

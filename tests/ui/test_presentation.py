@@ -22,6 +22,7 @@ from pghalab.course.recording import RecordingHeader, to_played, write_recording
 from pghalab.course.run import Run
 from pghalab.lab.types import CommandResult, Output
 from pghalab.presenter import lab_preparation, recorded_playback, step_player
+from pghalab.presenter.confirmation import Confirmation
 from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.screens.audience_widgets import AudienceCard, AudiencePage
 from pghalab.presenter.screens.presentation import PresentationScreen
@@ -616,3 +617,86 @@ async def test_end_of_the_output_stays_visible_above_the_checks() -> None:
         await until(pilot, lambda: view.size.height < height)
         card.show(BUILD, StepCommand(), run)
         await until(pilot, lambda: view.is_vertical_scroll_end)
+
+
+@pytest.mark.parametrize("size", [(80, 24), (120, 40)])
+async def test_title_page_has_the_lessons_the_credit_and_the_address(console, size):
+    async with presentation(console, size, titled=True) as tester:
+        await tester.wait_for_text("• First things")
+        assert "http" not in tester.text and not tester.text.splitlines()[-1].strip()
+        for address, words in (("127.0.0.1", "On this machine only"), ("192.0.2.7", "Follow and vote")):
+            tester.show.session.state.page_address = f"http://{address}:8080/abcdefgh/"
+            await tester.wait_for_text(f"{words}: http://{address}:8080/abcdefgh/", "Jorge")
+            assert ("█" in tester.text) == (address != "127.0.0.1")
+        await tester.press("pagedown")
+        await tester.wait_for_text("What is read")
+
+
+async def test_remote_answers_a_question_with_two_keys(console):
+    async with presentation(console, (80, 24)) as tester:
+        await tester.wait_for("say")
+        answers = []
+        for keys in (["pagedown"], ["pageup", "pagedown"], ["pageup", "pageup"], []):
+            tester.show.confirmations.ask(Confirmation("Go back to that start?", "Go back"), answers.append)
+            await tester.wait_for_text("Go back to that start?", "twice is yes")
+            await tester.press(*keys)
+            if not keys:
+                tester.show.confirmations.press("next")
+            await tester.until(lambda: console.app.screen is tester.screen and not tester.show.confirmations.current)
+        assert answers == [False, False, True, False] and tester.show.step.id == "first-read"
+
+
+@pytest.mark.parametrize("size", [(80, 24), (100, 28), (120, 40)])
+async def test_map_keeps_its_place_during_a_failure_and_on_earlier_pages(shop, tmp_path, size):
+    lesson = tmp_path / "shop/01-shop.md"
+    lesson.write_text(substitute(lesson.read_text(), {"watch: map": "watch: map\ndrill: true"}))
+
+    def find_frames():
+        return [(row, line.index("╭")) for row, line in enumerate(tester.text.splitlines()) if "╭" in line]
+
+    async with presentation(shop, size) as tester:
+        await tester.wait_for("say")
+        await tester.press("right")
+        await tester.wait_for("ready", "kill")
+        await tester.wait_for_text("Watch the map.", "│ pgha1 ")
+        await tester.pilot.pause()
+        before = find_frames()
+        await tester.press("right")
+        await tester.wait_for("seen")
+        shop.feed(views.patroni(leader="pgha2"), views.writes(1), views.event("pgha1 has lost the key", good=False))
+        await tester.wait_for_text("✓ Another server leads", "cannot write")
+        await tester.until(lambda: find_frames() == before)
+        await tester.press("left")
+        await tester.wait_for_text("Watch the map.", "◂ EARLIER", "pgha1 accepts writes")
+        await tester.until(lambda: find_frames() == before and "cannot write" not in tester.text)
+
+
+async def test_each_output_is_below_its_command(shop, tmp_path, monkeypatch):
+    lesson = tmp_path / "shop/01-shop.md"
+    commands = "command: |\n  echo one\n  echo two\n  start haproxy"
+    lesson.write_text(substitute(lesson.read_text(), {"command: start haproxy\nwatch: map": commands}))
+    obeys = BashTerminal.obeys
+    monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: obeys(line) or f"{line[5:].upper()}\n"))
+    async with presentation(shop, (80, 24)) as tester:
+        await tester.wait_for("say")
+        await tester.press("right")
+        await tester.wait_for("ready", "kill")
+        await tester.press("right")
+        await tester.wait_for_text("✓ Another server leads")
+        await tester.until(lambda: tester.screen.content == "result" and "it is gone" in tester.text)
+        lines = [line.split("$ ")[-1].strip() for line in tester.text.splitlines()]
+        start = lines.index("echo one")
+        assert lines[start : start + 6] == ["echo one", "ONE", "echo two", "TWO", "start haproxy", "it is gone"]
+
+
+async def test_command_that_did_not_run_is_marked(shop):
+    shop.lab.nodes["pgha2"].processes["haproxy"] = "postgres"
+    async with presentation(shop, (80, 24)) as tester:
+        await tester.wait_for("say")
+        await tester.press("right")
+        await tester.wait_for_text("Not run, because its goal was already reached.", "start haproxy")
+        await tester.press("a")
+        await tester.wait_for("ready", "kill")
+        await tester.press("right")
+        await tester.wait_for_text("it is gone", "✓ Another server leads")
+        assert "Not run" not in tester.text

@@ -10,6 +10,8 @@ from textual.widgets import Digits, Static
 
 from pghalab.lab.host import json_lines
 from pghalab.lab.host.paths import user_settings_file
+from pghalab.presenter.confirmation import Confirmation
+from pghalab.presenter.findings import FindingStatus
 from pghalab.presenter.notes_server import ORDERS, NotesUpdate
 from pghalab.presenter.screens import notes
 from pghalab.presenter.screens.notes import NO_PRESENTATION, NotesApp
@@ -258,3 +260,23 @@ async def test_notes_that_close_ignore_their_console(folder):
         screen = app.screen
         await app._shutdown()
         screen._receive(NotesUpdate("away", STATUS))
+
+
+async def test_notes_show_the_finding_the_detour_and_the_open_question(folder):
+    status = replace(
+        STATUS,
+        readiness="✓ The lab is ready for lesson 15.",
+        detour="lesson 15, step 6",
+        findings=(FindingStatus("The cluster is paused.", "Run patronictl resume", is_repairable=True),),
+        confirmation=Confirmation("Go back to that start?", "Go back"),
+    )
+    async with notes_host(folder) as host, reading(folder) as (app, pilot):
+        host.shows(status)
+        await until(pilot, lambda: "Doctor: The cluster is paused.\n  Run patronictl resume\n  m repairs" in shown(app))
+        for words in (status.readiness, "returns to lesson 15, step 6", "Go back to that start?", "twice: Go back"):
+            assert words in shown(app)
+        answers = []
+        host.presentation.confirmations.ask(status.confirmation, answers.append)
+        await pilot.press("S", "pageup", "pageup")
+        await until(pilot, lambda: answers == [True])
+        assert host.presentation.done == [], "no key reaches the presentation behind the question"

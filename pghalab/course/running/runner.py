@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Iterable, Mapping
+from collections.abc import AsyncGenerator, Awaitable, Callable, Collection, Iterable, Mapping, Sequence
 from contextlib import aclosing
 from dataclasses import replace
 from functools import partial
@@ -43,7 +43,7 @@ from pghalab.course.running.diagnostician import Diagnostician
 from pghalab.course.running.evaluator import StepEvaluator, list_failures
 from pghalab.course.running.reference_update import update_references
 from pghalab.course.running.run_options import DEFAULT_OPTIONS, RunOptions
-from pghalab.course.running.service_start import list_stopped, start_services
+from pghalab.course.running.service_start import Service, list_stopped, start_only, start_services
 from pghalab.course.running.start_order_guard import StartOrderGuard
 from pghalab.course.running.step_execution import StepExecution, fetch_target, fill_target
 from pghalab.course.running.wait_notice import report_wait
@@ -177,6 +177,10 @@ class Runner:
         with report_wait(report, CHECKING_IDENTITY):
             await self.recognise_cluster()
         return started
+
+    async def start_only(self, services: Sequence[Service], report: ReportText) -> None:
+        """Start some stopped services, and nothing else; raises LabError."""
+        await start_only(self.evaluator, self._start_order, services, report)
 
     async def recognise_cluster(self) -> None:
         """Forget what was done on an earlier cluster, if the lab has another one now."""

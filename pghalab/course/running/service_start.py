@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from contextlib import aclosing
+from dataclasses import dataclass
 from typing import Final
 
 from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
@@ -60,6 +61,15 @@ fi"""
 _SERVER_QUERY: Final = "select system_identifier::text, pg_is_in_recovery() from pg_control_system()"
 
 
+@dataclass(frozen=True, slots=True)
+class Service:
+    """etcd or Patroni on one node."""
+
+    name: str
+    """`etcd` or `Patroni`."""
+    node: str
+
+
 class ServiceError(LabError):
     """Patroni cannot start on a node, because another service is not there."""
 
@@ -93,6 +103,17 @@ async def start_services(
         await _refuse_second_leader(evaluator)
     await _start_servers(evaluator, start_order, stopped, report, without)
     return True
+
+
+async def start_only(
+    evaluator: StepEvaluator, start_order: StartOrderGuard, services: Sequence[Service], report: ReportText
+) -> None:
+    """Start some stopped services, and leave the nodes and their firewall rules as they are; raises LabError."""
+    nodes = evaluator.lab.nodes
+    await _run_on_all([nodes[service.node] for service in services if service.name == "etcd"], _START_ETCD, report)
+    if servers := [nodes[service.node] for service in services if service.name == "Patroni"]:
+        await _refuse_second_leader(evaluator)
+        await _start_servers(evaluator, start_order, servers, report, ())
 
 
 async def _start_servers(
@@ -149,11 +170,22 @@ async def list_stopped(evaluator: StepEvaluator) -> list[str]:
     # A probe does not wait for a node that is still connecting.
     connecting = [node for node in evaluator.lab.nodes.values() if node.link == "connecting"]
     await _run_on_all(connecting, "true", report_nothing)
-    stopped = {
-        "etcd": [name for name, runs in (await _check_etcd(evaluator)).items() if runs is False],
-        "Patroni": [node.name for node in await _find_stopped_servers(evaluator)],
-    }
-    return [f"{service} on {join_words(names)}" for service, names in stopped.items() if names]
+    return describe_services(await find_stopped_services(evaluator))
+
+
+async def find_stopped_services(evaluator: StepEvaluator) -> list[Service]:
+    """Return the services that have data but no process, on the nodes that answer; raises LabError."""
+    members = [Service("etcd", name) for name, runs in (await _check_etcd(evaluator)).items() if runs is False]
+    servers = [Service("Patroni", node.name) for node in await _find_stopped_servers(evaluator)]
+    return [*members, *servers]
+
+
+def describe_services(services: Sequence[Service]) -> list[str]:
+    """Return a text for each kind of service, such as `Patroni on pgha1 and pgha2`."""
+    nodes_by_name: dict[str, list[str]] = {}
+    for service in services:
+        nodes_by_name.setdefault(service.name, []).append(service.node)
+    return [f"{name} on {join_words(nodes)}" for name, nodes in nodes_by_name.items()]
 
 
 async def remove_incomplete_cluster(evaluator: StepEvaluator, report: ReportText) -> bool:

@@ -107,10 +107,15 @@ def is_lasting(diagnosis: Diagnosis) -> bool:
     return diagnosis.name in (*_OF_ETCD, *_OF_PATRONI, "node-stopped") or explains_stop(diagnosis)
 
 
+def is_stage(diagnosis: Diagnosis) -> bool:
+    """Return whether a normal start or build can pass through this mistake."""
+    return diagnosis.name in _STAGES and not diagnosis.has_lead
+
+
 def select_obstacle(lab: LabDiagnosis, effects: frozenset[str] = STOPS_CLUSTER) -> Diagnosis | None:
     """Return the most severe mistake that has one of these effects, and is no stage of a normal start."""
     problems = [cause for cause in lab.diagnoses if cause.severity != "notice"]
-    causes = [cause for cause in problems if cause.has_lead or cause.name not in _STAGES]
+    causes = [cause for cause in problems if not is_stage(cause)]
     return next((cause for cause in causes if effects & {*cause.explains}), None)
 
 

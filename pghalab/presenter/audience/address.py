@@ -11,6 +11,7 @@ import socket
 import time
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
+from urllib.parse import urlsplit
 
 from pghalab.codec import from_json
 from pghalab.lab.deploy.subnets import read_host_routes
@@ -84,6 +85,15 @@ def is_code(text: str) -> bool:
 def is_loopback(host: str) -> bool:
     """Whether only this machine can reach the address."""
     return ipaddress.ip_address(host).is_loopback
+
+
+def is_local_url(url: str) -> bool:
+    """Whether only this machine can open a URL."""
+    host = urlsplit(url).hostname or ""
+    try:
+        return is_loopback(host)
+    except ValueError:
+        return host == "localhost"
 
 
 def open_socket(host: str, port: int) -> socket.socket:

@@ -13,6 +13,7 @@ from pghalab.course.goals import list_goals, list_other_failures
 from pghalab.course.models import Course, Step
 from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.course.steps.types import Unit
+from pghalab.presenter.opening import TitlePage
 from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.recap import TITLE, Rule
 from pghalab.text import clean
@@ -30,6 +31,8 @@ MAX_OUTPUT_CHARACTERS = 40_000
 MAX_TEXT_CHARACTERS = 20_000
 RECAP = "_recap"
 """The name of the entry with the rules at the end. No step can have this id."""
+TITLE_ENTRY = "_title"
+"""The name of the entry for the title page."""
 _FAILURES: tuple[Outcome, ...] = ("failed", "stopped", "refused")
 
 
@@ -230,6 +233,12 @@ def build_prediction(state: SessionState, asked: Step, votes: tuple[int, ...]) -
     assert isinstance(kind, QuestionStep) and question is not None
     answered = replace(question, right=kind.right, votes=votes)
     return PagePrediction(asked.id, answered, state.text(kind.explain[kind.right]))
+
+
+def build_title_entry(page: TitlePage) -> PageEntry:
+    """Return the entry with which a presentation begins."""
+    text = "\n\n".join(["\n".join(f"- {title}" for title in page.lessons), *page.credits])
+    return PageEntry(TITLE_ENTRY, -1, lesson="", title=page.title, text=text[:MAX_TEXT_CHARACTERS])
 
 
 def build_recap_entry(course: Course, rules: Iterable[Rule]) -> PageEntry:

@@ -24,11 +24,13 @@ from pghalab.lab.host.json_lines import JsonLines
 from pghalab.presenter.answers import describe_kept_answer, list_untested_questions
 from pghalab.presenter.audience.entries import (
     RECAP,
+    TITLE_ENTRY,
     PageEntry,
     add_results,
     build_entry,
     build_prediction,
     build_recap_entry,
+    build_title_entry,
     keep_answer,
     mark_goal,
     open_question,
@@ -36,8 +38,9 @@ from pghalab.presenter.audience.entries import (
 )
 from pghalab.presenter.audience.page_map import PageMap, build_map
 from pghalab.presenter.audience.redaction import AudienceRedactor, machine_names
+from pghalab.presenter.opening import build_title_page
 from pghalab.presenter.shown_cluster import hide_bootstrap_alarms
-from pghalab.presenter.status import cannot_write, describe_stage_work, list_shown_goals
+from pghalab.presenter.status import LEFT_OUT, cannot_write, describe_stage_work, list_shown_goals
 from pghalab.session.events import (
     EstimatesReceived,
     QuestionHidden,
@@ -222,6 +225,8 @@ class PageFeed:
     def _find_current(self) -> str:
         """Return the id of the step on the presenter's screen; empty if there is none."""
         presentation = self.presentation
+        if presentation is not None and presentation.phase == "title":
+            return TITLE_ENTRY
         if presentation is not None and (presentation.shown_rules or (presentation.has_ended and presentation.recap)):
             return RECAP
         if presentation is None or presentation.playlist.is_page(presentation.step):
@@ -250,6 +255,8 @@ class PageFeed:
         state = self._state
         if step_id == RECAP and self.presentation is not None and self._find_current() == RECAP:
             return build_recap_entry(state.course, chain.from_iterable(self.presentation.recap))
+        if step_id == TITLE_ENTRY and self.presentation is not None:
+            return build_title_entry(build_title_page(self.presentation.playlist, state.text))
         try:
             step = state.course.step(step_id)
         except KeyError:
@@ -263,6 +270,8 @@ class PageFeed:
         entry = build_entry(state, step, run, command, running, hides_failures=self.presentation is not None)
         if self.presentation is not None and (goals := list_shown_goals(self.presentation, step)):
             entry = replace(entry, checks=tuple(mark_goal(goal.text, reached=goal.reached) for goal in goals))
+        if self.presentation is not None and step_id in self.presentation.player.left_out_steps:
+            entry = replace(entry, output="", status=LEFT_OUT)
         if self._question is not None and self._question.step == step_id:
             return open_question(entry, self._question.at)
         entry = self._add_lesson_end(entry, step)

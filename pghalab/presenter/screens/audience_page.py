@@ -8,10 +8,12 @@ from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
 from textual.widgets import Static
 
+from pghalab.advice import complete_commands
 from pghalab.lab.types import LabError
+from pghalab.presenter.audience.address import is_local_url
 from pghalab.presenter.screens.app import PresentingApp
 from pghalab.screens.dialogs import BOX_CSS, Choose, Confirm
-from pghalab.theme import ACCENT, QUIET
+from pghalab.theme import ACCENT, QUIET, WARN
 from pghalab.widgets.qr_code import render_qr_code
 from pghalab.widgets.text import plain
 
@@ -21,6 +23,7 @@ _WARNING = (
     "Anyone with the address can then read the page: the steps, their commands and output, and the state of the "
     "cluster. It is not encrypted. Passwords and keys are removed. Open it to the network?"
 )
+_LOCAL_ONLY = "Only this machine can open it, so phones cannot. For them, run: pghalab serve --listen 0.0.0.0"
 _SERVED_ELSEWHERE = "Another terminal is serving this page. To stop it, press Ctrl+C there."
 
 
@@ -50,8 +53,12 @@ class PageAddress(Choose):
         """Create the address at full width, then the QR code beside the choices."""
         with Vertical(classes="box"):
             yield Static(plain(" or ".join(self._addresses), f"bold {ACCENT}"))
+            is_local = is_local_url(self._addresses[0])
+            if is_local:
+                yield Static(plain(complete_commands(_LOCAL_ONLY), WARN))
             with Horizontal():
-                yield Static(render_qr_code(self._addresses[0]), id="code")
+                if not is_local:
+                    yield Static(render_qr_code(self._addresses[0]), id="code")
                 with Vertical():
                     yield from self.compose_choices()
                     if not self._can_stop:

@@ -145,6 +145,7 @@ class AudiencePage(VerticalScroll, can_focus=False):
     AudiencePage > .goals { margin: 0 0 1 0; padding: 0; }
     AudiencePage > * { width: 1fr; max-width: 84; height: auto; }
     AudiencePage > .head { margin: 0 0 1 0; }
+    AudiencePage > .-continued { margin: 0; }
     AudiencePage > .asked { margin: 1 0 0 0; }
     AudiencePage > Markdown { margin: 0; padding: 0; background: transparent; }
     AudiencePage > Markdown:last-child > MarkdownBlock:last-child { margin-bottom: 0; }
@@ -200,7 +201,8 @@ class AudiencePage(VerticalScroll, can_focus=False):
         least = wanted
         # A conclusion moves to the next page rather than fold the output.
         needed = used - sum(part.outer_size.height for part in self.query_children(".conclusion"))
-        for output in self.query_children(ExplainedOutput):
+        # Only the longest output folds. If all did, each would give up the rows that are missing.
+        for output in sorted(self.query_children(ExplainedOutput), key=lambda output: output.whole_rows)[-1:]:
             output.fit(self.scrollable_content_region.height - needed + output.outer_size.height)
             wanted += output.whole_rows - output.outer_size.height
             least += min(output.whole_rows, MIN_OUTPUT_ROWS) - output.outer_size.height

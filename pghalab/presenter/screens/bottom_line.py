@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Sequence
 
 from textual.app import ComposeResult
@@ -28,7 +29,8 @@ class BottomLine(Horizontal):
 
     def show(self, presentation: Presentation, step: Step, keys: Sequence[str], *, has_countdown: bool) -> None:
         """Show the line for the step on the screen, with the last `keys` that the presenter pressed."""
-        state = presentation.session.state
+        is_earlier = presentation.history.page is not None and not presentation.cluster
+        state = presentation.shown_state if is_earlier else presentation.session.state
         stopped = presentation.phase == "stopped"
         signs = " ".join([*keys, _render_signs(presentation)])
         if presentation.own_shell:
@@ -37,24 +39,46 @@ class BottomLine(Horizontal):
         # Each of the three parts has a column of padding on both sides.
         width = self.screen.size.width - len(signs) - 6
         place, cluster = fit_bottom_line(state, lesson, step, width, has_countdown=has_countdown)
-        self.query_one("#place", Static).update(plain(place))
-        is_alarm = cannot_write(state)
+        shows_cluster = _shows_cluster(presentation)
+        if not shows_cluster:
+            cluster = ()
+        self.query_one("#place", Static).update(plain("" if presentation.phase == "title" else place))
+        is_alarm = shows_cluster and cannot_write(state)
         line = self.query_one("#cluster", Static)
         line.set_class(is_alarm, "-alarm")
         # The colours of the cells cannot be read on a coloured line.
         line.update(plain("".join(map(format_cell, cluster))) if is_alarm or stopped else line_content(cluster))
-        self.query_one("#sign", Static).update(plain(signs, "bold" if stopped else ACCENT))
+        sign = self.query_one("#sign", Static)
+        sign.update(plain(signs, "bold" if stopped or is_earlier else ACCENT))
+        sign.set_class(is_earlier, "-earlier")
         # The presenter notices another colour from afar. To the audience, it means nothing.
         self.set_class(stopped, "-stopped")
 
 
+def _shows_cluster(presentation: Presentation) -> bool:
+    """Return whether the line has the cluster's state. One that is being built would alarm the audience."""
+    if presentation.cluster:
+        return True
+    if presentation.history.page is not None:
+        return presentation.history.moment is not None
+    return presentation.phase != "title" and presentation.opening is None
+
+
+def _mark_earlier_page(presentation: Presentation) -> str:
+    """Return the mark that tells the audience that the page and its cluster are not the present ones."""
+    moment = presentation.history.moment
+    if presentation.cluster:
+        return "◂"
+    return "◂ EARLIER" if moment is None else f"◂ EARLIER {time.strftime('%H:%M', time.localtime(moment.at))}"
+
+
 def _render_signs(presentation: Presentation) -> str:
-    """Return symbols that only the presenter understands."""
+    """Return the mark of an earlier page, and symbols that only the presenter understands."""
     signs = []
     if presentation.phase == "stopped":
         signs.append("◇")
     if presentation.history.page is not None:
-        signs.append("◂")
+        signs.append(_mark_earlier_page(presentation))
     if presentation.paused:
         signs.append("‖")
     elif presentation.auto:

@@ -16,9 +16,11 @@ from pghalab.presenter.screens.map_layout import (
     STRIP_ROWS,
     RowPlan,
     StepRows,
+    choose_pinned_map_rows,
     fit_tables,
     list_map_heights,
     plan_rows,
+    plan_rows_above_map,
     plan_rows_with_story,
 )
 from pghalab.presenter.shown_cluster import hide_countdown
@@ -52,6 +54,8 @@ class StepViews:
     """The panes that the step's text mentions."""
     kept_rows: int = 0
     """The rows that the step never gives to a table, such as those of a diagram."""
+    pins_map: bool = False
+    """The map stays at the bottom in one size, whatever appears above it."""
 
 
 class ClusterViews(Vertical):
@@ -77,10 +81,15 @@ class ClusterViews(Vertical):
         spare = height - views.kept_rows - (STRIP_ROWS if views.has_map else 0)
         mentioned = fit_tables(spare, {name: rows for name, rows in tables.items() if name in views.mentioned})
         others = {name: rows for name, rows in tables.items() if name not in mentioned}
+        whole_height = height
         height -= sum(tables[name] for name in mentioned)
+        self._place_map(is_last=views.pins_map)
         if views.has_map:
             heights = self._list_map_heights(cluster, width - SIDE_COLUMNS if is_beside else width)
-            if has_story:
+            pinned_rows = choose_pinned_map_rows(whole_height, heights) if views.pins_map else 0
+            if pinned := plan_rows_above_map(height, views.rows, pinned_rows, others, has_story=has_story):
+                plan = pinned
+            elif has_story:
                 plan = plan_rows_with_story(height, views.rows, heights, others)
             else:
                 plan = plan_rows(height, views.rows, heights, others)
@@ -97,6 +106,7 @@ class ClusterViews(Vertical):
     def show_alone(self, cluster: ClusterState, height: int, name: str, *, has_story: bool) -> None:
         """Fill a height with one pane; without a name, or if that pane has no data, with the whole cluster."""
         panes = self.query_one(PaneColumn)
+        self._place_map(is_last=False)
         panes.remove_class("-with-step")
         panes.styles.height = None
         if has_story and name in ("", MAP):
@@ -111,6 +121,18 @@ class ClusterViews(Vertical):
         else:
             heights = self._list_map_heights(cluster, self.screen.size.width)
             self._show(cluster, plan_rows(height, _OVERVIEW_ROWS, heights, {}).map_rows, _OVERVIEW)
+
+    def hide(self) -> None:
+        """Leave the whole height to the step."""
+        self._show(ClusterState(), 0, ())
+
+    def _place_map(self, *, is_last: bool) -> None:
+        """Put the map below the story and the tables, or above them."""
+        view = self.query_one("#large-map")
+        if is_last and self.children[-1] is not view:
+            self.move_child(view, after=self.children[-1])
+        elif not is_last and self.children[-1] is view:
+            self.move_child(view, before=self.query_one("#story"))
 
     def tick(self, cluster: ClusterState) -> None:
         """Show the age of the data; called every second."""

@@ -3,35 +3,63 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import ClassVar
+from typing import Any, ClassVar
 
 from textual import events
-from textual.app import ComposeResult
+from textual.app import App, ComposeResult
 from textual.binding import BindingType
 from textual.containers import Vertical
 from textual.screen import ModalScreen
 from textual.widgets import Button, OptionList, Static
 
 from pghalab.course.models import Lesson
+from pghalab.presenter.confirmation import Confirmation, Confirmations
 from pghalab.screens.dialogs import BOX_CSS, Choose, Confirm
 from pghalab.theme import QUIET
 from pghalab.widgets.key_links import link_keys
-from pghalab.widgets.keys import bindings
+from pghalab.widgets.keys import bindings, format_keys
 from pghalab.widgets.text import plain
 
 
-class EndPresentation(Confirm):
-    """Asks whether to end the presentation; the keys of a presentation remote answer it too."""
+class RemoteConfirm(Confirm):
+    """Asks for confirmation; the keys of a presentation remote answer it too."""
 
     BINDINGS: ClassVar[list[BindingType]] = bindings("demo-end")
 
     def action_end(self) -> None:
-        """Select the button that ends the presentation, or press it: one key alone must not end it."""
-        end = self.query_one("#yes", Button)
-        if end.has_focus:
+        """Select the button for yes, or press it: one key alone must not confirm."""
+        yes = self.query_one("#yes", Button)
+        if yes.has_focus:
             self.dismiss(True)
         else:
-            end.focus()
+            yes.focus()
+
+
+def show_confirmation(app: App[Any], confirmations: Confirmations) -> None:
+    """Show the open question of a presentation, and remove one that the notes have answered."""
+    if isinstance(app.screen, _ConfirmationDialog) and app.screen.confirmation is not confirmations.current:
+        app.pop_screen()
+    confirmation = confirmations.current
+    if confirmation is None:
+        return
+
+    def answer(yes: bool | None) -> None:
+        if confirmations.current is confirmation:
+            confirmations.answer(bool(yes))
+
+    app.push_screen(_ConfirmationDialog(confirmation), answer)
+
+
+class _ConfirmationDialog(RemoteConfirm):
+    def __init__(self, confirmation: Confirmation) -> None:
+        super().__init__(confirmation.question, confirmation.yes, danger=True)
+        self.confirmation = confirmation
+
+    def compose_question(self) -> ComposeResult:
+        """Create the question, and name the keys of a remote."""
+        yield from super().compose_question()
+        keys = format_keys(self, "\nWith a remote: {demo-end.end} twice is yes, {demo-end.continue} is no.")
+        yield Static(plain(keys, QUIET))
 
 
 class ChooseLesson(Choose):

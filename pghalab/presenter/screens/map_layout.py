@@ -17,6 +17,8 @@ MIN_STEP_ROWS = 6
 MIN_STORY_ROWS = 4
 """An empty row, a decision with its evidence, and the present state."""
 MAX_STORY_ROWS = 12
+_FAILURE_STEP_ROWS = 16
+"""The rows that a command and its story get before the map of a failure has larger boxes."""
 _ANY_HEIGHT = 1000
 _USUAL_ROWS = 14
 """The rows of a cluster's map with medium boxes. A table that the growing map would displace is not shown at all."""
@@ -82,6 +84,28 @@ def plan_rows_with_story(height: int, step: StepRows, map_heights: Sequence[int]
     story_rows = max(MIN_STORY_ROWS, min(MAX_STORY_ROWS, free - table_rows))
     map_rows = plan_rows(height - table_rows - story_rows, step, map_heights, {}).map_rows
     return RowPlan(max(map_rows, smallest_map), shown, story_rows)
+
+
+def choose_pinned_map_rows(height: int, map_heights: Sequence[int]) -> int:
+    """Return the rows of the map during a failure. They depend only on the screen, so the map keeps its place."""
+    return max(
+        (rows for rows in map_heights if height - rows >= _FAILURE_STEP_ROWS), default=min(map_heights, default=0)
+    )
+
+
+def plan_rows_above_map(
+    height: int, step: StepRows, map_rows: int, tables: Mapping[str, int], *, has_story: bool
+) -> RowPlan | None:
+    """Divide the rows above a pinned map between a step, the story and tables; None if the step does not fit."""
+    spare = height - map_rows - step.least
+    if not map_rows or spare < 0:
+        return None
+    free = height - map_rows - step.wanted
+    shown = fit_tables(free - MIN_STORY_ROWS, tables)
+    if not has_story or spare < MIN_STORY_ROWS:
+        return RowPlan(map_rows, shown)
+    free -= sum(tables[name] for name in shown)
+    return RowPlan(map_rows, shown, max(MIN_STORY_ROWS, min(MAX_STORY_ROWS, free)))
 
 
 def fit_tables(height: int, tables: Mapping[str, int]) -> tuple[str, ...]:

@@ -17,6 +17,7 @@ from textual.widgets import Digits, Static
 
 from pghalab.advice import complete_commands
 from pghalab.cluster.tables import format_duration
+from pghalab.presenter.findings import FindingStatus
 from pghalab.presenter.notes_server import NotesClient, NotesUpdate
 from pghalab.presenter.screens.goals import render_goals
 from pghalab.presenter.status import CheckStatus, CommandStatus, Phase, PresentationStatus, QuestionStatus, SlotStatus
@@ -33,6 +34,7 @@ MAX_CHECKS = 4
 _LABEL = re.compile(r"(Say|Asked|Point at|Next|Aside): ")
 _QUESTION = re.compile(r"[^?]*\?")
 _PHASES: dict[Phase, tuple[str, str]] = {
+    "title": ("showing the title page", ""),
     "say": ("showing the text", ""),
     "typing": ("typing the command", ""),
     "ready": ("the command has not run yet", ACCENT),
@@ -47,6 +49,8 @@ _PHASES: dict[Phase, tuple[str, str]] = {
 
 def render_place(status: PresentationStatus) -> Content:
     """Return lesson, step and title."""
+    if status.phase == "title":
+        return plain(status.title, "bold")
     location = f"{status.lesson_title} · step {status.at} of {status.of} · "
     return Content.assemble(plain(location, QUIET), plain(status.title, "bold"))
 
@@ -101,6 +105,8 @@ def render_signs(status: PresentationStatus) -> list[Content]:
     signs = [plain(label, style)]
     if status.looking:
         signs.append(plain("◂ showing an earlier step", WARN))
+    if status.is_left_out:
+        signs.append(plain("the command was not needed", WARN))
     if status.paused:
         signs.append(plain("‖ paused", f"bold {WARN}"))
     if status.black:
@@ -127,6 +133,35 @@ def render_notes(status: PresentationStatus) -> Content:
     if status.page_address:
         parts.append(plain(f"Audience's page: {status.page_address}", QUIET))
     return Content("\n\n").join(parts)
+
+
+def render_findings(findings: Iterable[FindingStatus], repair_key: str) -> Content:
+    """Return the doctor's findings, each with its fix."""
+    lines = []
+    for finding in findings:
+        lines.append(Content.assemble(plain("Doctor: ", f"bold {WARN}"), plain(finding.problem)))
+        lines += [plain(f"  {line}") for line in finding.fix.splitlines()]
+        if finding.is_repairable:
+            lines.append(Content.assemble(plain(f"  {repair_key} ", f"bold {ACCENT}"), "repairs this"))
+    return Content("\n").join(lines)
+
+
+def render_confirmation(status: PresentationStatus, next_key: str, back_key: str) -> Content:
+    """Return the question that the projector shows, with the keys that answer it here; empty if there is none."""
+    if status.confirmation is None:
+        return Content("")
+    keys = f"{back_key} twice: {status.confirmation.yes} · {next_key}: No"
+    return Content.assemble(plain(status.confirmation.question, "bold"), "\n\n", plain(keys, f"bold {ACCENT}"))
+
+
+def render_lab_state(status: PresentationStatus, return_key: str) -> Content:
+    """Return how far the first preparation is, and the way back from a detour."""
+    lines = []
+    if status.readiness:
+        lines.append(paragraph(status.readiness).stylize(f"bold {OK}" if status.readiness.startswith("✓") else WARN))
+    if status.detour:
+        lines.append(plain(f"Detour. {return_key} on the projector returns to {status.detour}.", WARN))
+    return Content("\n").join(lines)
 
 
 def _render_note(text: str) -> Content:
@@ -268,6 +303,7 @@ class NotesScreen(Screen[None]):
             yield Static("", id="times")
         yield Static("", id="omissions", classes="row")
         yield Static("", id="cluster", classes="row")
+        yield Static("", id="lab", classes="row")
         yield Static("", id="warnings", classes="row")
         # Do not focus the notes: the page keys of a remote control the presentation.
         with VerticalScroll(id="notes", can_focus=False):
@@ -304,7 +340,7 @@ class NotesScreen(Screen[None]):
             self._show_part(
                 "words", plain(complete_commands(NO_PRESENTATION) if update.console == "idle" else CONNECTING)
             )
-            for name in ("times", "omissions", "cluster", "checks", "wait", "onward", "following"):
+            for name in ("times", "omissions", "cluster", "lab", "checks", "wait", "onward", "following"):
                 self._show_part(name, Content(""))
             self._show_part("place", plain(f"lab {self.lab}", QUIET))
             self._step = ""
@@ -317,13 +353,16 @@ class NotesScreen(Screen[None]):
         self._show_part("times", Content("\n").join(render_times(status)))
         self._show_part("omissions", render_omissions(status.slot))
         self._show_part("cluster", plain(status.headline, QUIET))
-        self._show_part("words", render_notes(status))
+        self._show_part("lab", render_lab_state(status, key(self, "demo.out")))
+        confirmation = render_confirmation(status, key(self, "notes.next"), key(self, "notes.back"))
+        parts = (confirmation, render_findings(status.findings, key(self, "notes.mend")), render_notes(status))
+        self._show_part("words", Content("\n\n").join(part for part in parts if part.plain))
         self._show_part("checks", render_results(status))
         self._show_part("wait", render_wait(status, key(self, "notes.skip"), key(self, "shell.leave")))
         self._show_part("onward", render_next_action(status, key(self, "notes.next")))
         self._show_part("following", render_next_step(status))
-        if status.step != self._step:
-            self._step = status.step
+        if (step := status.looking or status.step) != self._step:
+            self._step = step
             self.query_one("#notes", VerticalScroll).scroll_home(animate=False)
 
     def _warn(self) -> None:
@@ -361,7 +400,7 @@ class NotesApp(CompanionApp):
     #clock { height: 3; }
     #elapsed { width: auto; padding: 0 1; color: $accent; }
     #times { width: 1fr; height: 3; }
-    #omissions, #cluster { max-height: 2; }
+    #omissions, #cluster, #lab { max-height: 2; }
     #warnings { max-height: 6; }
     #notes {
         height: 1fr; min-height: 3; padding: 0 1;

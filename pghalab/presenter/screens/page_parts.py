@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from textual.containers import VerticalGroup
+from collections.abc import Sequence
+
+from textual.containers import HorizontalGroup, Vertical, VerticalGroup
 from textual.content import Content
 from textual.widget import Widget
 from textual.widgets import Static
@@ -15,7 +17,10 @@ from pghalab.course.predictions import has_figures
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import EstimateStep, ReadStep
 from pghalab.presenter.answers import list_untested_questions
-from pghalab.presenter.measurements import build_answer, build_measurement
+from pghalab.presenter.audience.address import is_local_url
+from pghalab.presenter.measurements import build_answer
+from pghalab.presenter.moment import Moment, find_shown_moment
+from pghalab.presenter.opening import build_title_page
 from pghalab.presenter.pages import changes_cluster, get_caption, has_explanation_page, is_typed
 from pghalab.presenter.playlist import Playlist
 from pghalab.presenter.presentation import Presentation
@@ -23,9 +28,10 @@ from pghalab.presenter.recap import format_title
 from pghalab.presenter.screens.audience_widgets import MAX_OUTPUT_LINES, ExplainedOutput
 from pghalab.presenter.screens.goals import render_goals
 from pghalab.presenter.screens.measurement_view import FiguresView, format_guess
-from pghalab.presenter.status import GoalStatus, describe_repair, list_shown_goals
+from pghalab.presenter.status import LEFT_OUT, GoalStatus, describe_repair
 from pghalab.session.state import SessionState
 from pghalab.session.steps.conclusion import read_conclusion
+from pghalab.session.steps.step_command import StepCommand
 from pghalab.theme import ACCENT, QUIET, WARN
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.lesson.checks import ChecksView
@@ -35,6 +41,7 @@ from pghalab.widgets.lesson.lesson_text import LessonText
 from pghalab.widgets.lesson.output_layout import find_output_words
 from pghalab.widgets.lesson.step_card import TaskProgressBar
 from pghalab.widgets.lesson.step_widgets import create_widget
+from pghalab.widgets.qr_code import render_qr_code
 from pghalab.widgets.text import paragraph, plain, remove_emphasis
 
 MAX_REPEATED_COMMAND_LINES = 4
@@ -88,22 +95,21 @@ def build_text(
 
 def build_result(presentation: Presentation, step: Step, *, with_correction: bool) -> list[Widget]:
     """Return what a step has measured or printed, the guesses that this answers, and a short explanation."""
-    state = presentation.session.state
+    state = presentation.shown_state
     course = presentation.playlist.course
-    measurement = build_measurement(state, step, presentation.estimates, presentation.votes_by_step)
+    moment = find_shown_moment(presentation, step)
+    measurement = moment.measurement
     guesses = [Static(format_guess(guess, state.text), classes="head") for guess in measurement.guesses]
     parts: list[Widget] = [Static(format_step_title(step, state), classes="head")]
     if measurement.figures:
-        parts += [FiguresView(measurement.figures), *guesses, *_build_output(presentation, step)]
+        parts += [FiguresView(measurement.figures), *guesses, *_build_output(state, step, moment)]
     else:
         has_run = any(command.step == step.id for command in presentation.player.commands)
         if not has_run and (caption := get_caption(step)):
             # It was done already, so this is its only page.
             parts.append(LessonText(state.text(caption)))
-        output = _build_output(presentation, step)
-        if is_typed(step):
-            parts.append(_build_command(presentation, step, has_output=bool(output)))
-        parts += [*output, *(guesses or _build_goals(presentation, step))]
+        parts += _build_commands(state, step, moment)
+        parts += guesses or _build_goals(state, step, moment)
     if not has_explanation_page(course, step, with_correction=with_correction):
         parts += _build_after(step, state)
     return parts
@@ -111,9 +117,9 @@ def build_result(presentation: Presentation, step: Step, *, with_correction: boo
 
 def build_explanation(presentation: Presentation, step: Step, *, with_correction: bool) -> list[Widget]:
     """Return the output of a step with its long explanation and its correction."""
-    state = presentation.session.state
+    state = presentation.shown_state
     title = Static(format_step_title(step, state), classes="head")
-    parts = [title, *_build_output(presentation, step), *_build_after(step, state)]
+    parts = [title, *_build_output(state, step, find_shown_moment(presentation, step)), *_build_after(step, state)]
     if with_correction and step.correction:
         parts.append(_build_correction(step, state))
     return parts
@@ -124,21 +130,44 @@ def _build_after(step: Step, state: SessionState) -> list[Widget]:
     return [LessonText(state.text(after))] if after.strip() else []
 
 
-def _build_command(presentation: Presentation, step: Step, *, has_output: bool) -> Widget:
-    command = presentation.fill_command(step)
+def _build_commands(state: SessionState, step: Step, moment: Moment) -> list[Widget]:
+    """Return the commands of a step, each with its output below it."""
+    command = moment.command
+    texts = split_commands(command.text)
+    if moment.is_left_out:
+        remark = Static(plain(LEFT_OUT, f"bold {WARN}"))
+        return [remark, _build_command(command, texts, has_output=False)]
+    output = _build_output(state, step, moment)
+    if not is_typed(step):
+        return output
+    is_excerpt = bool(step.mark) and changes_cluster(step)
+    if not output or is_excerpt or len(texts) == 1 or len(moment.transcript) != len(texts):
+        return [_build_command(command, texts, has_output=bool(output)), *output]
+    words = find_output_words(state.course.lesson_of(step.id), step, state.text)
+    parts: list[Widget] = []
+    for text, entry in zip(texts, moment.transcript, strict=True):
+        parts.append(_build_command(command, [text], has_output=True))
+        if printed := entry.output.strip("\n"):
+            parts.append(ExplainedOutput(printed.split("\n")[-MAX_OUTPUT_LINES:], words, is_wide=True))
+    for part in parts[:-1]:
+        part.add_class("-continued")
+    parts[-1].add_class("head")
+    return parts
+
+
+def _build_command(command: StepCommand, texts: Sequence[str], *, has_output: bool) -> Widget:
     parts = []
-    for part in split_commands(command.text):
-        lines = part.splitlines()
-        parts.append(f"{lines[0]} …" if len(lines) > MAX_REPEATED_COMMAND_LINES else part)
+    for text in texts:
+        lines = text.splitlines()
+        parts.append(f"{lines[0]} …" if len(lines) > MAX_REPEATED_COMMAND_LINES else text)
     view = CommandView(classes="" if has_output else "head")
     view.show(command, parts=parts)
     return view
 
 
-def _build_goals(presentation: Presentation, step: Step) -> list[Widget]:
-    state = presentation.session.state
-    if goals := list_shown_goals(presentation, step):
-        return [Static(render_goals(goals), classes="goals")]
+def _build_goals(state: SessionState, step: Step, moment: Moment) -> list[Widget]:
+    if moment.goals:
+        return [Static(render_goals(moment.goals), classes="goals")]
     if not step.checks:
         return []
     checks = ChecksView()
@@ -147,21 +176,37 @@ def _build_goals(presentation: Presentation, step: Step) -> list[Widget]:
     return [checks]
 
 
-def _build_output(presentation: Presentation, step: Step) -> list[Widget]:
-    session = presentation.session
-    course = presentation.playlist.course
-    run = session.task_runner.runs.get(step.id)
-    printed = "\n".join(run.buffer.lines[-MAX_OUTPUT_LINES:]).strip("\n") if run is not None else ""
+def _build_output(state: SessionState, step: Step, moment: Moment) -> list[Widget]:
+    course = state.course
+    printed = "\n".join(moment.run.buffer.lines[-MAX_OUTPUT_LINES:]).strip("\n") if moment.run is not None else ""
     # A silent command prints nothing, but its shell may print the number of a job.
     if step.silent or not printed.strip():
         return []
     lines = printed.split("\n")
-    words = find_output_words(course.lesson_of(step.id), step, session.state.text)
+    words = find_output_words(course.lesson_of(step.id), step, state.text)
     marked = sorted({mention.line for mention in words.find(lines) if mention.is_marked})
     if marked and changes_cluster(step):
         # The rest describes the cluster before or during the change, and would contradict the map.
         lines = [lines[number] for number in marked]
     return [ExplainedOutput(lines, words, is_wide=not has_figures(course, step))]
+
+
+def build_title_parts(playlist: Playlist, state: SessionState) -> list[Widget]:
+    """Return the title page: the lessons and the credit, and the audience's address if a page is served."""
+    page = build_title_page(playlist, state.text)
+    address = state.page_address
+    texts: list[Widget] = [
+        Static(plain(page.title, f"bold {ACCENT}"), classes="head"),
+        Static(Content("\n").join(plain(f"• {title}") for title in page.lessons), classes="head"),
+    ]
+    columns: list[Widget] = [Vertical(*texts)]
+    if address and not is_local_url(address):
+        columns.append(Static(render_qr_code(address), classes="code"))
+    parts: list[Widget] = [HorizontalGroup(*columns, classes="title-page")]
+    if address:
+        label = "On this machine only: " if is_local_url(address) else "Follow and vote: "
+        parts.append(Static(Content.assemble(label, plain(address, f"bold {ACCENT}")), classes="head"))
+    return [*parts, Static(plain("\n".join(page.credits), QUIET))]
 
 
 def build_waiting_page(presentation: Presentation, lesson: Lesson) -> list[Widget]:
@@ -176,7 +221,7 @@ def build_waiting_page(presentation: Presentation, lesson: Lesson) -> list[Widge
 
 def build_lesson_end(presentation: Presentation, last_page: Step) -> list[Widget]:
     """Return the answers that the audience is still owed, and the conclusion of the lesson."""
-    state = presentation.session.state
+    state = presentation.shown_state
     parts: list[Widget] = []
     for asked in list_untested_questions(presentation, last_page):
         guess = build_answer(asked, presentation.votes_by_step.get(asked.id, ()))

@@ -18,10 +18,12 @@ from pghalab.course.steps import QuestionStep
 from pghalab.keymap import format_key
 from pghalab.lab.types import LabError, User
 from pghalab.presenter.answers import describe_kept_answer
+from pghalab.presenter.confirmation import Confirmation
 from pghalab.presenter.notes_server import ORDERS
 from pghalab.presenter.pages import (
     MAP,
     changes_cluster,
+    follows_failure,
     get_caption,
     has_explanation_page,
     has_map,
@@ -35,7 +37,7 @@ from pghalab.presenter.screens.audience_shells import AudienceShells
 from pghalab.presenter.screens.audience_widgets import AudiencePage
 from pghalab.presenter.screens.bottom_line import BottomLine
 from pghalab.presenter.screens.cluster_views import MIN_WIDE_COLUMNS, SIDE_COLUMNS, ClusterViews, StepViews
-from pghalab.presenter.screens.dialogs import ChooseLesson, EndPresentation, PresenterWarnings
+from pghalab.presenter.screens.dialogs import ChooseLesson, PresenterWarnings, RemoteConfirm, show_confirmation
 from pghalab.presenter.screens.map_layout import STRIP_ROWS, TEXT_ROWS, StepRows
 from pghalab.presenter.screens.page_parts import (
     build_end_page,
@@ -44,11 +46,12 @@ from pghalab.presenter.screens.page_parts import (
     build_recap_page,
     build_result,
     build_text,
+    build_title_parts,
     build_waiting_page,
 )
 from pghalab.presenter.screens.redaction import OutputRedactor
 from pghalab.presenter.screens.work_area import MIN_PADDED_COLUMNS, Work, WorkArea, count_work_rows
-from pghalab.presenter.shown_cluster import hide_bootstrap_alarms
+from pghalab.presenter.shown_cluster import find_shown_cluster
 from pghalab.presenter.status import Phase, PresentationChanged, describe_repair, describe_stage_work, describe_vote
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.presenter.waits import find_wait
@@ -61,7 +64,6 @@ from pghalab.session.events import (
     SessionEvent,
     StatesChanged,
 )
-from pghalab.session.steps.story_visibility import is_failure_under_way
 from pghalab.theme import ACCENT
 from pghalab.widgets.common import StableStatic
 from pghalab.widgets.keys import bindings, format_keys
@@ -88,6 +90,7 @@ again, and **{demo.mend}** repairs the lab first. `pghalab notes` in a second te
 **{panes.nodes} {panes.etcd} {panes.patroni} {panes.events} {panes.writes}** one pane.
 **{demo.recorded}** shows the recorded run of a slow step, marked RECORDED.
 **{demo.by-keys}** types one character of the command with every key.
+**{demo.jump}** shows another lesson, and changes nothing until you run a step there. **{demo.out}** returns.
 The symbols mean ‖ paused, ▸ automatic, ◂ showing an earlier step.
 """
 _MAX_SHOWN_KEYS = 3
@@ -95,7 +98,7 @@ _MAX_SHOWN_KEYS = 3
 _TYPES = ("space", "enter")
 
 
-ContentKind = Literal["text", "question", "work", "result", "explanation", "waiting", "recap", "end", "live"]
+ContentKind = Literal["title", "text", "question", "work", "result", "explanation", "waiting", "recap", "end", "live"]
 """The kind of content that fills the screen."""
 MIN_SCREEN_CELLS = (80, 24)
 _FAILURE_LINES = 3
@@ -125,9 +128,10 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         start: Step | None = None,
         auto: bool = False,
         loop: bool = False,
+        titled: bool = False,
         alone: bool = False,
     ) -> None:
-        """`start`, `auto` and `loop` are as in `Presentation`.
+        """`start`, `auto`, `loop` and `titled` are as in `Presentation`.
 
         `alone`: the console was opened for the presentation and closes with it.
         """
@@ -139,6 +143,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         self._start = start
         self._auto = auto
         self._loop = loop
+        self._titled = titled
         self._typed_step = ""
         """The step whose command was typed into the current shell."""
         self._explained: tuple[str, Phase] | None = None
@@ -179,6 +184,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
             typing_speed=self._typing_speed,
             auto=self._auto,
             loop=self._loop,
+            titled=self._titled,
         )
         self.console.set_presentation(self.presentation)
         self.shells.redactor = OutputRedactor(self.console.hide_private_data())
@@ -199,8 +205,8 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         getattr(self.presentation, ORDERS[order])()
 
     def action_out(self) -> None:
-        """Return to the current step. If it is shown already, ask whether to end the presentation."""
-        if self.presentation.present():
+        """Return to the current step, or from a detour. If it is shown already, ask whether to end the presentation."""
+        if self.presentation.present() or self.presentation.end_detour():
             return
         if self.presentation.has_ended:
             self._leave()
@@ -209,7 +215,7 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         question = format_keys(
             self, "End the presentation? {demo-end.continue} continues, {demo-end.end} twice ends it."
         )
-        self.app.push_screen(EndPresentation(question, "End it"), lambda end: self._leave() if end else None)
+        self.app.push_screen(RemoteConfirm(question, "End it"), lambda end: self._leave() if end else None)
 
     def action_by_keys(self) -> None:
         """Switch between automatic typing and typing one character with every key."""
@@ -218,7 +224,9 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     @work(group="jump", exclusive=True, exit_on_error=False)
     async def action_jump(self) -> None:
         """Ask for a lesson and go there."""
-        dialog = ChooseLesson(self.presentation.playlist.course.lessons, self.lesson, self.console.session.state.text)
+        detour = self.presentation.detour
+        selected = self.lesson if detour is None else detour.lesson
+        dialog = ChooseLesson(self.presentation.playlist.course.lessons, selected, self.console.session.state.text)
         lesson_id = await self.app.push_screen_wait(dialog)
         if lesson_id is not None:
             self.presentation.jump(lesson_id)
@@ -369,6 +377,8 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
             return "live"
         if presentation.own_shell:
             return "work"
+        if phase == "title":
+            return "title"
         if phase == "moving" or (phase == "stopped" and presentation.is_preparing):
             return "waiting"
         if presentation.history.page is None and presentation.shown_rules:
@@ -474,9 +484,11 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     def _create_parts(self, content: ContentKind) -> list[Widget]:
         presentation = self.presentation
         step = self.step
-        state = self.console.session.state
+        state = presentation.shown_state
         playlist = presentation.playlist
         match content:
+            case "title":
+                return build_title_parts(playlist, state)
             case "question":
                 assert isinstance(step.kind, QuestionStep)
                 return [*build_text(playlist, step, state, self._remark), AudienceQuestion(step.kind, state)]
@@ -544,12 +556,14 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         """The key of the current page. Its text can name a value that stage work has kept meanwhile."""
         content = self.content
         session = self.console.session
+        if content == "title":
+            return content, session.state.page_address
         if content == "recap":
             return content, self.presentation.recap_index
         if content in ("waiting", "end"):
             return content, self._awaited_lesson.id, describe_repair(self.presentation), self.phase == "stopped"
         run = session.task_runner.runs.get(self.step.id)
-        return content, self._position, dict(session.state.values), id(run)
+        return content, self._position, dict(session.state.values), id(run), self.presentation.history.back
 
     @work(exclusive=True, group="page", exit_on_error=False)
     async def _draw_page(self, key: object, parts: list[Widget], content: ContentKind) -> None:
@@ -616,7 +630,11 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         text_rows = self.page.wanted_rows
         if content == "waiting":
             return StepViews(StepRows(TEXT_ROWS, TEXT_ROWS), has_map=True)
-        if content in ("recap", "end") or (content == "result" and self._has_figures) or self.presentation.own_shell:
+        if (
+            content in ("title", "recap", "end")
+            or (content == "result" and self._has_figures)
+            or self.presentation.own_shell
+        ):
             return StepViews(StepRows(text_rows, text_rows))
         tables = [name for name in step.watch if name != MAP]
         kept_rows = min(text_rows, max(TEXT_ROWS, self.page.diagram_rows))
@@ -636,25 +654,29 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
         if content == "question":
             kept_rows = text_rows
         mentioned = find_mentioned_panes(join_page_text(self.lesson, step, is_done=self.phase == "seen"))
-        return StepViews(rows, has_map(step), tables, mentioned, kept_rows)
+        pins_map = content in ("work", "result") and follows_failure(self.lesson, step)
+        return StepViews(rows, has_map(step), tables, mentioned, kept_rows, pins_map)
 
     @on(AudiencePage.Measured)
     @on_session_event(ClusterSeen)
     def _draw_cluster(self) -> None:
         """Update the map, the tables and the bottom line."""
         views = self.query_one(ClusterViews)
-        cluster = hide_bootstrap_alarms(self.console.session.state.cluster)
+        shown = find_shown_cluster(self.presentation)
         height = self.size.height - 1 - len(self._list_footnote_lines())
-        has_story = self.content != "waiting" and is_failure_under_way(self.console.session.state, cluster)
-        if self.content == "live":
-            views.show_alone(cluster, height, self._enlarged_pane, has_story=has_story)
+        if shown is None:
+            views.hide()
+        elif self.content == "live":
+            views.show_alone(shown.cluster, height, self._enlarged_pane, has_story=shown.has_story)
         else:
-            views.show_with_step(cluster, height, self._choose_views(height), has_story=has_story)
+            has_story = shown.has_story and self.content != "waiting"
+            views.show_with_step(shown.cluster, height, self._choose_views(height), has_story=has_story)
         line = self.query_one(BottomLine)
         line.show(self.presentation, self.step, self._pressed, has_countdown=not views.shows_countdown)
 
     def _tick(self) -> None:
-        self.query_one(ClusterViews).tick(self.console.session.state.cluster)
+        if (shown := find_shown_cluster(self.presentation)) is not None:
+            self.query_one(ClusterViews).tick(shown.cluster)
         if self.content == "waiting":
             self._update_page()
         elif self.content == "work" and self._work.source == "card":
@@ -718,6 +740,11 @@ class PresentationScreen(ConsoleScreen, ModalScreen[None]):
     def _turn(self, by: int) -> bool:
         has_pages = self.content not in ("work", "live") and not self._shows_only_end
         return has_pages and self.page.drawn == self._page_key and self.page.turn(by)
+
+    def show_confirmation(self, confirmation: Confirmation | None) -> None:
+        """Show a question for the presenter, or for None remove it."""
+        if self.is_attached and self.app.is_running:
+            show_confirmation(self.app, self.presentation.confirmations)
 
     async def open_shell(self, node: str, user: User) -> None:
         """Show a shell that waits at its prompt; raises LabError."""

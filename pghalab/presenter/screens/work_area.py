@@ -14,6 +14,7 @@ from textual.widgets import Static
 from pghalab.course.models import Step
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.steps import WaitStep
+from pghalab.presenter.moment import fill_command
 from pghalab.presenter.pages import changes_cluster, count_command_rows, count_rows, get_caption, is_typed
 from pghalab.presenter.presentation import Presentation
 from pghalab.presenter.recorded_playback import StepRecording
@@ -82,8 +83,9 @@ class WorkArea(Vertical):
         """Show a step of a presentation, or the presenter's own shell alone."""
         session = presentation.session
         step = work.step
+        moment = presentation.history.moment
         self.update_classes({f"-{source}": source == work.source for source in ("shell", "card", "none")})
-        title = Content("") if presentation.own_shell else format_step_title(step, session.state)
+        title = Content("") if presentation.own_shell else format_step_title(step, presentation.shown_state)
         self.query_one("#title", Static).update(title)
         remark = self.query_one("#remark", StableStatic)
         remark.display = bool(work.remark)
@@ -95,7 +97,8 @@ class WorkArea(Vertical):
         caption.set_text(Content("\n").join(rows[:-1]))
         run = _find_run(presentation, work)
         if work.source == "card":
-            self.query_one(AudienceCard).show(step, presentation.fill_command(step), run, work.recorded)
+            command = fill_command(presentation, step) if moment is None else moment.command
+            self.query_one(AudienceCard).show(step, command, run, work.recorded)
         goals = list_shown_goals(presentation, step)
         goals_view = self.query_one("#goals", StableStatic)
         goals_view.display = bool(goals) and not presentation.own_shell
@@ -114,7 +117,7 @@ def _draw_caption(presentation: Presentation, work: Work, width: int) -> list[Co
     """Return the text above a command, and an empty row. Once the command runs, the output and the map get its rows."""
     if work.has_run or presentation.own_shell:
         return []
-    text = TaskText("", presentation.session.state.text(get_caption(work.step)), None, width)
+    text = TaskText("", presentation.shown_state.text(get_caption(work.step)), None, width)
     return text.draw_prose(text.max_rows)
 
 

@@ -279,7 +279,7 @@ def _count_gaps(visible: Collection[int], last: int) -> int:
 
 @lru_cache(maxsize=2 * MAX_SHOWN_LINES)
 def wrap_line(line: str, width: int) -> tuple[str, ...]:
-    """Wrap a line, if possible after a space or between the parts of an address."""
+    """Wrap a line, if possible after a comma, after a space or between the parts of an address."""
     if width < 1 or len(line) <= width // 2 or _is_framed(line):
         return (line,)
     rows = []
@@ -294,6 +294,9 @@ def _find_line_break(line: str, width: int) -> int:
     """Return how many characters of a long line belong in its first row."""
     if not line.isascii():
         return max(1, len(set_cell_size(line, width).rstrip()))
+    # In a list, the words of an item belong together.
+    if (comma := line.rfind(", ", width - width // 4, width)) >= 0:
+        return comma + len(", ")
     for separators in (" ", "&,/:"):
         position = max(line.rfind(separator, width // 2, width) for separator in separators)
         if position >= 0:

@@ -96,11 +96,12 @@ class PresentationTester:
         self.now = 1000.0
         course = session.state.course
         first = options.pop("first", 0)
+        lessons = options.pop("lessons", ())
         self.board = FakeBoard(session)
         tempo = options.pop("tempo", TypingSpeed(1.0, 0.0))
         self.show = Presentation(
             session,
-            Playlist(course, course.lessons[first:]),
+            create_playlist(course, lessons) if lessons else Playlist(course, course.lessons[first:]),
             self.board,
             typing_speed=tempo,
             clock=lambda: self.now,
@@ -125,6 +126,10 @@ class PresentationTester:
                 self.now += 0.01 * times
                 self.show.tick()
 
+    @property
+    def is_busy(self):
+        return self.show.phase in ("moving", "running") or self.show.player.preparing
+
     def is_at(self, phase):
         return self.show.phase == phase
 
@@ -141,6 +146,21 @@ class PresentationTester:
     def advance(self, seconds):
         self.now += seconds
         self.show.tick()
+
+    async def answer(self, words, *, yes):
+        await self.until(lambda: self.board.confirmation)
+        assert words in self.board.confirmation.question and self.status.confirmation == self.board.confirmation
+        self.show.confirmations.answer(yes)
+
+    async def go_to(self, step, phase="say"):
+        """Press the key that continues until a step is in a phase."""
+        async with asyncio.timeout(30):
+            while (self.show.step.id, self.show.phase) != (step, phase):
+                assert not self.is_at("stopped") and not self.board.confirmation, self.status
+                self.advance(MIN_PAGE_SECONDS + 0.1)
+                self.show.next()
+                await self.until(lambda: not self.is_busy)
+        self.advance(MIN_PAGE_SECONDS + 0.1)
 
     async def run_command(self):
         self.show.next()
@@ -634,8 +654,8 @@ async def test_repaired_step_runs_before_the_audience(bench, monkeypatch):
         tester.show.repair()
         assert tester.is_at("moving")
         await tester.wait_for("stopped")
-        assert "Prepare the lab: failed" in tester.status.warnings[0], "nothing starts etcd yet"
-        assert tester.status.does == "show the step, although the lab is not ready"
+        assert "Repair the lab: failed" in tester.status.warnings[0], "nothing starts etcd yet"
+        assert tester.status.does == "end the presentation, although this one failed"
         bench.lab.nodes["pgha1"].script = starts
         monkeypatch.setattr(BashTerminal, "obeys", staticmethod(obeys))
         tester.show.repair()
@@ -829,6 +849,7 @@ async def test_presentation_continues_where_the_last_one_ended(bench):
     async with presentation(bench, *steps) as tester:
         await tester.wait_for("say", "read")
         tester.show.restart()
+        await tester.answer("past the start of lesson 1", yes=False)
         await tester.wait_for("say", "start")
         assert tester.status.elapsed < 100 and not tester.show.is_continued
 
@@ -851,8 +872,8 @@ async def test_completed_or_chosen_presentation_starts_at_its_beginning(bench):
         assert not tester.show.is_continued
 
 
-async def test_jump_runs_the_prerequisites(bench):
-    async with presentation(bench, START, READ, QUESTION) as tester:
+async def test_automatic_jump_runs_the_prerequisites(bench):
+    async with presentation(bench, START, READ, QUESTION, auto=True) as tester:
         await tester.wait_for("say")
         bench.lab.nodes["pgha1"].script = start_etcd_silently
         tester.show.jump("quorum")
@@ -873,10 +894,11 @@ async def test_end_of_the_presentation_stops_a_jump(bench):
         started.set()
         await asyncio.Event().wait()
 
-    async with presentation(bench, START, READ) as tester:
+    async with presentation(bench, START, PRINTS) as tester:
         await tester.wait_for("say")
         bench.lab.nodes["pgha1"].script = hang
-        tester.show.jump("read")
+        tester.show.jump("prints")
+        tester.show.next()
         await until(started.is_set)
         tester.show.close()
         await until(lambda: not tester.session.task_runner.busy)
@@ -912,16 +934,17 @@ async def test_jump_to_an_earlier_lesson_keeps_the_history(bench):
 
 async def test_failed_prerequisite_stops_the_presentation(bench):
     bench.lab.nodes["pgha1"].script = lambda node, command: [CommandResult("exited", 1, 0.1)]
-    async with presentation(bench, START, READ) as tester:
+    async with presentation(bench, START, PRINTS) as tester:
         await tester.wait_for("say")
-        tester.show.jump("read")
+        tester.show.jump("prints")
+        tester.show.next()
         await tester.wait_for("stopped")
         assert "Prepare the lab: failed" in tester.status.warnings[0] and tester.show.history.page is None
         tester.show.back()
         assert tester.is_at("moving"), "the jump is repeated"
         await tester.wait_for("stopped")
         tester.show.next()
-        await tester.wait_for("say", "read")
+        await tester.wait_for("say", "prints")
 
 
 async def test_loop_restores_the_lab(bench):

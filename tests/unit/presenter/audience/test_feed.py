@@ -15,7 +15,7 @@ from pghalab.presenter.audience.feed_client import FeedClient
 from pghalab.presenter.audience.page_map import SMALL_COLUMNS, build_map
 from pghalab.presenter.audience.page_state import PageState
 from pghalab.presenter.audience.redaction import AudienceRedactor
-from pghalab.presenter.status import GoalStatus
+from pghalab.presenter.status import LEFT_OUT, GoalStatus
 from pghalab.session.events import QuestionHidden, QuestionShown, VotesCounted
 from tests.fake_lab.backend import Bench
 from tests.fake_lab.board import BashTerminal
@@ -157,8 +157,23 @@ async def test_goal_replaces_the_checks_and_is_reached_by_this_run_only(bench_wi
             await page.until(lambda: page.entry("start", checks=[{"text": goal, "result": "holds"}]))
             assert tester.status.goals == (GoalStatus(goal, reached=True),)
             tester.show.restart()
+            await tester.answer("past the start", yes=False)
             await tester.wait_for("say")
             await page.until(lambda: page.entry("start", checks=[{"text": goal, "result": "pending"}]))
+
+
+async def test_page_follows_the_title_page_and_marks_a_command_that_did_not_run(bench_with_shells):
+    bench_with_shells.lab.nodes["pgha1"].processes["etcd"] = "postgres"
+    async with presentation(bench_with_shells, START, titled=True) as tester:
+        serve_page(tester.session).presentation = tester.show
+        async with connected(bench_with_shells) as page:
+            await page.until(lambda: page.entry("_title"))
+            assert page.entries["_title"]["text"].startswith("- A lesson\n\nFollows ")
+            assert page.page["current"] == "_title" and "start" not in page.entries
+            tester.show.next()
+            await tester.wait_for("say")
+            tester.show.next()
+            await page.until(lambda: page.entry("start", status=LEFT_OUT, output=""))
 
 
 async def test_entry_is_headed_by_the_lessons_title_and_marks_a_solution(bench_with_shells):

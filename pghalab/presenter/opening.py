@@ -1,0 +1,79 @@
+"""The title page of a talk, and the preparation of the lab behind it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Literal
+
+from pghalab.course.models import Step
+from pghalab.presenter.playlist import Playlist
+from pghalab.session.session import Session
+
+MAX_LISTED_LESSONS = 12
+"""The lessons that fit on a screen of 80x24, with the credit and the address."""
+
+
+@dataclass(frozen=True, slots=True)
+class TitlePage:
+    """The texts of a title page, with the lab's names."""
+
+    title: str
+    lessons: tuple[str, ...]
+    credits: tuple[str, ...]
+
+
+def build_title_page(playlist: Playlist, text: Callable[[str], str]) -> TitlePage:
+    """Return the title page of a talk; `text` inserts the lab's names."""
+    definition = playlist.course.definition
+    titles = [text(lesson.title) for lesson in playlist.lessons]
+    if len(titles) > MAX_LISTED_LESSONS:
+        shown = MAX_LISTED_LESSONS - 1
+        titles = [*titles[:shown], f"and {len(titles) - shown} more lessons"]
+    credit_lines = [definition.credit] if definition.credit else []
+    if definition.extends or not credit_lines:
+        # The built-in lessons in another course have a source of their own.
+        credit_lines += [lesson.credit for lesson in playlist.lessons if lesson.credit]
+    return TitlePage(definition.title or titles[0], tuple(titles), tuple(dict.fromkeys(credit_lines)))
+
+
+class Opening:
+    """The preparation that begins with the title page. It continues behind lessons that have no command."""
+
+    def __init__(self, step: Step, session: Session, on_end: Callable[[], object]) -> None:
+        """`step` is the first step of the first lesson with a command."""
+        self.step = step
+        self._session = session
+        self._on_end = on_end
+        self.state: Literal["preparing", "ready", "failed"] = "preparing"
+        self.problem = ""
+        """Why it has failed."""
+
+    def succeed(self) -> None:
+        """Note that the lab is prepared, and save the snapshot before the lesson."""
+        self.state = "ready"
+        self._session.auto_snapshots.shell_entered(self.step.id)
+        self._on_end()
+
+    def fail(self, reason: str) -> None:
+        """Note why the lab is not prepared. The presenter can still show the lessons before the step."""
+        self.state = "failed"
+        self.problem = reason
+        self._on_end()
+
+    def describe(self) -> str:
+        """Return how far it is, for the notes."""
+        session = self._session
+        number = session.state.course.lesson_of(self.step.id).number
+        if self.state == "preparing":
+            return session.task_runner.activity() or session.task_runner.lab_wait.describe()
+        if self.state == "failed":
+            return f"✗ The lab is not ready for lesson {number}. Press `m` to try again."
+        saving = session.auto_snapshots.saving
+        return f"✓ The lab is ready for lesson {number}." if saving is None else saving.describe()
+
+
+def find_opening_step(playlist: Playlist) -> Step | None:
+    """Return the step for which the lab is prepared behind the title page; None if no lesson has a command."""
+    steps_by_lesson = map(playlist.list_steps, playlist.lessons)
+    return next((steps[0] for steps in steps_by_lesson if any(step.kind.acts for step in steps)), None)

@@ -1,0 +1,86 @@
+"""The title page, and the preparation behind it."""
+
+import asyncio
+
+import pytest
+
+from pghalab.lab.types import CommandResult
+from pghalab.presenter.opening import MAX_LISTED_LESSONS, build_title_page
+from pghalab.presenter.playlist import create_playlist
+from tests.fake_lab.talk import talk
+from tests.shipped import shipped_course
+
+READY = "✓ The lab is ready for lesson 4."
+
+
+async def test_lab_is_prepared_and_saved_behind_the_title_page(hall):
+    async with talk(hall, "intro", "crash", titled=True) as tester:
+        assert tester.is_at("title") and tester.status.readiness.startswith("◐")
+        await tester.until(lambda: tester.status.readiness == READY)
+        assert "haproxy" in hall.lab.nodes["pgha1"].processes and hall.lab.acted == ["snapshot before crash"]
+        tester.advance(600.0)
+        assert (tester.status.phase, tester.status.elapsed, tester.status.next_step) == ("title", 0.0, "hello")
+        tester.show.next()
+        assert tester.show.step.id == "hello" and tester.is_at("say") and tester.status.elapsed == 0.0
+        tester.show.next()
+        assert tester.show.step.id == "predict" and tester.is_at("say"), "the audience waits for nothing"
+        assert tester.status.readiness == "" and hall.lab.acted == ["snapshot before crash"]
+
+
+async def test_lesson_without_a_command_does_not_wait_for_the_lab(hall):
+    node = hall.lab.nodes["pgha1"]
+    script = node.script
+    released = asyncio.Event()
+
+    async def slowly(node, command):
+        await released.wait()
+        for piece in script(node, command):
+            yield piece
+
+    node.script = slowly
+    async with talk(hall, "intro", "crash", titled=True) as tester:
+        tester.show.next()
+        assert tester.show.step.id == "hello" and tester.is_at("say")
+        tester.show.next()
+        assert tester.is_at("moving")
+        released.set()
+        await tester.wait_for("say", "predict")
+        assert [ran.step for ran in hall.runner.ran] == ["install"]
+
+
+async def test_failed_preparation_is_reported_and_repeated(hall):
+    node = hall.lab.nodes["pgha1"]
+    script = node.script
+    node.script = lambda node, command: [CommandResult("exited", 1, 0.1)]
+    async with talk(hall, "intro", "crash", titled=True) as tester:
+        await tester.until(lambda: tester.status.readiness.startswith("✗"))
+        assert tester.is_at("title") and "Prepare the lab: failed" in tester.status.warnings[0]
+        node.script = script
+        tester.show.repair()
+        await tester.until(lambda: tester.status.readiness == READY)
+        assert tester.is_at("title") and tester.status.warnings == ()
+
+
+async def test_only_a_new_talk_waits_on_the_title_page(hall):
+    async with talk(hall, "crash", titled=True) as tester:
+        await tester.go_to("explain")
+    async with talk(hall, "crash", titled=True) as tester:
+        await tester.wait_for("say", "explain")
+        assert tester.board.confirmation is None
+        tester.show.restart()
+        assert tester.is_at("title")
+
+
+@pytest.mark.parametrize("options", [{"titled": True, "auto": True}, {"titled": True, "loop": True}, {}])
+async def test_unattended_talk_and_the_console_have_no_title_page(hall, options):
+    async with talk(hall, "crash", **options) as tester:
+        await tester.wait_for("say", "predict")
+
+
+def test_title_page_has_the_lessons_and_the_credit():
+    course = shipped_course()
+    page = build_title_page(create_playlist(course, ["1", "15"]), str)
+    assert page.lessons == ("Welcome", "Failover: the leader dies")
+    assert len(page.credits) == 1 and "Jorge Torralba, postgressolutions.com" in page.credits[0]
+    whole = build_title_page(create_playlist(course, []), str)
+    assert whole.lessons[MAX_LISTED_LESSONS - 1 :] == (f"and {len(course.lessons) - 11} more lessons",)

@@ -1,0 +1,127 @@
+"""The key for a repair, and the doctor's findings in the notes."""
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from pghalab.cluster.data_dirs import ETCD_MEMBER_DIR, PATRONI_MARKER_PATH
+from pghalab.course.running.in_place_repair import asks_for_pause, find_unintended_stops, repair_in_place
+from pghalab.course.running.service_start import Service
+from pghalab.presenter import findings
+from pghalab.presenter.lab_preparation import NOT_REPEATED
+from pghalab.presenter.status import PAUSED
+from tests.fake_lab.backend import runner_on
+from tests.fake_lab.board import BashTerminal
+from tests.fake_lab.sources import cluster_of_three
+from tests.fake_lab.talk import talk
+from tests.shipped import shipped_course
+from tests.ui import views
+
+RESUME = "patronictl -c /pgha/config/patroni.yaml resume"
+
+
+def pause(lab, sources):
+    sources.dcs["config"] = json.dumps({**json.loads(sources.dcs["config"]), "pause": True})
+    lab.nodes["pgha1"].answers[RESUME] = "Success: cluster management is resumed\n"
+
+
+@pytest.fixture
+def runner(lab, sources, tmp_path):
+    cluster_of_three(lab, sources)
+    for node in lab.nodes.values():
+        node.answers["ls -d"] = f"{PATRONI_MARKER_PATH}\n{ETCD_MEMBER_DIR}\n"
+    return runner_on(lab, sources, tmp_path, shipped_course())
+
+
+def reach(runner, step_id):
+    """Mark the earlier steps of the lesson as done, and return the step."""
+    step = runner.course.step(step_id)
+    steps = runner.course.lesson_of(step_id).steps
+    for earlier in steps[: steps.index(step)]:
+        runner.progress.mark_done(earlier.id)
+    runner.progress.record("failover-shop").values = {"crashed_leader": "pgha1"}
+    return step
+
+
+async def test_pause_is_ended_and_the_step_gets_its_result(hall, monkeypatch):
+    monkeypatch.setattr(findings, "STALL_SECONDS", 0.01)
+    node = hall.lab.nodes["pgha1"]
+    async with talk(hall, "crash") as tester:
+        await tester.go_to("recover", "ready")
+        cluster_of_three(hall.lab, hall.sources)
+        pause(hall.lab, hall.sources)
+        name, reading = views.patroni()
+        hall.feed((name, replace(reading, value=replace(reading.value, paused=True))))
+        assert PAUSED in tester.status.warnings
+        monkeypatch.setattr(BashTerminal, "obeys", staticmethod(lambda line: ""))
+        tester.show.next()
+        await tester.wait_for("stopped")
+        await tester.until(lambda: any(RESUME in finding.fix for finding in tester.status.findings))
+        assert all(finding.is_repairable == (RESUME in finding.fix) for finding in tester.status.findings)
+        ran = list(hall.runner.ran)
+        node.processes["rsync"] = "postgres"
+        tester.show.repair()
+        await tester.wait_for("seen", "recover")
+        assert RESUME in node.ran and hall.runner.ran == ran and tester.shell.entered.count("start rsync") == 1
+        assert tester.status.findings == ()
+
+
+@pytest.mark.parametrize("yes", [False, True])
+async def test_failure_is_repeated_only_after_a_yes(hall, yes):
+    processes = hall.lab.nodes["pgha1"].processes
+    async with talk(hall, "crash") as tester:
+        await tester.go_to("explain")
+        del processes["pgbouncer"]
+        tester.show.repair()
+        await tester.answer("causes this lesson's failure again", yes=yes)
+        await tester.wait_for("say" if yes else "stopped", "explain")
+        assert ("pgbouncer" in processes) == yes
+        if not yes:
+            assert NOT_REPEATED in tester.status.warnings[0]
+            tester.show.back()
+            assert tester.is_at("say") and "pgbouncer" not in processes
+
+
+async def test_repair_does_not_enter_a_command_that_was_only_typed(hall):
+    async with talk(hall, "crash") as tester:
+        await tester.go_to("kill", "ready")
+        tester.show.repair()
+        await tester.wait_for("say", "kill")
+        assert tester.shell.entered == [] and not tester.show.player.preparing
+
+
+@pytest.mark.parametrize(
+    ("step_id", "has_run", "expected"),
+    [
+        ("failover-list", False, [Service("etcd", "pgha4"), Service("Patroni", "pgha2")]),
+        ("failover-return", True, [Service("etcd", "pgha4"), Service("Patroni", "pgha1"), Service("Patroni", "pgha2")]),
+        ("quorum-read", False, [Service("Patroni", "pgha1"), Service("Patroni", "pgha2")]),
+    ],
+)
+async def test_services_of_the_lessons_failure_stay_stopped(runner, lab, step_id, has_run, expected):
+    del lab.nodes["pgha1"].processes["patroni"]
+    del lab.nodes["pgha2"].processes["patroni"]
+    del lab.nodes["pgha4"].processes["etcd"]
+    assert await find_unintended_stops(runner, reach(runner, step_id), has_run=has_run) == expected
+
+
+async def test_failure_without_a_process_check_starts_nothing(runner, lab):
+    del lab.nodes["pgha4"].processes["etcd"]
+    assert await find_unintended_stops(runner, reach(runner, "member-disk"), has_run=True) == []
+
+
+async def test_pause_of_a_lesson_stays(runner, lab, sources):
+    pause(lab, sources)
+    pausing = next(step for step in runner.course.steps if "patronictl pause" in step.kind.target.command)
+    assert await repair_in_place(runner, pausing, print, has_run=False) == []
+    assert RESUME not in lab.nodes["pgha1"].ran
+    assert not asks_for_pause(runner.course, runner.course.step("failover-return"))
+
+
+async def test_refused_resume_is_no_repair(runner, lab, sources):
+    pause(lab, sources)
+    lab.nodes["pgha1"].answers[RESUME] = "Failed: resume cluster management status code=503\n"
+    lines = []
+    assert await repair_in_place(runner, reach(runner, "failover-list"), lines.append, has_run=False) == []
+    assert "pgha1: Failed: resume cluster management status code=503" in lines

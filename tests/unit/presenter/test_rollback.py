@@ -1,0 +1,89 @@
+"""The offer to go back when the lab is past the start of a lesson."""
+
+import pytest
+
+from pghalab.presenter.rollback import SNAPSHOT, find_first_on_nodes, is_past_start
+from pghalab.session.snapshots import DISABLE_VARIABLE
+from tests.fake_lab.backend import runner_on
+from tests.fake_lab.sources import cluster_of_three
+from tests.fake_lab.talk import talk
+from tests.shipped import shipped_course
+
+PAST_BUILD = "The lab is past the start of lesson 2, “Build”"
+
+
+async def rehearse(hall):
+    async with talk(hall, "build", titled=True) as tester:
+        await tester.go_to("install", "seen")
+    hall.lab.acted.clear()
+
+
+async def test_nothing_changes_without_a_yes(hall):
+    await rehearse(hall)
+    async with talk(hall, "intro", "build", titled=True) as tester:
+        await tester.until(lambda: tester.board.confirmation)
+        assert tester.is_at("title") and tester.status.does == "answer no"
+        tester.show.confirmations.press("back")
+        tester.show.confirmations.press("next")
+        await tester.until(lambda: tester.status.readiness.startswith("✓"))
+        assert hall.lab.acted == [] and tester.session.state.is_done("install")
+
+
+async def test_lab_is_saved_and_then_restored(hall):
+    await rehearse(hall)
+    async with talk(hall, "build", titled=True) as tester:
+        await tester.answer(PAST_BUILD, yes=True)
+        await tester.until(lambda: tester.status.readiness.startswith("✓"))
+        assert hall.lab.acted == [f"snapshot {SNAPSHOT}", "restore before-build"]
+        assert not tester.session.state.is_done("install")
+        assert any(f"restore {SNAPSHOT}" in warning for warning in tester.status.warnings)
+
+
+async def test_new_nodes_keep_all_snapshots(hall, monkeypatch):
+    monkeypatch.setenv(DISABLE_VARIABLE, "1")
+    await hall.lab.snapshot(SNAPSHOT)
+    await rehearse(hall)
+    async with talk(hall, "build", titled=True) as tester:
+        await tester.answer(PAST_BUILD, yes=True)
+        await tester.until(lambda: "rmvolumes" in hall.lab.acted)
+        assert hall.lab.acted[:3] == [f"snapshot {SNAPSHOT}-2", "down", "rmvolumes"]
+
+
+async def test_unfinished_lesson_is_put_back(hall):
+    async with talk(hall, "crash", titled=True) as tester:
+        await tester.go_to("explain")
+        tester.show.restart()
+        await tester.answer("past the start of lesson 4", yes=True)
+        await tester.until(lambda: tester.status.readiness.startswith("✓"))
+        assert "pgbouncer" not in hall.lab.nodes["pgha1"].processes and not tester.session.state.is_done("kill")
+        assert f"snapshot {SNAPSHOT}" in hall.lab.acted
+
+
+@pytest.mark.parametrize("options", [{"auto": True}, {"loop": True}])
+async def test_unattended_talk_asks_nothing(hall, options):
+    await rehearse(hall)
+    async with talk(hall, "build", titled=True, **options) as tester:
+        await tester.wait_for("say", "plan")
+
+
+async def test_jump_backwards_offers_to_go_back(hall):
+    async with talk(hall, "build", "switch", titled=True) as tester:
+        await tester.go_to("why")
+        tester.show.jump("build")
+        await tester.answer(PAST_BUILD, yes=True)
+        await tester.wait_for("say", "plan")
+        assert tester.show.detour is None and "restore before-build" in hall.lab.acted
+
+
+async def test_built_cluster_is_found_without_any_progress(lab, sources, tmp_path):
+    course = shipped_course()
+    runner = runner_on(lab, sources, tmp_path, course)
+    etcd_start = course.lessons[7]
+    assert not await is_past_start(runner, etcd_start)
+    cluster_of_three(lab, sources)
+    assert await is_past_start(runner, etcd_start)
+    assert not await is_past_start(runner, course.lessons[14]), "lesson 15 begins with that cluster"
+
+
+def test_image_is_no_reason_to_go_back():
+    assert find_first_on_nodes(shipped_course().lessons).id == "deploy"
