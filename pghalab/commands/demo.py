@@ -26,9 +26,9 @@ if TYPE_CHECKING:
 def add_arguments(parser: CommandParser) -> None:
     parser.describe(
         "Shows each step, then types and runs its command. Press Right or PageDown to continue and ? for help. "
-        "Missing prerequisites run first. Errors appear only in the presenter's view, `pghalab notes`. If you present "
-        "the same lessons again, it continues where you stopped. Set the typing speed and the background under [demo] "
-        "in the settings file.",
+        "The lab is prepared behind the title page. Errors appear only in the presenter's view, `pghalab notes`. If "
+        "you present the same lessons again, it continues where you stopped. Set the typing speed and the background "
+        "under [demo] in the settings file.",
         example="pghalab demo 7-15 --minutes 90",
     )
     parser.add_argument(

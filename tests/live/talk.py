@@ -30,12 +30,15 @@ class Projector:
         argv = [sys.executable, "-m", "pghalab", "--lab", lab, "demo", *arguments]
         self.screen = Drawn(argv, *size, {"PYTHONPATH": str(ROOT)})
         self.received = []
+        self.timeline = []
+        """Each status with the time of its arrival."""
         self._client = NotesClient(lab_folder(lab), self._receive)
         self._task = asyncio.ensure_future(self._client.follow())
 
     def _receive(self, update):
         if update.status is not None:
             self.received.append(update.status)
+            self.timeline.append((time.monotonic(), update.status))
 
     async def close(self):
         self._task.cancel()
@@ -49,6 +52,7 @@ class Projector:
             shown = self.screen.screen
             now = self.received[-1] if self.received else None
             assert now is None or now.phase != "stopped", f"{now.warnings}\n{shown}"
+            assert now is None or not now.readiness.startswith("✗"), now.warnings
             assert time.monotonic() < end, f"{now}\n{shown}"
             await asyncio.sleep(0.05)
         return self.received[-1]
@@ -64,7 +68,23 @@ async def open_projector(lab, *arguments, size=(120, 40)):
 
 
 def awaits_click(status):
+    if status.phase == "title":
+        return status.readiness.startswith("✓")
     return status.phase in ("say", "ready", "seen", "recap", "over") and not status.does.startswith("nothing until")
+
+
+def measure_waits(timeline):
+    """Return the seconds and the step of each wait after the title page, the longest first. Typing is no wait."""
+    waits = []
+    began = None
+    for at, status in timeline:
+        is_waiting = status.phase != "title" and status.does.startswith("nothing until")
+        if began is not None and (not is_waiting or status.step != began[1]):
+            waits.append((round(at - began[0], 1), began[1]))
+            began = None
+        if is_waiting and began is None:
+            began = at, status.step
+    return sorted(waits, reverse=True)
 
 
 @dataclass
@@ -80,6 +100,11 @@ class Speaker:
     async def present(self):
         while (status := await self.wait_for_page()).phase != "over":
             self.click(status)
+
+    async def present_until(self, step, phase):
+        while ((status := await self.wait_for_page()).step, status.phase) != (step, phase):
+            self.click(status)
+        return status
 
     def click(self, status):
         self.pages.append((status, self.projector.screen.screen))

@@ -51,6 +51,8 @@ def return_home(lab):
 
 def return_to_presentation_and_end_it(lab):
     with open_terminal(lab, "--lab", f"{lab}own", "demo", "quorum") as terminal:
+        terminal.wait_for("postgressolutions.com")
+        terminal.press(" ")
         terminal.wait_for(PAGE)
         terminal.press("i")
         terminal.wait_for("recreating the nodes", MAX_START_SECONDS)
