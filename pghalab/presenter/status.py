@@ -2,30 +2,25 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Collection
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Literal
 
-from pghalab.cluster.alerts import find_alerts
 from pghalab.cluster.tables import Line, fit_line, format_cell, measure_line
 from pghalab.cluster.write_status import describe_writes
 from pghalab.course.asides import split_text
 from pghalab.course.goals import list_goals
 from pghalab.course.models import Lesson, Step
 from pghalab.course.progress.step_status import StepStatus
-from pghalab.course.running.in_place_repair import asks_for_pause
-from pghalab.course.steps import EstimateStep, QuestionStep, WaitStep
-from pghalab.course.templating import find_placeholders
+from pghalab.course.steps import EstimateStep, QuestionStep
 from pghalab.presenter.answers import describe_kept_answer
 from pghalab.presenter.confirmation import Confirmation
 from pghalab.presenter.findings import FindingStatus
-from pghalab.presenter.pages import is_typed, only_reports
-from pghalab.presenter.playlist import has_result
+from pghalab.presenter.next_action import describe_next_action
 from pghalab.presenter.recap import format_title
 from pghalab.presenter.shown_cluster import hide_bootstrap_alarms, hide_countdown
 from pghalab.presenter.time_slot import Omission, suggest_omissions
 from pghalab.presenter.waits import WaitStatus, find_wait
+from pghalab.presenter.warnings import list_warnings
 from pghalab.session.events import SessionEvent
 from pghalab.text import format_count
 
@@ -182,67 +177,8 @@ class PresentationChanged(SessionEvent):
     status: PresentationStatus
 
 
-_LEADS = re.compile(
-    r"\|\s*(?P<row>[\w-]+)\s*\|[^|\n]*\|\s*Leader\s*\|"
-    r"|I am \((?P<log>[\w-]+)\), the leader"
-    r"|\b(?P<prose>[\w-]+) (?:leads|is the leader)\b"
-)
-"""Texts that name the leader: a row of `patronictl list`, a line of Patroni's log, a sentence."""
-_CONDITIONAL = re.compile(
-    r"\b(?:if|when|whether|once|until|unless|as long as|shall|will|would|could|who)\b", re.IGNORECASE
-)
-"""Words that make a sentence conditional, so that it does not describe the current state."""
-_SENTENCE = re.compile(r"(?<=[.:;?])\s")
-
-
-def find_text_mismatches(
-    which: str,
-    step: Step,
-    *,
-    leader: str | None,
-    nodes: Collection[str],
-    text: Callable[[str], str],
-) -> tuple[str, ...]:
-    """Return a warning for each difference between the text of a step and the cluster.
-
-    `which` names the step in the warning, such as `the next step`. `text` fills in the lab's names.
-    """
-    warnings = []
-    named = find_named_leader(step, nodes, text)
-    if leader and named and named != leader:
-        warnings.append(f"The leader is {leader}, but the text of {which} names {named}.")
-    return tuple(warnings)
-
-
-def find_named_leader(step: Step, nodes: Collection[str], text: Callable[[str], str]) -> str:
-    """Return the leader that a step's text names; empty if it names none, or takes the name from the cluster.
-
-    Questions are ignored: they may describe another cluster.
-    """
-    if isinstance(step.kind, (QuestionStep, EstimateStep)):
-        return ""
-    free = any(rule.kind == "typed" and "node" in rule.types for rule in step.match.all)
-    if not free and not find_placeholders(step.expect) and (name := _first_named_node(text(step.expect), nodes)):
-        return name
-    sentences = [
-        sentence for prose in (step.prose, step.after) for sentence in _SENTENCE.split(" ".join(prose.split()))
-    ]
-    names = (
-        _first_named_node(text(sentence), nodes)
-        for sentence in sentences
-        if not find_placeholders(sentence) and not _CONDITIONAL.search(sentence)
-    )
-    return next(filter(None, names), "")
-
-
-def _first_named_node(text: str, nodes: Collection[str]) -> str:
-    named = (match["row"] or match["log"] or match["prose"] for match in _LEADS.finditer(text))
-    return next((name for name in named if name in nodes), "")
-
-
 TITLE_PAGE = "Title page"
 LEFT_OUT = "Not run, because its goal was already reached."
-PAUSED = "The cluster is in maintenance mode, which this lesson did not ask for. Press `m` to run `patronictl resume`."
 MAX_COMMANDS = 100
 MAX_COMMAND_CHARACTERS = 1_000
 """Maximum characters of an earlier command."""
@@ -277,7 +213,7 @@ def build_status(presentation: Presentation) -> PresentationStatus:
         at=lesson.number_page(step),
         of=len(lesson.pages),
         phase=presentation.phase,
-        does=_describe_next_action(presentation),
+        does=describe_next_action(presentation),
         command=_build_command(session, step),
         next_step=next_step.id if next_step is not None else "",
         next_title=state.text(next_step.title) if next_step is not None else "",
@@ -288,7 +224,7 @@ def build_status(presentation: Presentation) -> PresentationStatus:
         for_step=playlist.planned_from(presentation.index) - playlist.planned_from(presentation.index + 1),
         headline=cluster_line(session),
         checks=checks,
-        warnings=_list_warnings(presentation, next_step),
+        warnings=list_warnings(presentation, next_step),
         notes=state.text(_join_notes(step)),
         commands=commands,
         question=_build_question(presentation, step, presentation.phase),
@@ -456,15 +392,6 @@ def describe_vote(presentation: Presentation) -> str:
     return ""
 
 
-def describe_repair(presentation: Presentation) -> str:
-    """Return that the cluster is repaired for the current step, and why; empty if it is not."""
-    if not presentation.repair_reason:
-        return ""
-    if presentation.is_preparing or presentation.opening is not None:
-        return f"Repairing the cluster first. {presentation.repair_reason}"
-    return "The cluster was repaired, and set up for this step."
-
-
 def cannot_write(state: SessionState) -> bool:
     """Return whether the cluster exists and rejects the shop's writes."""
     status = describe_writes(hide_bootstrap_alarms(state.cluster))
@@ -510,72 +437,6 @@ def _build_command(session: Session, step: Step) -> CommandStatus | None:
     return None if card is None else CommandStatus(step.id, command.who, command.text or card.text)
 
 
-def _describe_next_action(presentation: Presentation) -> str:
-    step = presentation.step
-    if presentation.confirmations.current is not None:
-        return "answer no"
-    if presentation.black or presentation.cluster:
-        return "show the step again"
-    if presentation.own_shell:
-        return "nothing until you leave the shell"
-    if presentation.history.back is not None:
-        return "next page"
-    match presentation.phase:
-        case "title":
-            return "begin the presentation"
-        case "say" if presentation.detour is not None and step.kind.acts:
-            return "prepare the lab for this lesson, and begin the step"
-        case "say" | "typing" | "ready" if presentation.player.preparing and not presentation.player.is_typing:
-            return "nothing until the step is ready"
-        case "say" if presentation.is_staging:
-            return "run the stage work for the page on the screen"
-        case "say" if describe_kept_answer(presentation, step):
-            return "close the vote; the answer waits for the experiment"
-        case "say":
-            if not step.kind.acts:
-                return "reveal the answer" if isinstance(step.kind, QuestionStep) else _describe_next_step(presentation)
-            status = presentation.session.state.statuses[step.id]
-            if has_result(step, status):
-                return "show that the step is already done"
-            return _describe_beginning(step)
-        case "typing":
-            return "type the rest at once"
-        case "ready":
-            return "run the command"
-        case "running" if presentation.is_staging:
-            return "nothing until the stage work ends"
-        case "running":
-            return "nothing until the command ends"
-        case "seen":
-            return _describe_next_step(presentation)
-        case "stopped" if presentation.is_preparing:
-            return "show the step, although the lab is not ready"
-        case "stopped":
-            return f"{_describe_next_step(presentation)}, although this one failed"
-        case "moving":
-            return "nothing until the lab is ready"
-        case "recap":
-            return "next page" if presentation.recap_index + 1 < len(presentation.recap) else "end the presentation"
-        case "over":
-            return "nothing: the presentation is over"
-
-
-def _describe_beginning(step: Step) -> str:
-    if step.kind.exercise:
-        return "show the solution"
-    if is_typed(step):
-        return "type the command"
-    if isinstance(step.kind, WaitStep):
-        return "wait"
-    return "show the result" if only_reports(step) else "prepare the step"
-
-
-def _describe_next_step(presentation: Presentation) -> str:
-    if presentation.playlist.find_page(presentation.index + 1):
-        return "next step"
-    return "show the rules to remember" if presentation.recap else "end the presentation"
-
-
 def _build_question(presentation: Presentation, step: Step, phase: Phase) -> QuestionStatus | None:
     kind = step.kind
     text = presentation.shown_state.text
@@ -587,35 +448,3 @@ def _build_question(presentation: Presentation, step: Step, phase: Phase) -> Que
     return QuestionStatus(
         text(kind.text), choices, kind.right, explain, revealed, presentation.votes_by_step.get(step.id, ())
     )
-
-
-def _list_warnings(presentation: Presentation, following: Step | None) -> tuple[str, ...]:
-    """Return the warnings: why the presentation stopped, cluster problems, mismatches with the text, and notices."""
-    session = presentation.session
-    state = session.state
-    warnings = [presentation.stop_reason] if presentation.stop_reason else []
-    opening = presentation.opening
-    if opening is not None and opening.problem:
-        warnings.append(opening.problem)
-    if repair := describe_repair(presentation):
-        warnings.append(repair)
-    if state.lab_error is not None:
-        warnings.append(str(state.lab_error))
-    # A cluster that is being built has all kinds of problems.
-    is_building = opening is not None and opening.state == "preparing"
-    alerts = () if is_building else find_alerts(hide_bootstrap_alarms(state.cluster))
-    # Lessons cause lesser problems on purpose; a node that is down is always worth a warning.
-    warnings += [alert.text for alert in alerts if alert.severity == "critical" or alert.kind == "node"]
-    if reason := presentation.board.untracked_reason:
-        warnings.append(f"Cannot follow commands: {reason}. Only the checks show their results.")
-    patroni = state.cluster.patroni.value
-    backend = state.backend
-    leader = patroni.leader if patroni is not None else None
-    lab_step = presentation.step if presentation.detour is None else presentation.detour.step
-    if patroni is not None and patroni.paused and not state.recorded and not asks_for_pause(state.course, lab_step):
-        warnings.append(PAUSED)
-    not_run = presentation.phase in ("say", "moving")
-    for label, step in (("this step", presentation.step if not_run else None), ("the next step", following)):
-        if step is not None and backend is not None:
-            warnings += find_text_mismatches(label, step, leader=leader, nodes=backend.lab.nodes, text=state.text)
-    return tuple(dict.fromkeys([*warnings, *presentation.notices.current]))

@@ -9,7 +9,7 @@ from playwright.async_api import expect
 from pghalab.lab.host.paths import user_settings_file
 from pghalab.lab.settings import save_settings
 from pghalab.presenter.audience.process import PageProcess
-from pghalab.presenter.status import PAUSED
+from pghalab.presenter.warnings import PAUSED
 from tests.live.talk import BACK, ESCAPE, MAX_STEP_SECONDS, NEXT, Speaker, measure_waits, open_projector
 from tests.paths import ROOT
 from tests.recorders.drawing import open_browser

@@ -28,7 +28,8 @@ from pghalab.presenter.recap import format_title
 from pghalab.presenter.screens.audience_widgets import MAX_OUTPUT_LINES, ExplainedOutput
 from pghalab.presenter.screens.goals import render_goals
 from pghalab.presenter.screens.measurement_view import FiguresView, format_guess
-from pghalab.presenter.status import LEFT_OUT, GoalStatus, describe_repair
+from pghalab.presenter.status import LEFT_OUT, GoalStatus
+from pghalab.presenter.warnings import describe_repair
 from pghalab.session.state import SessionState
 from pghalab.session.steps.conclusion import read_conclusion
 from pghalab.session.steps.step_command import StepCommand

@@ -52,9 +52,10 @@ from pghalab.presenter.screens.page_parts import (
 from pghalab.presenter.screens.redaction import OutputRedactor
 from pghalab.presenter.screens.work_area import MIN_PADDED_COLUMNS, Work, WorkArea, count_work_rows
 from pghalab.presenter.shown_cluster import find_shown_cluster
-from pghalab.presenter.status import Phase, PresentationChanged, describe_repair, describe_stage_work, describe_vote
+from pghalab.presenter.status import Phase, PresentationChanged, describe_stage_work, describe_vote
 from pghalab.presenter.typing_simulator import TypingSpeed
 from pghalab.presenter.waits import find_wait
+from pghalab.presenter.warnings import describe_repair
 from pghalab.screens.base import ConsoleScreen, SessionMessage, on_session_event
 from pghalab.session.events import (
     ClusterSeen,

@@ -10,7 +10,7 @@ from pghalab.course.running.in_place_repair import asks_for_pause, find_unintend
 from pghalab.course.running.service_start import Service
 from pghalab.presenter import findings
 from pghalab.presenter.lab_preparation import NOT_REPEATED
-from pghalab.presenter.status import PAUSED
+from pghalab.presenter.warnings import PAUSED
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.board import BashTerminal
 from tests.fake_lab.sources import cluster_of_three

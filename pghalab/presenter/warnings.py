@@ -1,0 +1,116 @@
+"""The warnings in the presenter's notes."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Collection
+from typing import TYPE_CHECKING
+
+from pghalab.cluster.alerts import find_alerts
+from pghalab.course.models import Step
+from pghalab.course.running.in_place_repair import asks_for_pause
+from pghalab.course.steps import EstimateStep, QuestionStep
+from pghalab.course.templating import find_placeholders
+from pghalab.presenter.shown_cluster import hide_bootstrap_alarms
+
+if TYPE_CHECKING:
+    from pghalab.presenter.presentation import Presentation
+
+PAUSED = "The cluster is in maintenance mode, which this lesson did not ask for. Press `m` to run `patronictl resume`."
+_LEADS = re.compile(
+    r"\|\s*(?P<row>[\w-]+)\s*\|[^|\n]*\|\s*Leader\s*\|"
+    r"|I am \((?P<log>[\w-]+)\), the leader"
+    r"|\b(?P<prose>[\w-]+) (?:leads|is the leader)\b"
+)
+"""Texts that name the leader: a row of `patronictl list`, a line of Patroni's log, a sentence."""
+_CONDITIONAL = re.compile(
+    r"\b(?:if|when|whether|once|until|unless|as long as|shall|will|would|could|who)\b", re.IGNORECASE
+)
+"""Words that make a sentence conditional, so that it does not describe the current state."""
+_SENTENCE = re.compile(r"(?<=[.:;?])\s")
+
+
+def list_warnings(presentation: Presentation, following: Step | None) -> tuple[str, ...]:
+    """Return the warnings: why the presentation stopped, cluster problems, mismatches with the text, and notices."""
+    session = presentation.session
+    state = session.state
+    warnings = [presentation.stop_reason] if presentation.stop_reason else []
+    opening = presentation.opening
+    if opening is not None and opening.problem:
+        warnings.append(opening.problem)
+    if repair := describe_repair(presentation):
+        warnings.append(repair)
+    if state.lab_error is not None:
+        warnings.append(str(state.lab_error))
+    # A cluster that is being built has all kinds of problems.
+    is_building = opening is not None and opening.state == "preparing"
+    alerts = () if is_building else find_alerts(hide_bootstrap_alarms(state.cluster))
+    # Lessons cause lesser problems on purpose; a node that is down is always worth a warning.
+    warnings += [alert.text for alert in alerts if alert.severity == "critical" or alert.kind == "node"]
+    if reason := presentation.board.untracked_reason:
+        warnings.append(f"Cannot follow commands: {reason}. Only the checks show their results.")
+    patroni = state.cluster.patroni.value
+    backend = state.backend
+    leader = patroni.leader if patroni is not None else None
+    lab_step = presentation.step if presentation.detour is None else presentation.detour.step
+    if patroni is not None and patroni.paused and not state.recorded and not asks_for_pause(state.course, lab_step):
+        warnings.append(PAUSED)
+    not_run = presentation.phase in ("say", "moving")
+    for label, step in (("this step", presentation.step if not_run else None), ("the next step", following)):
+        if step is not None and backend is not None:
+            warnings += find_text_mismatches(label, step, leader=leader, nodes=backend.lab.nodes, text=state.text)
+    return tuple(dict.fromkeys([*warnings, *presentation.notices.current]))
+
+
+def describe_repair(presentation: Presentation) -> str:
+    """Return that the cluster is repaired for the current step, and why; empty if it is not."""
+    if not presentation.repair_reason:
+        return ""
+    if presentation.is_preparing or presentation.opening is not None:
+        return f"Repairing the cluster first. {presentation.repair_reason}"
+    return "The cluster was repaired, and set up for this step."
+
+
+def find_text_mismatches(
+    which: str,
+    step: Step,
+    *,
+    leader: str | None,
+    nodes: Collection[str],
+    text: Callable[[str], str],
+) -> tuple[str, ...]:
+    """Return a warning for each difference between the text of a step and the cluster.
+
+    `which` names the step in the warning, such as `the next step`. `text` fills in the lab's names.
+    """
+    warnings = []
+    named = find_named_leader(step, nodes, text)
+    if leader and named and named != leader:
+        warnings.append(f"The leader is {leader}, but the text of {which} names {named}.")
+    return tuple(warnings)
+
+
+def find_named_leader(step: Step, nodes: Collection[str], text: Callable[[str], str]) -> str:
+    """Return the leader that a step's text names; empty if it names none, or takes the name from the cluster.
+
+    Questions are ignored: they may describe another cluster.
+    """
+    if isinstance(step.kind, (QuestionStep, EstimateStep)):
+        return ""
+    free = any(rule.kind == "typed" and "node" in rule.types for rule in step.match.all)
+    if not free and not find_placeholders(step.expect) and (name := _first_named_node(text(step.expect), nodes)):
+        return name
+    sentences = [
+        sentence for prose in (step.prose, step.after) for sentence in _SENTENCE.split(" ".join(prose.split()))
+    ]
+    names = (
+        _first_named_node(text(sentence), nodes)
+        for sentence in sentences
+        if not find_placeholders(sentence) and not _CONDITIONAL.search(sentence)
+    )
+    return next(filter(None, names), "")
+
+
+def _first_named_node(text: str, nodes: Collection[str]) -> str:
+    named = (match["row"] or match["log"] or match["prose"] for match in _LEADS.finditer(text))
+    return next((name for name in named if name in nodes), "")
