@@ -680,7 +680,10 @@ def test_patch_stops_if_the_cluster_needs_the_machine(cluster, reader):
     cluster.run_as_root(reader.other_replica, "systemctl stop patroni")
     cluster.wait(reader.leader, f"patronictl list | grep '{reader.replica} .* Sync Standby'")
     reader.replica_count = 1
-    assert_stops(reader, "patch", at="patronictl list")
+    assert_stops(reader, "patch", at="API_URL/config")
+    # From the second machine on, the reader leaves out the shared checks.
+    with pytest.raises(Stopped, match="patronictl list"):
+        reader.follow_sections("patch", ONLY_IF)
     cluster.run_as_root(reader.replica, "systemctl stop patroni")
     cluster.wait(
         reader.leader,

@@ -150,8 +150,8 @@ class ExportedCluster:
             self.wait(server, f"grep -x '{rule}' {HBA_FILE}")
 
     def ask_shop(self, sql):
-        """Run a query as the application does."""
-        return self.run_as_root(OFFICE, f"psql service=shop -qAtc {shlex.quote(sql)}")
+        """Run a query as the application does, but wait for a busy machine: its own limit is 2 s."""
+        return self.run_as_root(OFFICE, f"psql 'service=shop connect_timeout=10' -qAtc {shlex.quote(sql)}")
 
     def wait(self, name, condition):
         """Wait until a command of postgres succeeds."""
