@@ -203,7 +203,9 @@ def build_status(presentation: Presentation) -> PresentationStatus:
         for command in presentation.player.commands[-MAX_COMMANDS:]
     )
     elapsed = float(int(presentation.elapsed))
-    remaining = 0.0 if presentation.has_ended else playlist.planned_from(presentation.index)
+    # A detour is not a part of the plan.
+    place = presentation.detour or presentation
+    remaining = 0.0 if presentation.has_ended else place.playlist.planned_from(place.index)
     status = PresentationStatus(
         lesson=lesson.id,
         number=lesson.number,
@@ -219,9 +221,9 @@ def build_status(presentation: Presentation) -> PresentationStatus:
         next_title=state.text(next_step.title) if next_step is not None else "",
         next_command=_build_command(session, next_step) if next_step is not None else None,
         elapsed=elapsed,
-        planned=playlist.planned_from(0),
+        planned=place.playlist.planned_from(0),
         remaining=remaining,
-        for_step=playlist.planned_from(presentation.index) - playlist.planned_from(presentation.index + 1),
+        for_step=place.playlist.planned_from(place.index) - place.playlist.planned_from(place.index + 1),
         headline=cluster_line(session),
         checks=checks,
         warnings=list_warnings(presentation, next_step),
@@ -330,13 +332,14 @@ def _join_notes(step: Step) -> str:
 
 
 def _build_slot(presentation: Presentation, needed_seconds: float) -> SlotStatus | None:
-    playlist = presentation.playlist
+    place = presentation.detour or presentation
+    playlist = place.playlist
     if playlist.slot_minutes is None:
         return None
     seconds = 60 * playlist.slot_minutes
     spare = round(seconds - needed_seconds)
     text = presentation.session.state.text
-    omissions = suggest_omissions(playlist, presentation.index, -spare)
+    omissions = suggest_omissions(playlist, place.index, -spare)
     return SlotStatus(seconds, spare, tuple(replace(omission, title=text(omission.title)) for omission in omissions))
 
 

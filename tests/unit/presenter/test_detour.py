@@ -15,7 +15,9 @@ async def test_look_changes_nothing_and_returns_to_the_place(hall):
     async with talk(hall, "crash") as tester:
         await tester.go_to("kill", "seen")
         before = record_lab(hall)
+        remaining = tester.status.remaining
         tester.show.jump("switch")
+        assert tester.status.remaining == remaining
         assert tester.show.step.id == "why" and tester.status.detour == "lesson 4, step 2"
         tester.show.next()
         assert tester.is_at("say") and not tester.show.player.preparing, "a command waits for its key"
