@@ -280,9 +280,11 @@ class AutoSnapshots:
         """Forget the lessons whose snapshots were removed, alone or with the lab."""
         await self.wait()
         if self._state.backend is not None:
+            # A snapshot that begins during the listing is not in it yet.
+            saved = set(self._saved_lessons)
             with contextlib.suppress(LabError):
                 snapshots = await self._state.backend.lab.snapshots()
-                self._saved_lessons &= {snapshot.before for snapshot in snapshots}
+                self._saved_lessons -= saved - {snapshot.before for snapshot in snapshots}
 
     def position(self, before: str = "") -> CoursePosition:
         """Return the user's position in the course; `before` is the lesson about to begin."""

@@ -27,6 +27,23 @@ async def test_lab_is_prepared_and_saved_behind_the_title_page(hall):
         assert tester.status.readiness == "" and hall.lab.acted == ["snapshot before crash"]
 
 
+async def test_slow_list_of_snapshots_causes_no_second_snapshot(hall, monkeypatch):
+    saved = asyncio.Event()
+
+    async def list_slowly():
+        listed = tuple(hall.lab.kept)
+        if asyncio.current_task().get_name() == "reading the snapshots":
+            await saved.wait()
+        return listed
+
+    monkeypatch.setattr(hall.lab, "snapshots", list_slowly)
+    async with talk(hall, "crash", titled=True) as tester:
+        await tester.until(lambda: tester.status.readiness == READY)
+        saved.set()
+        await tester.go_to("kill", "ready")
+        assert hall.lab.acted == ["snapshot before crash"]
+
+
 async def test_lesson_without_a_command_does_not_wait_for_the_lab(hall):
     node = hall.lab.nodes["pgha1"]
     script = node.script
