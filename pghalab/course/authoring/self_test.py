@@ -17,7 +17,7 @@ from pghalab.course.models import Lesson, Step
 from pghalab.course.output_diff.compare import describe_differences
 from pghalab.course.progress.step_status import StepStatus
 from pghalab.course.run import Run
-from pghalab.course.running.reporting import Reporter, SilentReporter, StepReport, prepare, run_step
+from pghalab.course.running.reporting import Reporter, SilentReporter, StepReport, prepare, quote_output, run_step
 from pghalab.course.running.runner import Runner
 from pghalab.course.steps import ActionStep, WaitStep
 from pghalab.text import one_line
@@ -218,6 +218,8 @@ def to_tap(number: int, proof: Proof) -> str:
     title = proof.title or f"{proof.report.step.id}: {', '.join(proof.confirmed) or 'nothing was checked'}"
     lines = [f"{'ok' if proof.ok else 'not ok'} {number} - {_escape(title)}"]
     lines += [f"# {one_line(comment)}" for comment in (*proof.remarks, *proof.faults)]
+    if not proof.report.ok:
+        lines += [f"# {line}" for line in quote_output(proof.report)]
     return "\n".join(lines)
 
 

@@ -13,7 +13,7 @@ from pghalab.course.events import (
 from pghalab.course.models import Course, Step
 from pghalab.course.output_diff.compare import describe_differences
 from pghalab.course.output_diff.models import summarize
-from pghalab.course.running.reporting import StepReport
+from pghalab.course.running.reporting import StepReport, quote_output
 from pghalab.lab.types import LabError
 from pghalab.text import clean
 
@@ -78,6 +78,7 @@ def to_junit(course: Course, steps: Sequence[Step], reports: Sequence[StepReport
                 message = "; ".join(report.faults) or report.run.reason
                 failure = ElementTree.SubElement(case, "failure", message=clean(message))
                 lines = [explain(result) for result in report.failed_checks]
+                lines += quote_output(report)
                 lines += [diagnosis.to_text() for diagnosis in report.diagnoses]
                 if report.run.log:
                     lines.append(f"log: {report.run.log}")

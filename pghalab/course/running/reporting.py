@@ -36,8 +36,10 @@ from pghalab.course.running.runner import Runner
 from pghalab.lab.types import Report, ReportText, report_nothing
 from pghalab.lab.wait import Wait
 from pghalab.out import say_error, say_json
-from pghalab.text import HeadTailBuffer, clean, one_line
+from pghalab.text import HeadTailBuffer, clean, one_line, shorten
 
+MAX_ERROR_LINES = 10
+"""The most lines of a command's output in the report of a failed step."""
 _OUTCOME_LABELS: Mapping[Outcome, str] = {
     "done": "done",
     "already": "already",
@@ -62,6 +64,8 @@ class StepReport:
     """The output compared with the expected one; None if there was no output or the lesson expects none."""
     faults: tuple[str, ...] = ()
     """Problems that `run --prove` found, even if the step is done."""
+    last_lines: tuple[str, ...] = ()
+    """The end of the output of its command on a node, without secrets. A program prints its error there."""
 
     @property
     def outcome(self) -> Outcome:
@@ -77,6 +81,11 @@ class StepReport:
     def ok(self) -> bool:
         """Whether the step is done or has nothing to do."""
         return self.outcome in SUCCESSFUL and not self.faults
+
+
+def quote_output(report: StepReport) -> list[str]:
+    """Return the last lines that a step's command has printed, marked as a quotation."""
+    return [f"| {line}" for line in report.last_lines]
 
 
 class Reporter:
@@ -187,7 +196,8 @@ class TextReporter(ActivityBar, Reporter):
         place = f"{number:>{width}}/{total}"
         if not counts:
             place = " " * len(place)
-        ended = f"{_OUTCOME_LABELS[report.outcome]:<10} {report.run.duration:7.1f} s"
+        label = _OUTCOME_LABELS["failed" if report.faults else report.outcome]
+        ended = f"{label:<10} {report.run.duration:7.1f} s"
         title = one_line(report.title or report.step.title)
         self.print_line(f"{place}  {ended}  {report.step.id}  {title}")
         # If a program has exited, the failed checks only follow from that.
@@ -197,6 +207,8 @@ class TextReporter(ActivityBar, Reporter):
         if report.comparison is not None:
             self.print_line(f"    output: {summarize(report.comparison)}")
         if not report.ok:
+            for line in (*report.faults, *quote_output(report)):
+                self.print_line(f"    {line}")
             if not is_explained:
                 for result in report.failed_checks:
                     self.print_line(f"    check failed: {explain(result)}")
@@ -234,12 +246,21 @@ async def run_step(runner: Runner, step: Step, reporter: Reporter, options: RunO
         reporter.show_cause(None)
     run.output = clean(output.text())
     report = StepReport(step, run, runner.names.adapt_text(step.title), comparison=comparison)
+    if run.node:
+        report.last_lines = _list_last_lines(runner.journal.secrets.redact(run.output))
     if not report.ok and options.concurrent:
         report.diagnoses = await find_causes_while_preparing(runner, run)
     elif not report.ok:
         report.diagnoses = await find_causes(runner, step.id)
     reporter.on_step_end(report)
     return report
+
+
+def _list_last_lines(output: str) -> tuple[str, ...]:
+    lines = [shorten(line.rstrip()) for line in output.splitlines() if line.strip()]
+    if len(lines) > MAX_ERROR_LINES:
+        return ("…", *lines[-MAX_ERROR_LINES:])
+    return tuple(lines)
 
 
 async def prepare(

@@ -1,8 +1,10 @@
+import io
 from dataclasses import replace
 
 from pghalab.course.authoring import self_test as module
 from pghalab.course.authoring.self_test import prove_steps, to_tap
-from pghalab.course.running.reporting import SilentReporter, select_steps
+from pghalab.course.running.junit import to_junit
+from pghalab.course.running.reporting import SilentReporter, TextReporter, select_steps
 from pghalab.lab.types import CommandResult, Output
 from tests.fake_lab.backend import runner_on
 from tests.fake_lab.course import write_course
@@ -108,3 +110,20 @@ async def test_goals_are_printed_with_their_states(tmp_path):
         "# goal: open -> reached: etcd runs on pgha1",
         "# goal: reached -> reached: pgha1 answers (already reached before the step)",
     ]
+
+
+async def test_failure_quotes_the_error_of_the_command(tmp_path):
+    def fails(node, command):
+        rows = "".join(f"row {number}\n" for number in range(30))
+        error = "FATAL: the password in password=hunter2 is wrong\n"
+        return [Output("stdout", rows), Output("stderr", error), CommandResult("exited", 2, 0.1)]
+
+    (proof,) = await proofs(tmp_path, fails, START)
+    course = write_course(tmp_path / "lessons", START)
+    text = io.StringIO()
+    with TextReporter(1, text) as reporter:
+        reporter.on_step_end(proof.report)
+    for report in (text.getvalue(), to_tap(1, proof), to_junit(course, course.steps, [proof.report])):
+        assert "| FATAL: the password" in report
+        assert "| row 29" in report and "| row 20" not in report
+        assert "hunter2" not in report
