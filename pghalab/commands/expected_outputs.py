@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 
 from pghalab.course.authoring.output_recorder import (
@@ -29,12 +30,18 @@ def compare_outputs(lab: str, course: Course) -> tuple[list[Problem], str]:
 def record_outputs(lab: str, course: Course) -> str:
     """Update the expected outputs that differ from the lab, print the differences, and return a summary."""
     recordings = _read_last_outputs(lab, course, to_write=True)
+    updated = write_outputs(recordings, course)
+    return f"; {len(updated)} of {len(recordings)} outputs updated"
+
+
+def write_outputs(recordings: Sequence[RecordedOutput], course: Course) -> list[RecordedOutput]:
+    """Write the outputs that differ into their lessons, print the differences, and return these outputs."""
     updated = update_lessons(recordings, course.definition.node_prefix)
     for recording in updated:
         say(f"{recording.path}: {recording.step.id} updated")
         for difference in describe_changes(recording):
             say(f"    {difference}")
-    return f"; {len(updated)} of {len(recordings)} outputs updated"
+    return updated
 
 
 def _read_last_outputs(lab: str, course: Course, *, to_write: bool = False) -> list[RecordedOutput]:

@@ -2,17 +2,23 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from contextlib import aclosing
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
-from pghalab.commands.expected_outputs import record_outputs
+from pghalab.commands.expected_outputs import write_outputs
 from pghalab.commands.lab_access import open_lab_for_course, print_output
-from pghalab.course.authoring.self_test import prove_steps
+from pghalab.course.authoring.output_recorder import read_recorded_outputs
+from pghalab.course.authoring.self_test import Proof, prove_steps
 from pghalab.course.models import Course, Lesson
-from pghalab.course.running.reporting import TextReporter
+from pghalab.course.running.reporting import StepReport, TextReporter
 from pghalab.course.running.runner import Runner
+from pghalab.course.templating import LabNames, require_width
 from pghalab.lab.host.paths import state_dir
 from pghalab.lab.local_lab import LocalLab
+from pghalab.lab.types import LabError
 from pghalab.out import say
 from pghalab.session.lab_owner import LabOwner
 from pghalab.session.lesson_start import LessonStart, return_to_start
@@ -22,10 +28,18 @@ TRY_LAB: Final = "pgtr"
 TRY_OWNER: Final = LabOwner("try", "a try", earlier_lab=TRY_LAB)
 
 
-async def _claim(lab: LocalLab) -> None:
-    """Claim the lab, unless the author has named one with other data. The lesson then runs on that data."""
-    if lab.name == TRY_LAB or await TRY_OWNER.may_wipe(lab):
-        await TRY_OWNER.claim(lab)
+class _TryReporter(TextReporter):
+    """Prints the line of a step only after its proof, which can still fail a step that is done."""
+
+    def on_step_end(self, report: StepReport) -> None:
+        """Leave the step's line to `print_result`."""
+
+    def print_result(self, report: StepReport) -> None:
+        """Print the result of a step."""
+        if not report.step.silent:
+            # The output is about to be recorded, so a difference is not a finding.
+            report = replace(report, comparison=None)
+        super().on_step_end(report)
 
 
 async def try_lesson(course: Course, lesson: Lesson, name: str) -> int:
@@ -33,21 +47,84 @@ async def try_lesson(course: Course, lesson: Lesson, name: str) -> int:
 
     The first try prepares the lab and saves a snapshot, which later ones restore until the steps before it change.
     """
-    count = faults = 0
-    async with open_lab_for_course(name, claim=_claim) as lab:
+    async with open_lab_for_course(name, claim=partial(_claim, course)) as lab:
         runner = Runner.open(lab, state_dir(name), course=course)
         with print_output() as report:
             start = LessonStart(TRY_OWNER.purpose, course, lesson)
             await return_to_start(lab, runner, start, report, wipe=await TRY_OWNER.may_wipe(lab))
-        with TextReporter(len(lesson.steps)) as reporter:
-            async for proof in prove_steps(runner, lesson.steps, reporter):
-                if not proof.ok:
-                    faults += 1
-                if proof.report.ok:
-                    count += 1
-                    for fault in proof.faults:
-                        reporter.print_line(f"    {fault}")
-    if count:
-        record_outputs(name, replace(course, lessons=(lesson,)))
-    say(f"{count} of {len(lesson.steps)} steps done; look at the lab: pghalab --lab {name}")
-    return 1 if faults or count < len(lesson.steps) else 0
+        # New nodes may have taken another subnet.
+        _require_recordable(course, lab)
+        passed = await _run_until_failure(runner, lesson)
+        _record(runner, lesson, passed)
+    say(f"{len(passed)} of {len(lesson.steps)} steps done; look at the lab: pghalab --lab {name}")
+    return 1 if len(passed) < len(lesson.steps) else 0
+
+
+async def _claim(course: Course, lab: LocalLab) -> None:
+    """Claim the lab, unless the author has named one with other data. The lesson then runs on that data."""
+    _require_recordable(course, lab)
+    if lab.name == TRY_LAB or await TRY_OWNER.may_wipe(lab):
+        await TRY_OWNER.claim(lab)
+
+
+def _require_recordable(course: Course, lab: LocalLab) -> None:
+    """Raise LabError if the outputs of a lab cannot be written into the lessons."""
+    try:
+        require_width(LabNames.from_lab(lab), course.definition.node_prefix)
+    except LabError as error:
+        if lab.name == TRY_LAB:
+            raise
+        raise LabError(error.what, todo=f"Leave out `--lab` to use the lab {TRY_LAB}. {error.todo}") from error
+
+
+async def _run_until_failure(runner: Runner, lesson: Lesson) -> list[StepReport]:
+    """Prove the steps of a lesson, print their results, and return those before the first failure."""
+    passed: list[StepReport] = []
+    with _TryReporter(len(lesson.steps)) as reporter:
+        async with aclosing(prove_steps(runner, lesson.steps, reporter)) as proofs:
+            async for proof in proofs:
+                report = replace(proof.report, faults=_list_faults(proof))
+                reporter.print_result(report)
+                if not report.ok:
+                    break
+                passed.append(report)
+    return passed
+
+
+def _list_faults(proof: Proof) -> tuple[str, ...]:
+    """Return why a step fails the try although its run has succeeded. Its command has to run, and to work."""
+    report = proof.report
+    if not report.ok:
+        return ()
+    if proof.skipped and report.step.kind.target.command:
+        return ("the command did not run, because the step was done on this lab before: use another lab",)
+    run = report.run
+    if run.node and (run.how != "exited" or bool(run.status) != report.step.kind.fails):
+        todo = "correct the command"
+        if run.status and "fails" in report.step.kind.keys:
+            todo += ", or add `fails: true` if it has to fail"
+        return (todo, *proof.faults)
+    return proof.faults
+
+
+def _record(runner: Runner, lesson: Lesson, passed: Sequence[StepReport]) -> None:
+    """Write the outputs of the steps that have passed into the lesson, and name those that cannot be recorded."""
+    # The journal also has the outputs of earlier tries.
+    ran = tuple(report.step for report in passed if report.run.command)
+    course = replace(runner.course, lessons=(replace(lesson, steps=ran),))
+    recordings = read_recorded_outputs(course, runner.journal, runner.names, runner.lab.password)
+    write_outputs(recordings, course)
+    recorded = {recording.step.id for recording in recordings}
+    for report in passed:
+        step = report.step
+        if not step.kind.target.command or step.id in recorded:
+            continue
+        if not report.run.command:
+            reason = "its command was not needed, so it did not run"
+        elif step.silent:
+            continue
+        elif step.only_if:
+            reason = "`only_if` has left out a part of its command, or its output cannot be saved"
+        else:
+            reason = "its output contains a secret, or is too long"
+        say(f"{lesson.path}: {step.id} not recorded: {reason}")

@@ -25,6 +25,9 @@ ClusterCondition = Literal[
 MAX_WAIT_AFTER_FAILURE_SECONDS = 5.0
 """The most seconds to wait for checks after a command has failed, when they seldom pass."""
 
+UNRECORDED_OUTPUT = "x"
+"""The `expect` that an author writes in a new step, until its output is recorded."""
+
 FIRST_FAILURE = "first-failure"
 """The id of `Course.first_failure`."""
 
@@ -136,6 +139,11 @@ class Step:
     def reads_output(self) -> bool:
         """Whether one of its checks needs the output, which is unknown if the command runs in another terminal."""
         return any(spec.name == "output" for spec in self.checks)
+
+    @property
+    def is_unrecorded(self) -> bool:
+        """Whether it has a command whose expected output is still to be recorded."""
+        return bool(self.kind.target.command) and not self.silent and self.expect.strip() in ("", UNRECORDED_OUTPUT)
 
     @property
     def has_goals(self) -> bool:

@@ -144,9 +144,16 @@ def _is_outdated(recording: RecordedOutput) -> bool:
 
 
 def describe_changes(recording: RecordedOutput) -> list[str]:
-    """Describe how an output differs from the expected one, with rules that would allow the differences."""
+    """Describe how an output differs from the expected one, with rules that would allow the differences.
+
+    A first recording has nothing to differ from, so it is quoted.
+    """
+    if not recording.text:
+        return ["the command printed nothing: replace `expect` with `silent: true`"]
+    if recording.step.is_unrecorded:
+        return [f"| {line}".rstrip() for line in recording.text.splitlines()]
     comparison = recording.comparison
-    messages = describe_differences(comparison)
+    messages = describe_differences(comparison, missing="removed", extra="added")
     values = comparison.allowed_differences
     if values and not messages:
         messages.append(f"{values} values differ, as allowed")

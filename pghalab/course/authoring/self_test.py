@@ -134,7 +134,7 @@ async def _test_step(runner: Runner, step: Step, reporter: Reporter, early: tupl
     if has_checks:
         before = await _check(runner, step.id) if early is None else early
         if all(result.ok for result in before):
-            faults.append("already passes before the run")
+            faults.append(_describe_early_pass(step))
         else:
             confirmed.append("fails before")
     report = await run_step(runner, step, reporter)
@@ -167,6 +167,17 @@ async def _test_step(runner: Runner, step: Step, reporter: Reporter, early: tupl
     else:
         confirmed.append("no change on the second run")
     return Proof(report, tuple(confirmed), tuple(faults), remarks=remarks)
+
+
+def _describe_early_pass(step: Step) -> str:
+    """Return the fault of a step whose checks pass before it runs, with the ways to correct it."""
+    fault = "already passes before the run"
+    if not step.kind.target.command:
+        return fault
+    fault += ", so its command never runs: check something that the command changes or prints"
+    if "no_check" in step.kind.keys:
+        fault += ", or replace `checks` with `no_check`"
+    return fault
 
 
 def _describe_goals(

@@ -416,8 +416,8 @@ def compare_step(
     return comparison if step.expect or comparison.rows else None
 
 
-def describe_differences(comparison: Comparison) -> list[str]:
-    """Return a description of each line that is not as expected."""
+def describe_differences(comparison: Comparison, *, missing: str = "missing", extra: str = "unexpected") -> list[str]:
+    """Return a description of each line that is not as expected. `missing` and `extra` are the labels of such lines."""
     messages = []
     for row in comparison.rows:
         expected = (row.expected or "").strip()
@@ -425,9 +425,9 @@ def describe_differences(comparison: Comparison) -> list[str]:
         if row.verdict == "differs":
             messages.append(f"expected `{expected}`, printed `{printed}`")
         elif row.verdict == "missing":
-            messages.append(f"missing: `{expected}`")
+            messages.append(f"{missing}: `{expected}`")
         elif row.verdict == "extra":
-            messages.append(f"unexpected: `{printed}`")
+            messages.append(f"{extra}: `{printed}`")
     if comparison.uncompared_lines:
         messages.append(f"{comparison.uncompared_lines} more lines were not compared")
     return messages

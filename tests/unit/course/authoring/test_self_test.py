@@ -43,8 +43,9 @@ async def test_correct_step_passes(tmp_path):
 async def test_checks_that_pass_before_the_run_fail(tmp_path):
     (other, start) = await proofs(tmp_path, starts_etcd, START, START.replace("id: start", "id: again"))
     assert other.ok and not start.ok
-    assert start.faults == ("already passes before the run",)
-    assert to_tap(2, start).splitlines()[1] == "# already passes before the run"
+    (fault,) = start.faults
+    assert fault.startswith("already passes before the run, so its command never runs") and "`no_check`" in fault
+    assert to_tap(2, start).splitlines()[1] == f"# {fault}"
 
 
 async def test_finished_steps_are_skipped(tmp_path):
